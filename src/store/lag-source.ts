@@ -1,5 +1,6 @@
 /** The consumers of streams and feeds, for the lag metric. Opens no stream, which would push others out of memory. */
 import { READ_COST } from '../base/loop-share.ts';
+import { revisionsOf } from '../coordinator/complete/change-queries.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { definitionOf, isIndexName } from '../record/feed-definition.ts';
@@ -21,6 +22,10 @@ export function lagSource(
   external: ExternalConsumers,
 ): LagSource {
   return {
+    async revision() {
+      const revisions = await revisionsOf(context.coordinator);
+      return revisions && `${revisions.streams} ${external.source !== undefined}`;
+    },
     async *all() {
       for await (const page of candidates(context, external)) {
         for (const stream of page) {

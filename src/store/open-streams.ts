@@ -1,6 +1,7 @@
 /** The streams that are open here: one handle for all who ask, for as long as anything refers to it. */
 import { finishesWithin } from '../base/bounded-wait.ts';
 import type { CompactionSettings } from '../compaction/common/settings.ts';
+import { revisionsOf } from '../coordinator/complete/change-queries.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
@@ -53,6 +54,8 @@ export class OpenStreams {
   readonly #turns = new Map<string, Turns>();
   /** Searches that are last in line for their name and have not begun: those that come meanwhile join them. */
   readonly #finds = new Map<string, Promise<Stream | undefined>>();
+  /** The configs that were looked up at this revision of the settings. */
+  #current: { revision?: string | undefined; configs: WeakMap<OpenStream, StreamConfig> } = { configs: new WeakMap() };
 
   constructor(parts: Parts, segments: SegmentAccess, context: StreamContext) {
     this.#parts = parts;
@@ -273,10 +276,24 @@ export class OpenStreams {
   async takeOverConfigs(): Promise<void> {
     const streamIds = this.#streams.nextIds(CONFIGS_AT_ONCE);
     if (streamIds.length === 0) return;
-    for (const description of await selectStreams(this.#parts.coordinator, { streamIds })) {
+    const revision = await this.settingsRevision();
+    if (revision === undefined || revision !== this.#current.revision)
+      this.#current = { revision, configs: new WeakMap() };
+    const { configs } = this.#current;
+    const opened = streamIds.flatMap((streamId) => this.#streams.find(streamId) ?? []);
+    const doubted = opened.filter((open) => configs.get(open) !== open.handle.config);
+    if (doubted.length === 0) return;
+    const filter = { streamIds: doubted.map(({ streamId }) => streamId) };
+    for (const description of await selectStreams(this.#parts.coordinator, filter)) {
       this.#displace(description);
       this.#streams.find(description.streamId)?.handle.reconfigured(description);
     }
+    for (const open of doubted) configs.set(open, open.handle.config);
+  }
+
+  /** Changes when any stream is configured or deleted; `undefined` if the coordinator cannot tell. */
+  async settingsRevision(): Promise<string | undefined> {
+    return (await revisionsOf(this.#parts.coordinator))?.settings;
   }
 
   async #reopen(streamId: number): Promise<void> {

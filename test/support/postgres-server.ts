@@ -3,7 +3,7 @@
  * the machine, in PATH too.
  */
 import { randomUUID } from 'node:crypto';
-import { chownSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import pg from 'pg';
 import type { PostgresOptions } from '../../src/coordinator/postgres/options.ts';
@@ -106,6 +106,10 @@ export class PostgresServer {
     if (IS_ROOT) chownSync(this.#directory.path, Number(await run('id', ['-u', ROLE])), -1);
     const source = `host=${host} port=${port} user=${user} password=${password as string}`;
     await this.#run('pg_basebackup', ['-D', this.#data, '-d', source, '-R', '-c', 'fast', '--no-sync']);
+  }
+
+  get log(): string {
+    return readFileSync(join(this.#directory.path, 'log'), 'latin1');
   }
 
   /** Makes a standby a primary. */

@@ -2,6 +2,7 @@
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
+import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../../coordinator/job.ts';
@@ -180,7 +181,7 @@ class JobRun {
     const { inputKeys } = this.#plan;
     const isInline = inputKeys.some(isInlineKey);
     // Inline objects are merged several times a second, and the totals cost a scan of the tables.
-    const now = isInline ? this.#job.leaseUntil - settings.lease : (await coordinator.stats()).now;
+    const now = isInline ? this.#job.leaseUntil - settings.lease : await nowOf(coordinator);
     if (layout.outputs.length > 0) {
       this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
     }

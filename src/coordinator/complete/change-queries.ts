@@ -25,4 +25,16 @@ export interface ChangeQueries extends Coordinator {
   reconfiguredStreams?(from: number, to: number): Promise<number[] | undefined>;
   /** In the place of `streamRules`, where nothing counts reconfigurations. */
   configTable?(): Promise<ConfigTable>;
+  changeRevisions?(): Promise<Revisions>;
+  coordinatorTime?(): Promise<number>;
+}
+
+/** `undefined` if the coordinator cannot tell what has changed. */
+export async function revisionsOf(coordinator: ChangeQueries): Promise<Revisions | undefined> {
+  return coordinator.changeRevisions?.();
+}
+
+/** The coordinator's time, if possible without the counts of `stats`. */
+export async function nowOf(coordinator: Pick<ChangeQueries, 'coordinatorTime' | 'stats'>): Promise<number> {
+  return coordinator.coordinatorTime?.() ?? (await coordinator.stats()).now;
 }

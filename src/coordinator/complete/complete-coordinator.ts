@@ -12,6 +12,7 @@ import type { Job, JobPlan } from '../job.ts';
 import { findEachAlone } from '../many-runs.ts';
 import { wrapped } from '../wrapped.ts';
 import { BackwardSearch } from './backward-search.ts';
+import { nowOf } from './change-queries.ts';
 import { type ConfigChanges, ConfigWatch, streamsWithRetention } from './configs.ts';
 import { type CutBlock, cutBlocks } from './cut-runs.ts';
 import { findOversized } from './oversized-streams.ts';
@@ -141,7 +142,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     async expiringStreams(clock) {
       const due = await inner.dueStreams?.('records');
       // A coordinator whose time is ahead takes a run from the future for a young one, and looks no further.
-      const isComplete = due !== undefined && (await inner.stats()).now - clock.now() <= CLOCK_LEAD_MAX;
+      const isComplete = due !== undefined && (await nowOf(inner)) - clock.now() <= CLOCK_LEAD_MAX;
       return isComplete ? due : streamsWithRetention(inner, 'records');
     },
     findManyRuns,

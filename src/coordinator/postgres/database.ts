@@ -13,6 +13,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ConnectionQueue, Priority } from './connection-queue.ts';
 import { History } from './history.ts';
 import { keepTime } from './keep-time.ts';
+import { type Answers, Poll } from './polls.ts';
 import { failureKind, standbyError } from './postgres-errors.ts';
 import { Retries, type Failure, type RetryParts } from './retries.ts';
 import { checkVersion, versionQuery, type VersionRow } from './schema-version.ts';
@@ -44,6 +45,7 @@ const FACTS_REMEMBERED = 10_000;
 
 export class Database {
   readonly history: History;
+  readonly answers: Answers = new Map();
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
   readonly #parts: DatabaseParts;
@@ -73,6 +75,11 @@ export class Database {
   /** Runs statements that each see one moment of their own. `silence`: see `Session`. */
   read<Answer>(work: Work<Answer>, silence?: number): Promise<Answer> {
     return this.#track(() => this.#persist(new Retries(this.#parts, false), 'usual', work, silence));
+  }
+
+  /** A read that may use earlier answers. */
+  poll<Answer>(work: (poll: Poll) => Answer | Promise<Answer>): Promise<Answer> {
+    return this.read(async (session) => work(await Poll.begin(session, this)));
   }
 
   /** Runs statements that all see the same moment. */

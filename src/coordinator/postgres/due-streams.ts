@@ -1,36 +1,63 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
 import type { OversizedStream } from '../coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../oversized.ts';
-import { timeOf } from './change.ts';
 import type { Database } from './database.ts';
+import { FAR } from './loader.ts';
+import { usesRetention } from './read-configs.ts';
 
 const MAX_AGE = `(config #>> '{retention,maxAge}')::bigint`;
 const MAX_BYTES = `(config #>> '{retention,maxBytes}')::bigint`;
+const IS_READABLE = 'run.stream_id = stream.stream_id AND end_offset > stream.first_offset';
 
-/** Which run decides, the oldest of those that are `candidates`, and what makes its stream due. */
+/**
+ * Which run decides, the oldest of those that are `candidates`, and the time after which its stream is due. `$1` is
+ * the present time.
+ */
 const RULES = {
   runs: {
     candidates: 'end_offset > run.first_offset',
-    isDue: `oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${MAX_BYTES}
-      OR last_timestamp < now - ${MAX_AGE}`,
+    // The newest run goes by age only.
+    dueAfter: (): string => `CASE
+      WHEN oldest.end_offset < stream.next_offset
+        AND (oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${MAX_BYTES}) THEN 0
+      WHEN oldest.records > 0 THEN last_timestamp + ${MAX_AGE} END`,
   },
-  // A run that is stamped in the future does not hold up those behind it.
-  records: { candidates: 'run.records > 0 AND first_timestamp <= now', isDue: `first_timestamp < now - ${MAX_AGE}` },
+  records: {
+    candidates: 'run.records > 0',
+    // A run that is stamped in the future does not hold up those behind it, which are looked at until its time comes.
+    dueAfter: (runs: string): string => {
+      const readable = `FROM ${runs} AS run WHERE ${IS_READABLE} AND run.records > 0`;
+      return `CASE WHEN ${MAX_AGE} IS NULL OR first_timestamp <= $1 THEN first_timestamp + ${MAX_AGE} ELSE least(
+        (SELECT min(first_timestamp) ${readable} AND first_timestamp > $1),
+        (SELECT first_timestamp ${readable} AND first_timestamp <= $1 ORDER BY end_offset, position LIMIT 1) + ${MAX_AGE}
+      ) END`;
+    },
+  },
 };
 
 /** By ascending id. */
-export async function dueStreams(database: Database, unit: 'runs' | 'records'): Promise<number[]> {
+export function dueStreams(database: Database, unit: 'runs' | 'records'): Promise<number[]> {
   const { streams, runs } = database.tables;
-  const { candidates, isDue } = RULES[unit];
+  const { candidates, dueAfter } = RULES[unit];
+  // The streams that are not due yet share one row.
   const text = `
-    WITH moment AS MATERIALIZED (SELECT ${timeOf(database.tables)} AS now)
-    SELECT stream_id FROM ${streams} AS stream CROSS JOIN moment CROSS JOIN LATERAL (
-      SELECT run.records, run.user_bytes, first_timestamp, last_timestamp FROM ${runs} AS run
-      WHERE run.stream_id = stream.stream_id AND end_offset > stream.first_offset AND ${candidates}
-      ORDER BY end_offset, position LIMIT 1
-    ) AS oldest
-    WHERE config ->> 'retention' <> '{}' AND (${isDue}) ORDER BY stream_id`;
-  return database.read((session) => session.list(text, [], (row: { stream_id: number }) => row.stream_id));
+    SELECT CASE WHEN due_after < $1 THEN stream_id END AS id, least(min(due_after), ${FAR}) AS after FROM (
+      SELECT stream_id, ${dueAfter(runs)} AS due_after FROM ${streams} AS stream CROSS JOIN LATERAL (
+        SELECT run.records, run.user_bytes, end_offset, first_timestamp, last_timestamp FROM ${runs} AS run
+        WHERE ${IS_READABLE} AND ${candidates} ORDER BY end_offset, position LIMIT 1
+      ) AS oldest WHERE config ->> 'retention' <> '{}' OFFSET 0
+    ) AS dated GROUP BY 1 ORDER BY 1`;
+  return database.poll(async (poll) => {
+    if (!(await usesRetention(poll, 'maxAge', 'maxBytes'))) return [];
+    return poll.due(`due ${unit}`, async (now) => {
+      let until = Infinity;
+      const ids = await poll.session.list(text, [now], ({ id, after }: { id: number | null; after: number }) => {
+        if (id === null) until = after + 1;
+        return id;
+      });
+      return { streamIds: ids.filter((id) => id !== null), until };
+    });
+  });
 }
 
 /** By the rule of `isOversized`. No run is read for a stream that is near its limit. */
@@ -51,5 +78,8 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
         > ${CUT_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;
-  return database.read((session) => session.list(text, [], (row: OversizedStream) => ({ ...row })));
+  return database.poll(async (poll) => {
+    if (!(await usesRetention(poll, 'maxBytes'))) return [];
+    return poll.list('oversized', 'streams', () => poll.session.list(text, [], (row: OversizedStream) => ({ ...row })));
+  });
 }

@@ -3,8 +3,9 @@
  * alone: one that named `records` would make every commit write to all indexes of the table.
  */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import { timeOf } from './change.ts';
 import type { Database } from './database.ts';
+import { FAR } from './loader.ts';
+import { usesRetention } from './read-configs.ts';
 
 const IS_EMPTIED = `config ? 'deleteAfter'`;
 const DELETE_AFTER = `(config ->> 'deleteAfter')::bigint`;
@@ -13,15 +14,24 @@ const LACKS_INDEX = `SELECT FROM pg_catalog.pg_class
     AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'CREATE')`;
 
 /** By ascending id. */
-export async function emptiedStreams(database: Database): Promise<number[]> {
-  const text = `SELECT stream_id FROM ${database.tables.streams}
-    WHERE ${IS_EMPTIED} AND ${DELETE_AFTER} < (SELECT ${timeOf(database.tables)}) ORDER BY ${DELETE_AFTER}`;
-  const due = await database.read((session) => session.list(text, [], (row: { stream_id: number }) => row.stream_id));
-  return Array.from(Float64Array.from(due).sort());
+export async function emptiedStreams(database: Database, mayAddIndex: boolean): Promise<number[]> {
+  if (!(await database.poll((poll) => usesRetention(poll, 'deleteWhenEmpty')))) return [];
+  if (mayAddIndex) await ensureEmptiedIndex(database);
+  const emptied = `FROM ${database.tables.streams} WHERE ${IS_EMPTIED} AND ${DELETE_AFTER}`;
+  return database.poll((poll) =>
+    poll.due('emptied', async (now) => {
+      const text = `SELECT stream_id ${emptied} < (SELECT ${now}) ORDER BY ${DELETE_AFTER}`;
+      const due = await poll.session.list(text, [], (row: { stream_id: number }) => row.stream_id);
+      const [next] = await poll.session.rows<{ after: number }>(
+        `SELECT least(min(${DELETE_AFTER}), ${FAR}) AS after ${emptied} >= ${now}`,
+      );
+      return { streamIds: Array.from(Float64Array.from(due).sort()), until: (next?.after ?? FAR) + 1 };
+    }),
+  );
 }
 
 /** This is no migration, because the query also works without the index. What fails is left to the next call. */
-export async function ensureEmptiedIndex(database: Database): Promise<void> {
+async function ensureEmptiedIndex(database: Database): Promise<void> {
   const { streams } = database.tables;
   try {
     await database.read(async (session) => {

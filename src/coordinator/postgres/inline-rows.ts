@@ -71,14 +71,18 @@ export function listInline(database: Database): Promise<InlineEntry[]> {
   const text = `
     SELECT key, bytes, live_runs AS "liveRuns" FROM ${objects}
     WHERE ${IS_INLINE} AND number NOT IN (SELECT object_number FROM ${job_inputs}) ORDER BY committed_at, number`;
-  return database.read((session) => session.list(text, [], (entry: InlineEntry) => entry));
+  return database.poll((poll) =>
+    poll.list('inline objects', 'all', () => poll.session.list(text, [], (entry: InlineEntry) => entry)),
+  );
 }
 
 export async function inlineTotals(database: Database): Promise<InlineTotals> {
   const text = `
     SELECT count(*) AS objects, coalesce(sum(bytes), 0)::bigint AS bytes, coalesce(sum(live_runs), 0)::bigint AS runs
     FROM ${database.tables.objects} WHERE ${IS_INLINE}`;
-  const [totals] = await database.read((session) => session.rows<InlineTotals>(text));
+  const [totals] = await database.poll((poll) =>
+    poll.list('inline totals', 'all', () => poll.session.rows<InlineTotals>(text)),
+  );
   return totals as InlineTotals;
 }
 

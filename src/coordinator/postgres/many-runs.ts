@@ -1,6 +1,9 @@
 /** `findRuns` of many streams as one statement, which sends nothing back for those that have not changed. */
+import { required } from '../../base/assert.ts';
 import type { FindLimits, FoundRun, RunsAnswer, RunsQuestion } from '../coordinator.ts';
 import type { Database } from './database.ts';
+import type { Poll } from './polls.ts';
+import type { Session } from './session.ts';
 import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { bounded, type KeyedRun, RUNS_MAX, storableId, toFoundRun } from './stream-queries.ts';
 import type { Tables } from './tables.ts';
@@ -18,23 +21,18 @@ interface AnswerRow extends KeyedRun, LastCommitRow {
 
 /** No stream has this log start or epoch. */
 const NONE = -1;
+/** So many streams are read as quickly as the revisions that would spare it. */
+const FEW_QUESTIONS = 16;
 
 export async function findManyRuns(
   database: Database,
   questions: readonly RunsQuestion[],
-  { maxRuns, maxBytes }: FindLimits,
+  limits: FindLimits,
 ): Promise<RunsAnswer[]> {
-  // Whole numbers need no quoting, which would take longer than the query.
-  const column = (valueOf: (question: RunsQuestion) => number): string => `{${questions.map(valueOf).join()}}`;
-  const values = [
-    column(({ streamId }) => storableId(streamId)),
-    column(({ fromOffset }) => bounded(fromOffset)),
-    column(({ unless }) => unless?.firstOffset ?? NONE),
-    column(({ unless }) => unless?.epoch ?? NONE),
-    bounded(maxRuns, RUNS_MAX),
-    bounded(maxBytes),
-  ];
-  const rows = await database.read((session) => session.rows<AnswerRow>(statementOf(database.tables), values));
+  const rows =
+    questions.length > FEW_QUESTIONS && questions.every(({ unless }) => unless !== undefined)
+      ? await database.poll((poll) => askUnsettled(poll, questions, limits))
+      : await database.read((session) => ask(session, database.tables, questions, limits));
   const { history } = database;
   const answers = questions.map((): RunsAnswer => 'unchanged');
   let runs: FoundRun[] = [];
@@ -52,6 +50,44 @@ export async function findManyRuns(
     if ((row.object_number as number | null) !== null) runs.push(toFoundRun(row));
   }
   return answers;
+}
+
+/** Leaves out the questions that were answered with `unchanged`, for as long as no stream has changed. */
+async function askUnsettled(poll: Poll, questions: readonly RunsQuestion[], limits: FindLimits): Promise<AnswerRow[]> {
+  const settled = await poll.update('ends', 'streams', (known: Map<number, RunsQuestion> = new Map()) => known);
+  const open = [...questions.entries()].filter(([, question]) => !isSame(question, settled.get(question.streamId)));
+  if (open.length === 0) return [];
+  const asked = open.map(([, question]) => question);
+  const rows = await ask(poll.session, poll.tables, asked, limits);
+  const changed = new Set(rows.map(({ ordinal }) => ordinal));
+  for (const [index, question] of poll.isOnOneServer ? asked.entries() : []) {
+    if (!changed.has(index + 1)) settled.set(question.streamId, question);
+  }
+  return rows.map((row) => ({ ...row, ordinal: required(open[row.ordinal - 1], 'a row answers a question')[0] + 1 }));
+}
+
+function isSame({ fromOffset, unless }: RunsQuestion, other: RunsQuestion | undefined): boolean {
+  if (other?.fromOffset !== fromOffset) return false;
+  return other.unless?.firstOffset === unless?.firstOffset && other.unless?.epoch === unless?.epoch;
+}
+
+function ask(
+  session: Session,
+  tables: Tables,
+  questions: readonly RunsQuestion[],
+  { maxRuns, maxBytes }: FindLimits,
+): Promise<AnswerRow[]> {
+  // Whole numbers need no quoting, which would take longer than the query.
+  const column = (valueOf: (question: RunsQuestion) => number): string => `{${questions.map(valueOf).join()}}`;
+  const values = [
+    column(({ streamId }) => storableId(streamId)),
+    column(({ fromOffset }) => bounded(fromOffset)),
+    column(({ unless }) => unless?.firstOffset ?? NONE),
+    column(({ unless }) => unless?.epoch ?? NONE),
+    bounded(maxRuns, RUNS_MAX),
+    bounded(maxBytes),
+  ];
+  return session.rows<AnswerRow>(statementOf(tables), values);
 }
 
 /**

@@ -17,6 +17,7 @@ import { timeOf } from './change.ts';
 import type { Database } from './database.ts';
 import { ALL_STREAMS, FAR } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
+import { Poll } from './polls.ts';
 import type { JobRecord, ObjectRecord } from './records.ts';
 import { toFoundRun, type KeyedRun } from './stream-queries.ts';
 
@@ -39,7 +40,11 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
   const [start = ''] = after.split('\0');
   const limit = Math.max(0, most(Math.ceil(filter.limit ?? FAR)));
   return database.readDurably(
-    (session) => session.list(text, [...values, start, limit], describeObject),
+    async (session) => {
+      const list = (): Promise<ObjectDescription[]> => session.list(text, [...values, start, limit], describeObject);
+      const isPolled = Object.keys(filter).join() === 'state' && (state === 'committed' || state === 'deleting');
+      return isPolled ? (await Poll.begin(session, database)).list(`${state} objects`, 'all', list) : list();
+    },
     // A writer deletes some garbage before its grace has passed.
     (found) => (database.isWriter && state === 'deleting' ? found.map(({ key }) => garbageFact(key)) : []),
   );
@@ -96,7 +101,7 @@ export function cutStamps(database: Database): Promise<CutStamp[]> {
     SELECT ${first} AS "from", ${first} + ${CUT_BLOCK_STREAMS} AS "to",
       sum(hashtextextended((object_number, byte_offset, stream.first_offset, end_offset)::text, 0))::text AS stamp
     FROM ${streams} AS stream JOIN ${runs} AS run USING (stream_id) WHERE ${IS_CUT} GROUP BY 1, 2`;
-  return database.read((session) => session.rows<CutStamp>(text));
+  return database.poll((poll) => poll.list('cuts', 'streams', () => poll.session.rows<CutStamp>(text)));
 }
 
 export function cutRuns(database: Database, { from, to }: StreamRange = ALL_STREAMS): Promise<CutRun[]> {
@@ -131,7 +136,7 @@ export async function listJobs(database: Database): Promise<JobDescription[]> {
 export async function objectsToDelete(database: Database, limit: number, times: CoordinatorTimes): Promise<string[]> {
   const text = `
     SELECT key FROM ${database.tables.objects}
-    WHERE state = 'deleting' AND state_at <= ${timeOf(database.tables)} - $1::bigint
+    WHERE state = 'deleting' AND state_at <= (SELECT ${timeOf(database.tables)}) - $1::bigint
     ORDER BY state_at, number LIMIT $2`;
   const values = [times.deleteGrace, Math.max(0, most(Math.ceil(limit)))];
   const rows = await database.readDurably(
@@ -158,39 +163,53 @@ export function classifyKeys(database: Database, keys: readonly string[]): Promi
 }
 
 interface StatsRow {
-  readonly streams: number;
   readonly runs: number;
   readonly jobs: number;
-  readonly now: number;
   /** By state: number of objects, their bytes and their live bytes. */
   readonly objects: Readonly<Partial<Record<ObjectState, readonly [number, number, number]>>> | null;
 }
 
-export async function countAll(database: Database): Promise<CoordinatorStats> {
-  const { streams, runs, jobs, objects } = database.tables;
+/** Where streams were only created, the older ones are not counted again. */
+async function countStreams(poll: Poll): Promise<number> {
+  const text = `SELECT count(*) FROM ${poll.tables.streams}
+    WHERE stream_id >= $1 AND stream_id < $2 AND NOT starts_with(name, '${INDEX_NAME_PREFIX}')`;
+  const below = poll.moment.nextStreamId;
+  const counted = await poll.update(
+    'count',
+    'settings',
+    async (known: { count: number; below: number } = { count: 0, below: 1 }) => {
+      if (known.below >= below) return known;
+      const [row] = await poll.session.rows<{ count: number }>(text, [known.below, below]);
+      return { count: known.count + (row?.count ?? 0), below };
+    },
+  );
+  return counted.count;
+}
+
+export async function countAll(poll: Poll): Promise<CoordinatorStats> {
+  const { jobs, objects } = poll.tables;
   const text = `
-    SELECT (SELECT count(*) FROM ${streams} WHERE NOT starts_with(name, '${INDEX_NAME_PREFIX}')) AS streams,
-      (SELECT count(*) FROM ${runs}) AS runs,
-      (SELECT count(*) FROM ${jobs}) AS jobs, ${timeOf(database.tables)} AS now, (
-        SELECT json_object_agg(state, counts) FROM (
-          SELECT state, json_build_array(count(*), sum(bytes), sum(live_bytes)) AS counts FROM ${objects} GROUP BY state
-        ) AS by_state
-      ) AS objects`;
-  const [row] = await database.read((session) => session.rows<StatsRow>(text));
-  const { streams: streamCount = 0, runs: runCount = 0, jobs: jobCount = 0, now = 0 } = row ?? {};
+    SELECT (SELECT count(*) FROM ${jobs}) AS jobs, coalesce(sum(runs), 0)::bigint AS runs,
+      json_object_agg(state, counts) AS objects
+    FROM (
+      SELECT state, sum(live_runs) AS runs, json_build_array(count(*), sum(bytes), sum(live_bytes)) AS counts
+      FROM ${objects} GROUP BY state
+    ) AS by_state`;
+  const [row] = await poll.list('totals', 'all', () => poll.session.rows<StatsRow>(text));
+  const { runs: runCount = 0, jobs: jobCount = 0 } = row ?? {};
   const of = (state: ObjectState): readonly [number, number, number] => row?.objects?.[state] ?? [0, 0, 0];
   const [reserved] = of('reserved');
   const [committed, committedBytes, liveBytes] = of('committed');
   const [deleting, deletingBytes] = of('deleting');
   const [gone] = of('gone');
   return {
-    streams: streamCount,
+    streams: await countStreams(poll),
     runs: runCount,
     jobs: jobCount,
     objects: { reserved, committed, deleting, gone },
     committedBytes,
     liveBytes,
     deletingBytes,
-    now,
+    now: poll.moment.now,
   };
 }

@@ -35,7 +35,7 @@ import {
   type Trimmed,
   type Truncation,
 } from '../coordinator.ts';
-import type { CutStamp } from '../complete/change-queries.ts';
+import type { CutStamp, Revisions } from '../complete/change-queries.ts';
 import type { ConfigTable } from '../complete/config-table.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from '../feeds.ts';
 import type { InlineCoordinator, InlineEntry, InlineTotals } from '../inline-objects.ts';
@@ -49,7 +49,7 @@ import { CreationBatches } from './creation-batches.ts';
 import { Database } from './database.ts';
 import { declareFeed } from './declare-feed.ts';
 import { dueStreams, oversizedStreams } from './due-streams.ts';
-import { emptiedStreams, ensureEmptiedIndex } from './emptied-streams.ts';
+import { emptiedStreams } from './emptied-streams.ts';
 import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
 import { feedJournal, journalSizes, logStarts } from './feed-queries.ts';
 import { readIdentity } from './identity.ts';
@@ -149,7 +149,6 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
   readonly #times: CoordinatorTimes;
   readonly #settings: PostgresSettings;
   readonly #encoding: LimitedEncoding | undefined;
-  #configs: ConfigTable = new Map();
 
   constructor(
     storeId: Uint8Array,
@@ -181,13 +180,8 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     return removeStream(this.#database, streamId);
   }
 
-  /** Expiry has just polled the configs, so a store without the option needs no query. */
-  async emptiedStreams(): Promise<number[]> {
-    const blocks = [...this.#configs.values()];
-    const isUsed = blocks.some(({ configs }) => configs.some(({ retention }) => retention.deleteWhenEmpty === true));
-    if (blocks.length > 0 && !isUsed) return [];
-    if (isUsed && this.#settings.migrate) await ensureEmptiedIndex(this.#database);
-    return emptiedStreams(this.#database);
+  emptiedStreams(): Promise<number[]> {
+    return emptiedStreams(this.#database, this.#settings.migrate);
   }
 
   deleteEmptied(streamIds: readonly number[]): Promise<number[]> {
@@ -349,9 +343,16 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     return cutStamps(this.#database);
   }
 
-  async configTable(): Promise<ConfigTable> {
-    this.#configs = await readConfigs(this.#database, this.#configs);
-    return this.#configs;
+  configTable(): Promise<ConfigTable> {
+    return this.#database.poll(readConfigs);
+  }
+
+  changeRevisions(): Promise<Revisions> {
+    return this.#database.poll(({ moment }) => moment);
+  }
+
+  coordinatorTime(): Promise<number> {
+    return this.#database.poll(({ moment }) => moment.now);
   }
 
   claimJob(worker: string, plan: JobPlan, leaseMs: number): Promise<Job | undefined> {
@@ -410,7 +411,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
   async refresh(): Promise<void> {}
 
   stats(): Promise<CoordinatorStats> {
-    return countAll(this.#database);
+    return this.#database.poll(countAll);
   }
 
   verify(): Promise<string[]> {

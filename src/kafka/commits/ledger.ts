@@ -4,6 +4,7 @@ import { Slicer } from '../../base/slices.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BrokerContext } from '../api.ts';
 import type { Membership } from '../groups/membership.ts';
+import { LOOKUP_LIFETIME } from '../topics/directory.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import type { Commit, Entry, GroupState } from './format.ts';
 import type { CommitLog } from './log.ts';
@@ -29,6 +30,8 @@ export class Ledger {
   readonly #maxBytes: number;
   readonly #time: SteadyTime;
   readonly #slicer = new Slicer();
+  /** Which topics are gone at one revision of the settings, by the id of their first partition. */
+  #topics: { revision: string | undefined; since: number; gone: Map<number, boolean | undefined> } | undefined;
 
   constructor(parts: CommitParts, log: CommitLog, maxBytes: number) {
     this.table = log.table;
@@ -65,7 +68,7 @@ export class Ledger {
     await this.repair();
     const states: GroupState[] = [];
     const due: Commit[] = [];
-    const gone = new Map<number, boolean>();
+    const gone = await this.#knownTopics();
     const isDue = (commit: Commit): boolean => gone.get(commit.head) === true || this.#hasExpired(commit);
     for (const entry of this.table.snapshot()) {
       await this.#slicer.spend(1);
@@ -148,10 +151,21 @@ export class Ledger {
     return age >= (retention ?? context.settings.offsetsRetention) && !groups.hasMembers(group);
   }
 
-  #isTopicGone(commit: Commit): Promise<boolean> {
+  /** What earlier sweeps found, if it still holds. Just after a change, a lookup may be answered from a cache. */
+  async #knownTopics(): Promise<Map<number, boolean | undefined>> {
+    const { store, clock } = this.#parts.context;
+    const revision = await store.catalogue.settingsRevision().catch(() => undefined);
+    if (revision === undefined || revision !== this.#topics?.revision)
+      this.#topics = { revision, since: clock.monotonic(), gone: new Map() };
+    for (const [head, isGone] of this.#topics.gone) if (isGone === undefined) this.#topics.gone.delete(head);
+    return clock.monotonic() - this.#topics.since > LOOKUP_LIFETIME ? this.#topics.gone : new Map();
+  }
+
+  /** `undefined` if that cannot be found out now. */
+  #isTopicGone(commit: Commit): Promise<boolean | undefined> {
     return this.#parts.topics.find(commit.topic).then(
       (found) => !isTopicOf(found, commit),
-      () => false,
+      () => undefined,
     );
   }
 

@@ -18,7 +18,7 @@ export interface StoredTopic extends Topic {
 const STORE_DIGITS = 20;
 const STREAM_DIGITS = 12;
 /** How long an answer of a shared store's coordinator is used again. */
-const LOOKUP_LIFETIME = 1_000;
+export const LOOKUP_LIFETIME = 1_000;
 const LOOKUPS_MAX = 10_000;
 
 interface Lookup {

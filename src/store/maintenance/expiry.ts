@@ -9,6 +9,7 @@ import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import { DateMarkers } from '../../compaction/common/date-markers.ts';
 import { culpritOf } from '../../compaction/job/resting-inputs.ts';
+import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { ConfigChanges } from '../../coordinator/complete/configs.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -77,7 +78,7 @@ export class Expiry {
     await inSlices(visit(expiring, 0.25, (streamId) => (all || !this.#restsUntil.has(streamId)) && due.push(streamId)));
     if (due.length === 0) return undefined;
     // Neither a process nor a coordinator whose clock is ahead expires anything early.
-    const now = Math.min((await coordinator.stats()).now, this.#clock.now());
+    const now = Math.min(await nowOf(coordinator), this.#clock.now());
     if (!this.#trimming.clockTrust.check()) return 'skipped';
     await this.#inGroups(due, async (streams) => {
       for (const { streamId, config } of await this.#expire(streams, now)) {

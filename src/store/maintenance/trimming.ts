@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
+import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
@@ -195,7 +196,7 @@ export class Trimming {
   async #canJudgeAge(): Promise<boolean> {
     const { coordinator, clock } = this.#host;
     const isTrusted = this.clockTrust.check();
-    const { now } = await coordinator.stats();
+    const now = await nowOf(coordinator);
     return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;
   }
 }

@@ -20,6 +20,8 @@ const SECOND = 1_000;
 export type StreamLags = readonly [string, readonly ConsumerOffset[]];
 
 export interface LagSource {
+  /** Changes whenever a lag may have; `undefined` if that is not known. */
+  revision?(): Promise<string | undefined>;
   /** Every stream that has consumers. */
   all(): AsyncIterable<StreamLags>;
   /** Some streams that memory answers for. */
@@ -41,6 +43,8 @@ export class LagGauge {
   #restsUntil = -Infinity;
   /** Milliseconds that the last complete survey took. */
   #duration = 0;
+  /** Of the last two complete surveys. The first at a revision may have seen this process's memory lag behind it. */
+  #revisions: readonly (string | undefined)[] = [undefined, undefined];
 
   constructor(source: LagSource, background: Background) {
     this.#source = source;
@@ -102,10 +106,14 @@ export class LagGauge {
     const usual = this.#duration;
     const lags: Lag[] = [];
     try {
-      for await (const stream of this.#source.all()) add(lags, stream);
-      this.#largest = keepLargest(lags);
+      const revision = this.#source.revision && (await this.#source.revision());
+      if (revision === undefined || this.#revisions.some((earlier) => earlier !== revision)) {
+        for await (const stream of this.#source.all()) add(lags, stream);
+        this.#largest = keepLargest(lags);
+        this.#duration = clock.monotonic() - begun;
+        this.#revisions = [this.#revisions[1], revision];
+      }
       this.#surveyedAt = startedAt;
-      this.#duration = clock.monotonic() - begun;
     } catch (error) {
       // An outage leaves the lags as they were, and their timestamp tells of it.
       this.#background.task('statistics').failed(error);

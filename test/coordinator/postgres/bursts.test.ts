@@ -1,0 +1,140 @@
+/** More calls than connections, and what failed commits leave in the server's log. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { after, before, describe, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
+import { ConnectionQueue } from '../../../src/coordinator/postgres/connection-queue.ts';
+import { Session } from '../../../src/coordinator/postgres/session.ts';
+import { open } from '../../../src/index.ts';
+import { postgres, type PostgresOptions } from '../../../src/postgres.ts';
+import { STREAM_CONFIG_DEFAULT } from '../../../src/record/stream-config.ts';
+import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
+import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { until } from '../../support/child-processes.ts';
+import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
+import { PostgresProxy } from '../../support/postgres-proxy.ts';
+import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { numbered } from '../../support/test-store.ts';
+
+const found = findPostgres();
+
+test('a writer keeps a connection for commits, and a lost one fails only calls that waited in silence', async () => {
+  const time = new SimulatedTime();
+  const queue = new ConnectionQueue({ maxConnections: 4, connectTimeout: 100 }, true, time);
+  await Promise.all(numbered(3).map(() => queue.enter('usual')));
+  const early = queue.enter('usual');
+  await queue.enter('urgent');
+  time.advance(1_000);
+  queue.answered();
+  queue.lost(new Error('one connection'));
+  time.advance(100);
+  const late = queue.enter('usual');
+  queue.lost(new Error('the server'));
+  await assert.rejects(early, /the server/);
+  queue.leave('usual');
+  await late;
+});
+
+describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && found.missing }, () => {
+  let server: PostgresServer;
+  before(async () => {
+    if ('bin' in found) server = await PostgresServer.start(found.bin);
+  });
+  after(() => server.stop());
+  const openWith = async (t: TestContext, options: PostgresOptions): Promise<Coordinator> => {
+    const coordinator = await openOn(server, { schema: newSchema(), maxConnections: 1, ...options });
+    atEnd(t, () => coordinator.close());
+    return coordinator;
+  };
+
+  test('calls wait for a connection beyond connectTimeout, and a commit overtakes them', async (t) => {
+    const schema = newSchema();
+    const coordinator = await openWith(t, { schema, connectTimeout: 2_000, lockTimeout: 120_000 });
+    const streamId = await makeStream(coordinator, 's');
+    const holder = await server.connect();
+    await holder.query(`BEGIN; LOCK ${schema}.streams`);
+    const reads = Promise.all(numbered(50).map(() => coordinator.streamTotals(streamId)));
+    const commit = commitRuns(coordinator, [sampleRun(streamId, 0, 1)]);
+    await sleep(2_100);
+    await Promise.all([holder.end(), commit]);
+    assert.ok((await reads).filter(({ nextOffset }) => nextOffset === 0).length <= 2);
+  });
+
+  test('a silent server fails a long queue after a few attempts', async (t) => {
+    const [proxy, schema] = [new PostgresProxy(server.options.port), newSchema()];
+    await proxy.listen();
+    atEnd(t, () => proxy.close());
+    const coordinator = await openWith(t, { schema, port: proxy.port, connectTimeout: 2_000 });
+    proxy.plan(({ type }) => (type === 'start' ? 'silence' : 'cutBefore'));
+    const calls = numbered(2_000).flatMap((name) => [makeStream(coordinator, name), coordinator.findStream(name)]);
+    await Promise.all(calls.map((call) => assert.rejects(call, { code: 'ERR_MILLRACE_UNAVAILABLE' })));
+    assert.ok(proxy.count < 8);
+    proxy.plan(() => 'pass');
+    assert.equal(await makeStream(coordinator, 's'), 1);
+  });
+
+  test('creations share transactions, each name is created once, and a refused one fails alone', async (t) => {
+    const schema = newSchema();
+    const [one, other] = [await openWith(t, { schema }), await openWith(t, { schema })];
+    const { mock } = t.mock.method(Session.prototype, 'commit');
+    const made = await Promise.all(
+      numbered(300).flatMap((name) => [one, one, other].map((each) => each.createStream(name, STREAM_CONFIG_DEFAULT))),
+    );
+    assert.ok(mock.callCount() <= 5);
+    assert.equal(made.filter(({ created }) => created).length, 300);
+    assert.equal(new Set(made.map(({ stream }) => `${stream.streamId} ${stream.name}`)).size, 300);
+    await server.script(`ALTER TABLE ${schema}.streams ADD CHECK (name <> 'banned')`);
+    const mixed = Promise.allSettled(['a', 'banned', 'b', '\0', 'c'].map((name) => makeStream(one, name)));
+    await one.close();
+    assert.deepEqual(
+      (await mixed).map((result) => 'value' in result && result.value),
+      [301, false, 302, false, 303],
+    );
+    assert.deepEqual(await other.verify(), []);
+  });
+
+  test('no timeout, cancellation, deadlock, termination or constraint puts an inline record into the log', async (t) => {
+    const [schema, directory] = [newSchema(), temporaryDirectory()];
+    atEnd(t, () => directory.remove());
+    const connectionString = 'postgresql:///?options=-cdeadlock_timeout%3D1h';
+    const coordinator = postgres({ ...server.options, connectionString, schema, idleTransactionTimeout: 2_000 });
+    const store = await open({
+      wal: false,
+      objects: directory.path,
+      diskless: { inline: true },
+      compaction: false,
+      coordinator,
+    });
+    atEnd(t, () => store.close().catch(() => undefined));
+    const stream = await store.stream('s');
+    const secret = randomBytes(24);
+    const holder = await server.connect();
+    await holder.query(
+      `SET deadlock_timeout = 10; BEGIN; LOCK ${schema}.inline_objects IN SHARE MODE; SAVEPOINT locked`,
+    );
+    const appended = stream.append(secret);
+    const causes = {
+      'lock timeout': 'SELECT',
+      'user request': 'SELECT pg_cancel_backend(pid) FROM pg_locks WHERE NOT granted',
+      'deadlock detected': `SELECT FROM ${schema}.streams FOR UPDATE`,
+      'administrator command': 'SELECT pg_terminate_backend(pid) FROM pg_locks WHERE NOT granted',
+    };
+    for (const [message, statement] of Object.entries(causes)) {
+      await until(message, async () => {
+        await holder.query(statement).catch(() => undefined);
+        await holder.query('ROLLBACK TO locked');
+        return server.log.includes(message);
+      });
+    }
+    await holder.end();
+    assert.equal(await appended, 0);
+    await server.script(`ALTER TABLE ${schema}.inline_objects ADD CHECK (false) NOT VALID`);
+    await assert.rejects(stream.append(secret), { code: 'ERR_MILLRACE_REFUSED' });
+    assert.match(server.log, /Failing row contains.*\\x/);
+    const shifted = [0, 1, 2].map((from) => secret.toString('base64', from, from + 9));
+    for (const form of [...shifted, secret.toString('hex', 0, 8)]) assert.ok(!server.log.includes(form));
+  });
+});
