@@ -1,0 +1,64 @@
+/** `serve --replica` and `restore --at`. */
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test, type TestContext } from 'node:test';
+import { backups } from '../../src/index.ts';
+import { atEnd } from '../support/at-end.ts';
+import { until } from '../support/child-processes.ts';
+import { StoreFolder, texts } from '../support/test-store.ts';
+import { CliHost, type CliProcess, finished, nextLines, startCli } from './cli-process.ts';
+
+const host = new CliHost();
+after(() => host.end());
+
+/** Starts a server, and appends a record through it. */
+async function serveAndAppend(t: TestContext, value: string, ...args: readonly string[]): Promise<CliProcess> {
+  const server = startCli('serve', ...args, '--host', '127.0.0.1', '--port', '0', '--json');
+  atEnd(t, () => server.kill('SIGKILL'));
+  const [line = ''] = await nextLines(server, 1);
+  const { code, stderr } = await host.run(['ingest', (JSON.parse(line) as { url: string }).url, 'orders'], value);
+  assert.equal(code, 0, stderr);
+  return server;
+}
+
+test('a server that has lost its disk goes on from its replica, and a restore goes back in time', async (t) => {
+  const folder = new StoreFolder(t);
+  const target = join(folder.parent, 'replica');
+  const first = await serveAndAppend(t, 'before', folder.dir, '--replica', target, '--replica-interval', '100ms');
+  await until('the record is replicated', async () => (await backups(target)).at(-1)?.records === 1);
+  first.kill('SIGKILL');
+  await finished(first);
+  rmSync(folder.dir, { recursive: true });
+  const lostAt = new Date().toISOString();
+
+  const second = await serveAndAppend(t, 'after', folder.dir, '--replica', target, '--replica-interval', '1h');
+  second.kill('SIGTERM');
+  assert.match((await finished(second)).stderr, /restored point \d+ of the replica/);
+
+  const restored = async (name: string, ...flags: readonly string[]): Promise<unknown> => {
+    const dir = join(folder.parent, name);
+    const { code, stderr } = await host.run(['restore', target, dir, ...flags]);
+    assert.equal(code, 0, stderr);
+    return texts((await (await folder.open({ dir, wal: {} })).stream('orders')).read());
+  };
+  assert.deepEqual(await restored('latest'), ['before', 'after']);
+  assert.deepEqual(await restored('earlier', '--at', lostAt), ['before']);
+  const tooEarly = await host.run(['restore', target, join(folder.parent, 'none'), '--at', '2001-01-01', '--json']);
+  assert.match(tooEarly.stderr, /ERR_MILLRACE_BACKUP_NOT_FOUND/);
+});
+
+test('wrong uses of --replica and --at are explained', async (t) => {
+  const { dir, parent } = new StoreFolder(t);
+  const target = join(parent, 'replica');
+  const refused = async (message: RegExp, ...args: readonly string[]): Promise<void> => {
+    const { code, stderr } = await host.run(args);
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, message);
+  };
+  await refused(/require --replica/, 'serve', dir, '--replica-retain', '1h');
+  await refused(/--replica must not be used with/, 'serve', dir, '--replica', target, '--read-only');
+  await refused(/interval/, 'serve', dir, '--replica', target, '--replica-interval', '0s');
+  await refused(/cannot be used with/, 'restore', target, dir, '--at', '2026-01-01', '--backup', '1');
+  await refused(/--at/, 'restore', target, dir, '--at', 'teatime');
+});
