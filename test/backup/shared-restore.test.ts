@@ -175,6 +175,21 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     assert.deepEqual([await subject.fetch('g'), await subject.commit('g', 6), await subject.fetch('g')], [4, 0, 6]);
   });
 
+  test('keeps what a replica has only as frames of the WAL, and stays out of its target', async (t) => {
+    const move = new Move(t);
+    const local = await move.folder.open({ replica: { target: move.target } });
+    const [feed, orders] = [await local.feed('all', { prefix: '' }), await local.stream('orders')];
+    await orders.publisher('gateway').append(7, 'unflushed');
+    for (const read of [feed, orders]) await read.storeOffset('reader', 0, { durable: true });
+    await local.replicated();
+    assert.deepEqual(await local.objects(), []);
+    await assert.rejects(move.restore({ objects: move.target }), OCCUPIED);
+    await move.interrupt();
+    await move.restore();
+    assert.equal(readdirSync(join(move.objects, 'segments')).length, 1);
+    await move.openAs(local);
+  });
+
   test('leaves out a feed that was still being declared, and the schema version that it would need', async (t) => {
     const move = new Move(t);
     const local = await move.folder.open();
@@ -293,7 +308,8 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     const move = new Move(t);
     const local = await move.fill();
     const { user, password, database: name } = database.options;
-    const url = `postgresql://${user}:${encodeURIComponent(password)}@127.0.0.1:${proxy.port}/${name}?schema=${move.schema}`;
+    const login = `${user}:${encodeURIComponent(password)}`;
+    const url = `postgresql://${login}@127.0.0.1:${proxy.port}/${name}?schema=${move.schema}`;
     const place = ['--coordinator', url, '--objects', move.objects];
     const child = startCli('restore', move.target, ...place);
     proxy.plan(({ text }) => (text.includes('pg_current_xact_id') && child.kill('SIGKILL') ? 'cutAfter' : 'pass'));

@@ -5,7 +5,7 @@
 import type { BackupPlace } from '../../backup/catalogue.ts';
 import { type CopyOptions, copyAll } from '../../backup/copier.ts';
 import { checksumText, type CopyJob } from '../../backup/copy-job.ts';
-import { type BackupHead, SEGMENT_PREFIX } from '../../backup/format.ts';
+import { BACKUP_PREFIX, type BackupHead, SEGMENT_PREFIX } from '../../backup/format.ts';
 import { required } from '../../base/assert.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import { agree } from '../../base/facts.ts';
@@ -28,6 +28,9 @@ import { isSegmentOf } from '../ownership/segment-origin.ts';
 import { CopyPool } from '../threads/pool.ts';
 import type { ReadPoint } from './read-point.ts';
 import { makeShared } from './shared-state.ts';
+
+/** What a stream or a run counts in the progress: about what its row takes on the way to the database. */
+const ROW_BYTES = 300;
 
 export interface SharedRestore extends Pick<ReadPoint, 'through'> {
   /** Has every segment of `state`. */
@@ -67,7 +70,8 @@ async function fill(
   const { signal, progress } = restore.options;
   const storeId = begun?.storeId ?? (sameStore ? head.storeId : systemRandom.bytes(STORE_ID_BYTES));
   const present = await findPresent(into, begun);
-  const total = state.committedBytes + head.imageBytes;
+  const rowBytes = ROW_BYTES * (1 + state.streams.size + state.runs.count);
+  const total = state.committedBytes + rowBytes;
   const tell = (leftBytes: number): void => {
     progress?.(total - leftBytes, total);
     throwIfAborted(signal);
@@ -75,8 +79,8 @@ async function fill(
   tell(total);
   const store = { storeId, state, tracking: await makeShared(state, place.objects, head.storeId, signal) };
   await claim(into, restore.objects, await service.begin(store));
-  await copyObjects(restore, into, storeId, present, (done, all) => tell(all - done + head.imageBytes));
-  await service.finish(store, (share) => tell(Math.ceil((1 - share) * head.imageBytes)));
+  await copyObjects(restore, into, storeId, present, (done, all) => tell(all - done + rowBytes));
+  await service.finish(store, (share) => tell(Math.ceil((1 - share) * rowBytes)));
   // An earlier attempt may have been of another backup. What stays is left to the search for orphans.
   const unneeded = [...present.keys()].filter((key) => state.findObject(key)?.state !== 'committed');
   await into.delete(unneeded).catch(() => []);
@@ -86,6 +90,8 @@ async function fill(
 
 /** What an earlier attempt has copied, by key. Throws if the location has any other segment. */
 async function findPresent(into: ObjectStore, begun: UnfinishedStore | undefined): Promise<Map<string, ObjectEntry>> {
+  // A target need not have a segment yet, but its pruning would delete these.
+  for await (const { key } of into.list(BACKUP_PREFIX)) throw occupied(key);
   // The id is no proof: with `sameStore`, the segments of the original and of its backups bear it too.
   const latest = begun && (await surveyClaims(into, claimPrefix(begun.storeId), undefined)).latest;
   const ownId = begun && latest && agree(latest.owner, begun.identity) ? begun.storeId : undefined;
