@@ -11,6 +11,7 @@ import { dropContents } from './inline-rows.ts';
 import { Journals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
+import { writePinned } from './pinned-streams.ts';
 import type { Topic } from './revisions.ts';
 import type { Session } from './session.ts';
 import { type Changes, changesBetween, snapshotOf } from './snapshot.ts';
@@ -69,13 +70,18 @@ async function carryOut<Answer>(
   const after = await session.inSlices(snapshotOf(excerpt));
   const changes = await session.inSlices(changesBetween(before, after));
   await session.inSlices(checkLocks(excerpt, changes));
-  await writeChanges(session, tables, changes);
+  await writeChanges(
+    session,
+    tables,
+    loader.pins ? { ...changes, streams: { ...changes.streams, updated: [] } } : changes,
+  );
   await loader.alsoWrite?.();
   await dropContents(session, tables, objectNumbers);
   await journals.write(events);
+  if (loader.pins) await writePinned(loader, before.streams, changes.streams.updated);
   if (!renewsLease(excerpt.state, events))
     await keepTime(session, tables, excerpt.state.now, untouchedBy(events, changes));
-  if (!loader.defers) await session.flush();
+  if (!loader.defers && !loader.pins) await session.flush();
   return { answer, wrote: true };
 }
 

@@ -8,6 +8,7 @@ import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
 import { ALL_STREAMS, type Loader } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
+import { checkPinnable, hasGivenWay } from './pinned-streams.ts';
 import { isStorable } from './records.ts';
 import type { Span } from './window-query.ts';
 
@@ -63,31 +64,47 @@ export function giveUp(database: Database, jobId: number, token: string): Promis
   );
 }
 
+/** The first attempt pins the streams. Any other locks them, which always works but holds up their appends. */
 export function finish(database: Database, commit: CommitJob): Promise<JobAnswer> {
-  return change(
-    database,
-    (loader) => loadForFinish(loader, commit),
-    (state) => commitJobSliced(state, commit),
-  );
+  let attempts = 0;
+  const run = (): Promise<JobAnswer> =>
+    change(
+      database,
+      (loader) => loadForFinish(loader, commit, attempts++ === 0),
+      (state) => commitJobSliced(state, commit),
+    );
+  return run().catch((error: unknown) => {
+    if (attempts === 1 && hasGivenWay(error)) return run();
+    throw error;
+  });
 }
 
 /**
  * Of every stream with runs in the inputs, the list from the first of them to the last: their replacement has to
  * continue it. Runs of other objects in between stay as they are, and those objects are not locked.
  */
-async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJob): Promise<void> {
+async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJob, pins: boolean): Promise<void> {
   const { excerpt } = loader;
   const inputs = await inputsOf(loader, jobId);
   const streams = checkRange(range) ?? ALL_STREAMS;
   // Streams are locked first, and only then can no run of the inputs die any more: what was found before may be less.
-  await loader.lockStreams((await spansOf(loader, inputs, streams)).map(({ stream_id }) => stream_id));
-  await loader.loadLists(await spansOf(loader, inputs, streams));
-  const outputNumbers = numbersOf(outputs.map(({ key }) => key));
-  const held = excerpt.objectNumbers(({ stream_id, first_offset, end_offset }) => {
-    const { firstOffset } = excerpt.state.stream(stream_id);
-    return end_offset <= firstOffset && first_offset < firstOffset;
-  });
-  await loader.lockObjects([...inputs, ...outputNumbers, ...held]);
+  const streamIds = (await spansOf(loader, inputs, streams)).map(({ stream_id }) => stream_id);
+  const objects = [...inputs, ...numbersOf(outputs.map(({ key }) => key))];
+  if (pins) {
+    await loader.pinStreams(streamIds);
+    checkPinnable(excerpt.state);
+    // Before the lists: only these locks keep out another job that has, or had, the same inputs.
+    await loader.lockObjects(objects);
+    await loader.loadLists(await spansOf(loader, inputs, streams));
+  } else {
+    await loader.lockStreams(streamIds);
+    await loader.loadLists(await spansOf(loader, inputs, streams));
+    const held = excerpt.objectNumbers(({ stream_id, first_offset, end_offset }) => {
+      const { firstOffset } = excerpt.state.stream(stream_id);
+      return end_offset <= firstOffset && first_offset < firstOffset;
+    });
+    await loader.lockObjects([...objects, ...held]);
+  }
   await loader.lockJobs([jobId]);
   await loader.loadFinishedJobs([jobId]);
   await loader.readCounter('stream');

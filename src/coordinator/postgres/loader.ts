@@ -40,6 +40,8 @@ export class Loader {
   alsoWrite: (() => Promise<void>) | undefined;
   /** The command looks at the feeds that these locked streams are in, or are the indexes of. */
   feedStreams: readonly number[] = [];
+  /** Its streams are pinned, not locked. */
+  pins = false;
   /** How far down the order of locks this transaction is. */
   #rank = 0;
 
@@ -60,9 +62,28 @@ export class Loader {
   }
 
   /** Locks those of the streams that exist. */
-  async lockStreams(ids: Iterable<number>, skipsLocked: boolean = false): Promise<void> {
+  lockStreams(ids: Iterable<number>, skipsLocked: boolean = false): Promise<void> {
+    return this.#lockStreams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE');
+  }
+
+  /** As `lockStreams`, for a change that looks at no existing run. It does not wait for a pin. */
+  lockStreamEnds(ids: Iterable<number>): Promise<void> {
+    return this.#lockStreams(ids, 'FOR NO KEY UPDATE');
+  }
+
+  /** Keeps out `lockStreams`, but neither `lockStreamEnds` nor other pins: see `pinned-streams.ts`. */
+  async pinStreams(ids: readonly number[]): Promise<void> {
+    this.pins = true;
+    const text = `SELECT count(*) FROM (SELECT FROM ${this.tables.streams}
+      WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id FOR KEY SHARE) AS pinned`;
+    for (const part of partsOf(storable(ids))) await this.session.queue(text, [part]);
+    // Read afterwards, because this kind of lock need not return the newest version of a row.
+    await this.#lockStreams(ids, '');
+  }
+
+  async #lockStreams(ids: Iterable<number>, lock: string): Promise<void> {
     this.#enter(1);
-    await this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE', (record) => {
+    await this.#streams(ids, lock, (record) => {
       this.excerpt.addStream(record);
       this.excerpt.lockedStreams.add(record.stream_id);
     });

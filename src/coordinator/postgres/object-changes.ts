@@ -80,7 +80,7 @@ async function loadForCommit(
   loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;
   if (loader.defers) await loader.session.routine();
   loader.feedStreams = [...streamIds, ...otherStreamIds];
-  await loader.lockStreams(loader.feedStreams);
+  await (isPlain ? loader.lockStreamEnds(loader.feedStreams) : loader.lockStreams(loader.feedStreams));
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();
   for (const { streamId, nextOffset } of truncations) {

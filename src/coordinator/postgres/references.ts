@@ -27,7 +27,7 @@ export async function keepOffsets(
   const exists = await change(
     database,
     async (loader) => {
-      await loader.lockStreams([streamId]);
+      await loader.lockStreamEnds([streamId]);
       await loader.loadConsumers([streamId]);
       loader.feedStreams = [...loader.excerpt.state.feeds.keys()];
     },

@@ -8,13 +8,22 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   {
     name: 'row of a stream read without its lock',
     file: LOADER,
-    source: `await this.#streams(ids, skipsLocked ? 'FOR UPDATE SKIP LOCKED' : 'FOR UPDATE', (record) => {`,
+    source: `await this.#streams(ids, lock, (record) => {`,
     replacement: `await this.#streams(ids, '', (record) => {`,
     breaks: 'of processes that commit to a stream at once, each gets offsets of its own',
     caughtBy: test(
       CONCURRENCY,
       'all commit to the same streams, named in any order, and every record finds its offsets',
     ),
+    needs: 'postgres',
+  },
+  {
+    name: 'streams of a merge not pinned',
+    file: LOADER,
+    source: ' FOR KEY SHARE) AS pinned',
+    replacement: ') AS pinned',
+    breaks: 'no run dies between the loading and the commit of the job that replaces it',
+    caughtBy: test('coordinator/postgres/merge-locks', 'holds back a trim'),
     needs: 'postgres',
   },
   {
