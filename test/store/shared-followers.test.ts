@@ -36,9 +36,7 @@ function openerOf(t: TestContext): Opener {
 
 async function sharesQueries(t: TestContext): Promise<void> {
   const openShared = openerOf(t);
-  // Streams are created one after the other: on a busy machine the last of them waits seconds for a connection.
-  const patient = { connectTimeout: 240_000, lockTimeout: 240_000 };
-  const [writer, reader] = [await openShared(patient), await openShared(patient)];
+  const [writer, reader] = [await openShared(), await openShared()];
   const names = numbered(100, 'stream ');
   const written = await Promise.all(names.map((name) => writer.stream(name, { retention: { maxAge: 3_600_000 } })));
   const read = await Promise.all(names.map((name) => reader.stream(name)));
