@@ -5,6 +5,9 @@ import { join } from 'node:path';
 /** The checkout: two folders above `dist/test/golden`. */
 const FIXTURES: string = join(import.meta.dirname, '..', '..', '..', 'test', 'fixtures');
 
+/** A target, not a store. Its points have heads of version 2. */
+export const GOLDEN_REPLICA: string = join(FIXTURES, 'replica-2');
+
 /** A store has the highest version among its files. Those that need no later one are still written in this. */
 const FIRST_VERSION = 1;
 

@@ -6,8 +6,9 @@ import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { contentOfGolden } from './content.ts';
-import { goldenContentPath, goldenPath } from './fixtures.ts';
+import { GOLDEN_REPLICA, goldenContentPath, goldenPath } from './fixtures.ts';
 import { RECIPES } from './recipes.ts';
+import { makeReplica } from './replica-recipe.ts';
 
 for (const { name, version, holds, make } of RECIPES) {
   const dir = goldenPath(name, version);
@@ -24,5 +25,11 @@ for (const { name, version, holds, make } of RECIPES) {
   cpSync(made, dir, { recursive: true, filter: (path) => !/^(LOCK|RESERVE)/.test(basename(path)) });
   writeFileSync(goldenContentPath(name, version), `${JSON.stringify(content, undefined, 1)}\n`);
   console.log(`v${version}/${name}: ${holds}`);
+  scratch.remove();
+}
+
+if (!existsSync(GOLDEN_REPLICA)) {
+  const scratch = temporaryDirectory();
+  await makeReplica(GOLDEN_REPLICA, scratch.path);
   scratch.remove();
 }

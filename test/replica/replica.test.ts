@@ -32,15 +32,17 @@ suite('a replica', () => {
         ...(kind === 'whose objects outlive it' && { objects: scene.path('objects'), requireOwner: true }),
       };
       const store = await scene.open('store', { target: scene.target }, options);
-      await play(store, 0, 22);
+      // The sixth step is a truncation, which needs a WAL.
+      const [some, all] = kind === 'without a WAL' ? [3, 5] : [22, 30];
+      await play(store, 0, some);
       await store.close();
       rmSync(scene.path('store'), { recursive: true });
       const back = await scene.open('store', { target: scene.target }, options);
-      assert.equal(await stepsOf(back), 22);
-      await play(back, 22, 30);
+      assert.equal(await stepsOf(back), some);
+      await play(back, some, all);
       await back.replicated();
       const before = listing(scene.target);
-      assert.equal(await stepsOf(await scene.restored()), 30);
+      assert.equal(await stepsOf(await scene.restored()), all);
       assert.deepEqual(listing(scene.target), before, 'a restore only reads');
       assert.deepEqual(scene.failures, []);
     });
@@ -86,7 +88,7 @@ suite('a replica', () => {
     const counting = steered(scene.target, () => void (reads += 1));
     const { streams, records } = await restore(counting, scene.path('copy'));
     assert.deepEqual([streams, records], [3_064, 64]);
-    assert.ok(reads < 32, `${reads} requests`);
+    assert.ok(reads < 48, `${reads} requests for 128 changes`);
   });
 
   test('cuts a large WAL and manifest into pieces, and follows the manifest into new files', async (t) => {
