@@ -50,6 +50,7 @@ export const SUITES = {
     'read/overtaken-readers.',
     'read/reading-backwards.',
     'read/reading-from-gaps.',
+    'replica/',
     'server/',
     'store/attaching.',
     'store/config/geometry.',

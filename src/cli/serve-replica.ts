@@ -1,7 +1,5 @@
 /** `millrace serve --replica`. */
 import type { Command } from 'commander';
-import { messageOf } from '../base/any-error.ts';
-import { systemClock } from '../base/clock.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { silence } from '../errors/warnings.ts';
 import type { OpenOptions } from '../store/config/options.ts';
@@ -14,8 +12,6 @@ import { warnOfBareNumbers } from './bare-numbers.ts';
 import { asUsage, usageError } from './failure.ts';
 import { openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
-
-const NOTE_PAUSE = 60_000;
 
 export interface ReplicaFlags {
   readonly replica?: string;
@@ -67,16 +63,5 @@ export async function openReplicated(
   return openOrMake(options, report).catch((error: unknown) => {
     if (!isMillraceError(error) || error.details['replicaHasWal'] !== false) throw error;
     return openOrMake({ ...options, wal: false }, report);
-  });
-}
-
-/** A failure that lasts is noted once a minute. */
-export function noteReplica(store: Store, json: boolean): void {
-  let noted: { readonly code: unknown; readonly at: number } | undefined;
-  store.on('replicaFailed', (error) => {
-    const [code, at] = [isMillraceError(error) ? error.code : '', systemClock.monotonic()];
-    if (noted?.code === code && at - noted.at < NOTE_PAUSE) return;
-    noted = { code, at };
-    note(`the replica has failed, and is tried again: ${messageOf(error)}`, json);
   });
 }

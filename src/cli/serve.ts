@@ -14,7 +14,7 @@ import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
-import { noteReplica, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
+import { openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsGiven, objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
@@ -90,7 +90,6 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
     process.exitCode = 1;
   };
   store.on('failed', stopped);
-  noteReplica(store, json);
   // Lost commits emit no event unless a write meets them.
   const watch = setInterval(() => store.failure && stopped(store.failure), WATCH_INTERVAL);
   try {

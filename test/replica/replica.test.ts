@@ -142,6 +142,20 @@ suite('a replica', () => {
     assert.equal(await stepsOf(await scene.restored()), 60);
   });
 
+  test('piles nothing up in a target that refuses segments', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store');
+    await play(store, 0, 3, () => store.flush());
+    scene.steer = (call, key) => {
+      if (call === 'create' && key.startsWith('segments/')) throw new MillraceError('ERR_MILLRACE_REFUSED', 'no room');
+    };
+    await assert.rejects(store.replicated(), coded('ERR_MILLRACE_REFUSED'));
+    const before = listing(scene.target);
+    await assert.rejects(store.replicated(), coded('ERR_MILLRACE_REFUSED'));
+    assert.deepEqual(listing(scene.target), before);
+    scene.steer = undefined;
+  });
+
   test('keeps the segments of an upload under way, and no others', async (t) => {
     const scene = new Scene(t);
     const store = await scene.open('store', {}, { compaction: { deleteGrace: 0 } });

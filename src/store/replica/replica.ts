@@ -39,7 +39,8 @@ export class Replica {
   readonly #lineage: Lineage;
   readonly #background: Background;
   readonly #task: Task;
-  readonly #pool = new CopyPool();
+  /** One thread: each loads and compiles the S3 client for itself. */
+  readonly #pool = new CopyPool(1);
   readonly #ending = new AbortController();
   readonly #waiters = new Set<Waiter>();
   readonly #counters = { points: 0, sentBytes: 0 };
@@ -151,11 +152,11 @@ export class Replica {
     if (signal.aborted) await place.objects.close();
     throwIfAborted(signal);
     const parts = { source: this.#source, tenure: this.#tenure, lineage: this.#lineage, counters: this.#counters };
-    const shipper = this.#shipper ?? (await Shipper.open({ ...parts, place, retain, signal, runner: this.#pool }));
-    this.#shipper = undefined;
-    this.#shipped = await shipper.ship();
+    const shipping = { ...parts, place, retain, signal, runner: this.#pool };
+    if (this.#shipper?.isUsable !== true) this.#shipper = await Shipper.open(shipping, this.#shipper);
+    this.#shipped = await this.#shipper.ship();
     this.#counters.points += 1;
-    return (this.#shipper = shipper);
+    return this.#shipper;
   }
 
   #fail(cause: unknown, waiters: readonly Waiter[]): never {

@@ -48,6 +48,8 @@ export interface Shipping {
 }
 
 export class Shipper {
+  /** False once a point has failed. */
+  isUsable: boolean = true;
   readonly #shipping: Shipping;
   readonly #pruner: Pruner;
   #number: number;
@@ -69,17 +71,18 @@ export class Shipper {
     this.#latest = latest;
   }
 
-  static async open(shipping: Shipping): Promise<Shipper> {
+  static async open(shipping: Shipping, failed: Shipper | undefined): Promise<Shipper> {
     const { tenure, place, source, lineage } = shipping;
     const survey = await tenure.enter(place, source.storeId, lineage);
     const shipper = new Shipper(shipping, survey);
-    await shipper.#takeStock();
+    await shipper.#takeStock(failed && failed.#manifest);
     return shipper;
   }
 
   /** Writes a point of the store as it is now. */
   async ship(): Promise<{ readonly number: number; readonly revision: string }> {
     const { source } = this.#shipping;
+    this.isUsable = false;
     // First, so that an outage costs no copy and keeps no segment from being deleted.
     await this.#checkTarget();
     const { pinned } = source.collector;
@@ -88,6 +91,7 @@ export class Shipper {
         for (const { key } of segments) if (!this.#present.has(key)) pinned.add(key);
       });
       const manifest = await sendManifest(source, instant.manifest, this.#manifest, this.#put);
+      this.#manifest = manifest;
       await this.#sendSegments(instant.segments);
       await sideBySide([...instant.contents], (entry) => this.#put(...entry), PIECES_AT_ONCE);
       return { number: await this.#commit(instant, manifest), revision: instant.revision };
@@ -107,17 +111,19 @@ export class Shipper {
     await place.objects.delete(this.#formerTerms);
   }
 
-  async #takeStock(): Promise<void> {
+  /** `sent`: by an attempt that failed. A failure that lasts must not send the manifest again and again. */
+  async #takeStock(sent: SentManifest | undefined): Promise<void> {
     const target = this.#shipping.place.objects;
     const latest = this.#latest;
     const pieces = new Map<string, ObjectEntry>();
     for await (const entry of target.list(PIECE_PREFIX)) pieces.set(entry.key, entry);
     this.#present = new Set(pieces.keys());
     const point = latest && (await loadPoint(target, latest).catch(unlessCorrupt));
-    const found = point && [...point.snapshot, ...point.log].map((piece) => pieces.get(pieceKey(piece)));
-    if (found?.includes(undefined) === false) this.#manifest = point;
+    const entriesOf = ({ snapshot, log }: SentManifest): (ObjectEntry | undefined)[] =>
+      [...snapshot, ...log].map((piece) => pieces.get(pieceKey(piece)));
+    this.#manifest = [sent, point].find((each) => each !== undefined && !entriesOf(each).includes(undefined));
     // By the target's clock. A point's pieces of the manifest are sent ahead of its segments.
-    const vouchedUntil = found?.at(-1)?.modifiedAt ?? -Infinity;
+    const vouchedUntil = (point && entriesOf(point).at(-1)?.modifiedAt) ?? -Infinity;
     for await (const { key, bytes, modifiedAt } of target.list(SEGMENT_PREFIX)) {
       this.#present.add(key);
       if (modifiedAt >= vouchedUntil) this.#unvouched.set(key, bytes);
@@ -185,8 +191,8 @@ export class Shipper {
     this.#latest = head;
     this.#previous = head.point;
     this.#present = needed;
-    this.#manifest = manifest;
     this.#fillings = fillings;
+    this.isUsable = true;
     return this.#number++;
   }
 }

@@ -117,7 +117,11 @@ export class WorkerPool implements JobRunner, CompactionRunner {
 
 /** Threads that write segments for as long as a backup or a restore takes. */
 export class CopyPool implements CopyRunner, JobRunner {
-  readonly #copies: WorkerGroup = new WorkerGroup(COPY_THREADS, COPIES_PER_THREAD);
+  readonly #copies: WorkerGroup;
+
+  constructor(threads: number = COPY_THREADS) {
+    this.#copies = new WorkerGroup(threads, COPIES_PER_THREAD);
+  }
 
   async copy(job: CopyJob): Promise<CopiedSegment> {
     if (!this.#copies.hasThreads) requireDescriptors();
