@@ -65,14 +65,16 @@ function dropUnfinishedFeeds(state: State): void {
 }
 
 function* stepsOf(state: State): Generator<Step> {
-  let [step, bytes]: [Step, number] = [new Map(), 0];
+  let step: Step = new Map();
+  let bytes = 0;
   for (const stream of state.streams.values()) {
     const runs = findTrackingRuns(state, stream);
     if (runs.length > 0) step.set(stream, runs);
     for (const { trackingBytes } of runs) bytes += RUN_BYTES + trackingBytes;
     if (bytes < STEP_BYTES) continue;
     yield step;
-    [step, bytes] = [new Map(), 0];
+    step = new Map();
+    bytes = 0;
   }
   yield step;
 }
