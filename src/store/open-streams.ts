@@ -36,6 +36,8 @@ const CONFIGS_AT_ONCE = 8_192;
 /** Milliseconds that a deletion waits for earlier calls on its stream. */
 const DELETION_PATIENCE = 1_000;
 
+const EMPTY = { firstOffset: 0, nextOffset: 0, epoch: 0 };
+
 type Parts = Pick<
   StoreParts,
   'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings' | 'background'
@@ -334,6 +336,7 @@ export class OpenStreams {
     if (description === undefined && writer !== undefined && config !== undefined) {
       const { stream, created } = await coordinator.createStream(name, config);
       if (created && this.#parts.wal !== undefined) return this.#makeEmpty(stream);
+      if (created && shared && known === undefined) return this.#make(stream, EMPTY);
       description = stream;
     }
     if (description === undefined) {
@@ -366,17 +369,12 @@ export class OpenStreams {
   /** A stream that its only writer has just created has nothing to look up. */
   #makeEmpty(description: StreamDescription): OpenStream {
     this.#context.configured(description);
-    const open = new OpenStream(
-      description,
-      { firstOffset: 0, nextOffset: 0, epoch: 0 },
-      this.#context,
-      this.#refusals,
-    );
+    const open = new OpenStream(description, EMPTY, this.#context, this.#refusals);
     this.#streams.add(open);
     return open;
   }
 
-  async #make(description: StreamDescription): Promise<OpenStream> {
+  async #make(description: StreamDescription, stored?: typeof EMPTY): Promise<OpenStream> {
     const { coordinator, writer, recovered } = this.#parts;
     const { streamId } = description;
     this.#displace(description);
@@ -385,7 +383,7 @@ export class OpenStreams {
     // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
     const found = recovered.get(streamId);
     const unflushedEnd = found?.nextOffset ?? writer?.lane.memtable.durableNextOffset(streamId, Infinity);
-    const { firstOffset, nextOffset, epoch } = await coordinator.findRuns(streamId, 0, ONE_RUN);
+    const { firstOffset, nextOffset, epoch } = stored ?? (await coordinator.findRuns(streamId, 0, ONE_RUN));
     writer?.memoryOf(streamId).memtable.trim(streamId, firstOffset);
     const range = { firstOffset, nextOffset: unflushedEnd ?? nextOffset, epoch: Math.max(epoch, found?.epoch ?? 0) };
     const open = new OpenStream(description, range, this.#context, this.#refusals);

@@ -12,6 +12,13 @@ interface Waiter {
   readonly since: number;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
+  next?: Waiter;
+}
+
+/** A linked list: taking the first of a long array or set costs its length. */
+interface Line {
+  first?: Waiter | undefined;
+  last?: Waiter;
 }
 
 /** From this many connections on, a writer keeps one for urgent calls. */
@@ -21,7 +28,7 @@ export class ConnectionQueue {
   readonly #clock: Clock;
   readonly #patience: number;
   readonly #limits: Readonly<Record<Priority, number>>;
-  readonly #waiting: Readonly<Record<Priority, Set<Waiter>>> = { urgent: new Set(), usual: new Set() };
+  readonly #waiting: Readonly<Record<Priority, Line>> = { urgent: {}, usual: {} };
   readonly #held: Record<Priority, number> = { urgent: 0, usual: 0 };
   #answeredAt = -Infinity;
 
@@ -36,7 +43,10 @@ export class ConnectionQueue {
   /** Resolves when the pool has a connection for the caller, or room for a new one. */
   enter(priority: Priority): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#waiting[priority].add({ since: this.#clock.monotonic(), resolve, reject });
+      const [line, waiter] = [this.#waiting[priority], { since: this.#clock.monotonic(), resolve, reject }];
+      if (line.last !== undefined) line.last.next = waiter;
+      line.first ??= waiter;
+      line.last = waiter;
       this.#admit();
     });
   }
@@ -55,23 +65,19 @@ export class ConnectionQueue {
   lost(error: unknown): void {
     const before = this.#clock.monotonic() - this.#patience;
     if (this.#answeredAt > before) return;
-    for (const waiting of Object.values(this.#waiting)) {
-      for (const waiter of waiting) {
-        if (waiter.since > before) break;
-        waiting.delete(waiter);
-        waiter.reject(error);
-      }
+    for (const line of Object.values(this.#waiting)) {
+      for (; line.first !== undefined && line.first.since <= before; line.first = line.first.next)
+        line.first.reject(error);
     }
   }
 
   #admit(): void {
     const [held, limits] = [this.#held, this.#limits];
     for (const priority of ['urgent', 'usual'] as const) {
-      for (const waiter of this.#waiting[priority]) {
+      for (const line = this.#waiting[priority]; line.first !== undefined; line.first = line.first.next) {
         if (held[priority] >= limits[priority] || held.urgent + held.usual >= limits.urgent) break;
         held[priority] += 1;
-        this.#waiting[priority].delete(waiter);
-        waiter.resolve();
+        line.first.resolve();
       }
     }
   }

@@ -6,11 +6,16 @@ import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
 import { postgresError } from '../../../src/coordinator/postgres/postgres-errors.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
+import { open as openStore } from '../../../src/index.ts';
+import { postgres as describePostgres } from '../../../src/postgres.ts';
 import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
+import { atEnd } from '../../support/at-end.ts';
 import { findPgBouncer, startPgBouncer, type PgBouncer } from '../../support/pgbouncer.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { collect, numbered } from '../../support/test-store.ts';
 
 const postgres = findPostgres();
 const noPooler = findPgBouncer() === undefined && 'PgBouncer is not installed: run scripts/install-services';
@@ -60,6 +65,30 @@ describe('PostgreSQL coordinator behind PgBouncer', { skip }, () => {
     schema = newSchema();
   });
   afterEach(() => Promise.all(opened.splice(0).map((coordinator) => coordinator.close())));
+
+  test('inline commits of two writers share one server connection, and leave no bytes in it', async (t) => {
+    const directory = temporaryDirectory();
+    atEnd(t, () => directory.remove());
+    const options = { ...server.options, port: strict.port, database: 'single' };
+    const write = async (name: string): Promise<void> => {
+      const coordinator = describePostgres({ ...options, schema });
+      const store = await openStore({ wal: false, objects: directory.path, diskless: { inline: true }, coordinator });
+      atEnd(t, () => store.close());
+      const stream = await store.stream(name);
+      for (const value of numbered(10, name)) await stream.append(value);
+      assert.deepEqual(
+        (await collect(stream.read())).map(({ value }) => String(value)),
+        numbered(10, name),
+      );
+    };
+    await Promise.all(['a', 'b'].map(write));
+    const client = new pg.Client(options);
+    await client.connect();
+    const { rows } = await client
+      .query(`SELECT current_setting('millrace.attachment') AS kept`)
+      .finally(() => client.end());
+    assert.deepEqual(rows, [{ kept: '' }]);
+  });
 
   for (const database of ['transaction', 'session']) {
     for (const treatment of ['refuses', 'drops']) {
