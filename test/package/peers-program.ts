@@ -43,12 +43,18 @@ async function tour({ open }: typeof Millrace, options: SharedOptions, valueByte
   await store.close();
 }
 
-export function usePostgres(
+export async function usePostgres(
   library: typeof Millrace,
   { postgres }: typeof Postgres,
   options: Options<typeof Postgres.postgres>,
 ): Promise<void> {
-  return tour(library, { objects: 'objects', coordinator: postgres(options) }, 100);
+  const place = { objects: 'objects', coordinator: postgres(options) };
+  await tour(library, place, 100);
+  // An inline commit writes some of the driver's messages itself.
+  const store = await library.open({ ...place, wal: false, diskless: { inline: true } });
+  const stream = await store.stream('inline');
+  assert.deepEqual([await stream.append('a'), await stream.append('b')], [0, 1]);
+  await store.close();
 }
 
 /** The merged segment takes a multipart upload. */

@@ -29,7 +29,8 @@ const RULES = {
       const readable = `FROM ${runs} AS run WHERE ${IS_READABLE} AND run.records > 0`;
       return `CASE WHEN ${MAX_AGE} IS NULL OR first_timestamp <= $1 THEN first_timestamp + ${MAX_AGE} ELSE least(
         (SELECT min(first_timestamp) ${readable} AND first_timestamp > $1),
-        (SELECT first_timestamp ${readable} AND first_timestamp <= $1 ORDER BY end_offset, position LIMIT 1) + ${MAX_AGE}
+        (SELECT first_timestamp ${readable} AND first_timestamp <= $1
+          ORDER BY end_offset, position LIMIT 1) + ${MAX_AGE}
       ) END`;
     },
   },
