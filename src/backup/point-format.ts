@@ -75,7 +75,7 @@ export function encodePoint(value: Point): Uint8Array {
 }
 
 /** `body`: what follows the head. Throws `ERR_MILLRACE_MANIFEST_CORRUPT`. */
-export function decodePoint(head: BackupHead, body: Uint8Array): Point {
+function decodePoint(head: BackupHead, body: Uint8Array): Point {
   const key = backupKey(head.number);
   if (checksumOf(body) !== head.point) throw backupCorrupt(key, BACKUP_HEAD_BYTES, 'invalid checksum');
   try {

@@ -53,7 +53,7 @@ export async function openReplicated(
   made: () => void,
   json: boolean,
 ): Promise<Store> {
-  for (const code of ['MILLRACE_REPLICA_BEHIND', 'MILLRACE_REPLICA_RETAINS'] as const)
+  for (const code of ['MILLRACE_REPLICA_BEHIND', 'MILLRACE_REPLICA_EMPTY', 'MILLRACE_REPLICA_RETAINS'] as const)
     silence(code, (message) => note(message, json));
   const report = (store: Store): void => {
     const restored = store.stats().replica?.restored;

@@ -50,6 +50,8 @@ type WarningCode =
   | 'MILLRACE_PRELOAD_SKIPPED'
   /** A [replica](replica.md) cannot be reached and nothing listens to failures, or it lacks changes at `close()`. */
   | 'MILLRACE_REPLICA_BEHIND'
+  /** A store that has had a [replica](replica.md) found its target empty, and begins a new one. */
+  | 'MILLRACE_REPLICA_EMPTY'
   /** A [replica](replica.md) keeps deleted records for longer than a stream's `deletionDeadline`. */
   | 'MILLRACE_REPLICA_RETAINS'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */

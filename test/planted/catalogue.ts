@@ -13,6 +13,7 @@ import { OBJECT_BUGS } from './bugs/objects.ts';
 import { OWNERSHIP_BUGS } from './bugs/ownership.ts';
 import { POSTGRES_BUGS } from './bugs/postgres.ts';
 import { PUBLISHER_BUGS } from './bugs/publishers.ts';
+import { REPLICA_BUGS } from './bugs/replica.ts';
 import { RESERVE_BUGS } from './bugs/reserve.ts';
 import { RING_BUGS } from './bugs/ring.ts';
 import { SEGMENT_BUGS } from './bugs/segment.ts';
@@ -37,6 +38,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...EMPTIED_BUGS,
   ...OWNERSHIP_BUGS,
   ...FENCING_BUGS,
+  ...REPLICA_BUGS,
   ...RESERVE_BUGS,
   ...BATCH_BUGS,
   ...FEED_BUGS,

@@ -186,6 +186,10 @@ suite('a replica', () => {
     rmSync(scene.target, { recursive: true });
     await store.stream('s');
     await assert.rejects(store.replicated(), coded('ERR_MILLRACE_BACKUP_NOT_FOUND', 'no longer'));
+    await store.close();
+    const warnings = t.mock.method(process, 'emitWarning', () => undefined);
+    await (await scene.open('store', { target: scene.target })).replicated();
+    assert.match(JSON.stringify(warnings.mock.calls.map((call) => call.arguments)), /MILLRACE_REPLICA_EMPTY/);
   });
 
   test('prunes across reopenings, and restores each time that it retains', async (t) => {

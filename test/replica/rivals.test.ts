@@ -87,6 +87,25 @@ suite('the history of a replica', () => {
     assert.deepEqual(await scene.history(), [36]);
   });
 
+  test('outlasts a clock that jumps ahead', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', { retain: HOUR });
+    await play(store, 0, 2, () => store.replicated());
+    scene.jump = 2 * HOUR;
+    await play(store, 2, 3, () => store.replicated());
+    assert.equal((await backups(scene.target)).length, 4);
+  });
+
+  test('prunes nothing of a store that has put its objects into the target', async (t) => {
+    const scene = new Scene(t);
+    await (await scene.open('store')).close();
+    await assert.rejects(scene.restored({ objects: scene.target }), coded('ERR_MILLRACE_OBJECT_EXISTS'));
+    const other = await scene.folder.open({ dir: scene.path('other'), objects: scene.target });
+    await play(other, 0, 1, () => other.flush());
+    await assert.rejects((await scene.open('store', { retain: 0 })).replicated(), FOREIGN);
+    assert.equal(await stepsOf(other), 1);
+  });
+
   test('is never mixed with another store, its objects, or backups', async (t) => {
     const scene = new Scene(t);
     const store = await scene.open('store', {}, { objects: scene.path('objects') });

@@ -27,10 +27,15 @@ export class Scene {
   steer: Steer | undefined;
   /** How far the stores' clock is ahead. */
   skew: number = 0;
+  /** The same of their wall clock alone. */
+  jump: number = 0;
   #restored = 0;
 
   constructor(t: TestContext) {
-    const clock = { now: () => systemClock.now() + this.skew, monotonic: () => systemClock.monotonic() + this.skew };
+    const clock = {
+      now: () => systemClock.now() + this.skew + this.jump,
+      monotonic: () => systemClock.monotonic() + this.skew,
+    };
     this.folder = new StoreFolder(t, { ...systemEnvironment, clock });
     this.target = this.path('target');
   }

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import type { BackupPlace } from '../../backup/catalogue.ts';
 import { type CopyOptions, copyAll } from '../../backup/copier.ts';
 import { checksumText, type CopyJob } from '../../backup/copy-job.ts';
-import { SEGMENT_PREFIX } from '../../backup/format.ts';
+import { SEGMENT_PREFIX, TERM_PREFIX } from '../../backup/format.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { fileIdentity, NodeFileSystem } from '../../base/node-file-system.ts';
@@ -34,6 +34,7 @@ import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.t
 import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
 import { listClaims } from '../ownership/claim-objects.ts';
 import { locationOf } from '../ownership/claim-rules.ts';
+import { mayBeRefusal } from '../ownership/ownership.ts';
 import { STORE_FILE, writeIdentity } from '../directory/identity.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../directory/lock.ts';
 import {
@@ -262,6 +263,7 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
   const into = new GuardedObjectStore(await component.open(), { fence: filling.fence });
   const pool = new CopyPool();
   try {
+    await refuseReplica(into);
     const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);
     // A location without segments may still have a claim of the store that this one replaces.
     // One that cannot be listed is left to a takeover.
@@ -304,6 +306,18 @@ async function presentObjects(
   }
   await into.delete(stale);
   return present;
+}
+
+/** Its target need not have a segment yet, but its pruning would delete these. */
+async function refuseReplica(into: ObjectStore): Promise<void> {
+  let term: string | undefined;
+  try {
+    for await (const { key } of into.list(TERM_PREFIX)) term = key;
+  } catch (error) {
+    // A location that lists only segments holds no replica.
+    if (!mayBeRefusal(error)) throw error;
+  }
+  if (term !== undefined) throw occupied(term);
 }
 
 /** Those that the state names. Others stay, as orphans: they may hold records that the replica never got. */

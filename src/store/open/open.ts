@@ -38,7 +38,7 @@ import {
   withLockedDirectory,
   withReadOnlyDirectory,
 } from './open-directory.ts';
-import { openManifest } from './open-manifest.ts';
+import { type OpenedManifest, openManifest } from './open-manifest.ts';
 import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
 import { prepareReplica, type PreparedReplica } from './open-replica.ts';
 import { noWriter, openWriter } from './open-writer.ts';
@@ -160,10 +160,9 @@ function assemble(
     const { coordinator: unwatched, timings } = manifest ?? (await connect(environment, settings));
     opened.push(() => unwatched.close());
     const { storeId } = manifest ?? unwatched;
-    const paths = manifest?.paths ?? sharedPaths(environment, settings);
     const fence = manifest?.lock?.fence;
     const parts = { environment, settings, coordinator: unwatched, directory };
-    const location = await openObjects(parts, paths);
+    const location = await openObjects(parts, manifest?.paths ?? sharedPaths(environment, settings));
     const { objects, guard, cache, blocks, descriptor, chunkCacheBytes } = location;
     opened.push(() => objects.close());
     if (!settings.readOnly) await admitWriter(parts, location);
@@ -190,14 +189,11 @@ function assemble(
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
-    const followed =
-      log && !jobs ? new FollowedLog(log, new FollowedStreams(followers, { segments, timers })) : undefined;
-    if (followed !== undefined) await local?.coordinator.followLog(followed);
     const replica = local && jobs && prepared?.make(jobs, local, writing.wal, garbage.collector);
     const store = new Store({
       ...writing,
       replica,
-      followed,
+      followed: local && log && !jobs ? await follow(local, log, followers, { segments, timers }) : undefined,
       collector: garbage.collector,
       room: garbage,
       ...common,
@@ -221,6 +217,17 @@ function assemble(
     guard?.announceTo(announcer);
     return store;
   });
+}
+
+/** Lets a read-only store see the records in the writer's WAL. */
+async function follow(
+  { coordinator }: OpenedManifest,
+  log: ConstructorParameters<typeof FollowedLog>[0],
+  ...streams: ConstructorParameters<typeof FollowedStreams>
+): Promise<FollowedLog> {
+  const followed = new FollowedLog(log, new FollowedStreams(...streams));
+  await coordinator.followLog(followed);
+  return followed;
 }
 
 function spillPlaceOf(

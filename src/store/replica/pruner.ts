@@ -65,17 +65,18 @@ export class Pruner {
   async #oldest(count: number, now: number): Promise<(Facts | undefined)[]> {
     const numbers = this.#numbers.slice(0, count);
     await sideBySide(numbers, async (number) => {
-      if (!this.#facts.has(number)) this.#facts.set(number, await this.#read(number, now));
+      const facts = this.#facts.has(number) ? this.#facts.get(number) : await this.#read(number);
+      // A clock that was far ahead must not stop the pruning until then.
+      this.#facts.set(number, facts && { ...facts, createdAt: Math.min(facts.createdAt, now) });
     });
     return numbers.map((number) => this.#facts.get(number));
   }
 
-  async #read(number: number, now: number): Promise<Facts | undefined> {
+  async #read(number: number): Promise<Facts | undefined> {
     try {
       const head = await readHead(this.#place, number);
       const { previous, released } = await loadPoint(this.#place.objects, head);
-      // A clock that was far ahead must not stop the pruning until then.
-      return { previous, released, point: head.point, createdAt: Math.min(head.createdAt, now) };
+      return { previous, released, point: head.point, createdAt: head.createdAt };
     } catch (error) {
       if (!isMillraceError(error) || error.kind !== 'not-found') unlessCorrupt(error);
       return undefined;

@@ -3,6 +3,7 @@ import type { BackupPlace } from '../../backup/catalogue.ts';
 import { messageOf } from '../../base/any-error.ts';
 import type { Background, Task } from '../../base/background.ts';
 import { backoff } from '../../base/backoff.ts';
+import { SteadyTime } from '../../base/clock.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { streamRules } from '../../coordinator/queries/due-queries.ts';
 import { throwIfAborted, unlessAborted } from '../../errors/aborted.ts';
@@ -39,6 +40,8 @@ export class Replica {
   readonly #lineage: Lineage;
   readonly #background: Background;
   readonly #task: Task;
+  /** A clock that jumps ahead must not expire the history. */
+  readonly #time: SteadyTime;
   /** One thread: each loads and compiles the S3 client for itself. */
   readonly #pool = new CopyPool(1);
   readonly #ending = new AbortController();
@@ -62,6 +65,7 @@ export class Replica {
     this.#lineage = new Lineage(source.environment.fileSystem, source.paths.root);
     this.#background = background;
     this.#task = background.task('replica', 'replica');
+    this.#time = new SteadyTime(background.clock);
     this.#currentAt = background.clock.monotonic();
   }
 
@@ -137,7 +141,7 @@ export class Replica {
     this.#currentAt = begunAt;
     this.#failures = 0;
     if (shipper !== undefined) {
-      await Promise.all([shipper.prune(), this.#warnOfDeadline()]).catch(this.#task.failed);
+      await Promise.all([shipper.prune(this.#time.now()), this.#warnOfDeadline()]).catch(this.#task.failed);
       // The runner leaves out the ticks that a long upload covers.
       if (clock.monotonic() - begunAt >= this.#settings.interval) this.#task.wake();
     }

@@ -101,9 +101,8 @@ export class Shipper {
   }
 
   /** Only right after `ship`. A failure leaves the shipper usable. */
-  async prune(): Promise<void> {
-    const { place, source } = this.#shipping;
-    const now = source.environment.clock.now();
+  async prune(now: number): Promise<void> {
+    const { place } = this.#shipping;
     await this.#pruner.step(now);
     if (this.#formerTerms.length === 0) return;
     // A policy that is limited to a prefix forbids the search for the uploads of killed writers.

@@ -8,6 +8,7 @@ import { type BackupHead, SEGMENT_PREFIX, TERM_PREFIX, termKey, termNumber } fro
 import { bytesEqual } from '../../base/bytes.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { Lineage } from '../backup/lineage.ts';
 
 export type PointHead = BackupHead & { readonly point: string };
@@ -45,6 +46,9 @@ export class Tenure {
 
   /** Changes nothing. Refuses a target that holds anything but a replica. `storeId` is absent before a restore. */
   async survey(place: BackupPlace, storeId?: Uint8Array): Promise<Survey> {
+    // Pruning would take that store's segments for leftovers.
+    for await (const { key } of place.objects.list('owners/'))
+      throw foreign(place, `the objects of a store, as ${key} shows`);
     const { numbers: listed, terms } = await readCatalogue(place.objects);
     const skipped = this.#skipped === undefined ? [] : [this.#skipped];
     const numbers = [...new Set([...listed, ...skipped])].sort((left, right) => left - right);
@@ -81,7 +85,9 @@ export class Tenure {
     if (this.isClaimed) await this.check(place);
     try {
       if (this.isClaimed) return unlessBehind(await this.#surveyHeld(place, storeId));
-      return unlessBehind(await this.claim(place, storeId, unlessBehind(await this.survey(place, storeId))));
+      const survey = unlessBehind(await this.survey(place, storeId));
+      if (survey.terms.length === 0 && lineage.exists) warnOfEmpty(place);
+      return unlessBehind(await this.claim(place, storeId, survey));
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER') || isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE'))
         await this.withdraw(place);
@@ -127,6 +133,14 @@ export class Tenure {
 async function refuseSegments(place: BackupPlace): Promise<void> {
   for await (const { key } of place.objects.list(SEGMENT_PREFIX))
     throw foreign(place, `no point but ${key}, of another store or of a first upload that never finished`);
+}
+
+function warnOfEmpty({ descriptor }: BackupPlace): void {
+  warn(
+    'MILLRACE_REPLICA_EMPTY',
+    `the store has had a replica, but ${nameOf(descriptor)} is empty, so a new one begins there: unless you ` +
+      'meant that, check the target and its mount',
+  );
 }
 
 function foreign({ descriptor }: BackupPlace, what: string): MillraceError {
