@@ -14,7 +14,7 @@ import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
 import { headerCount, keyFieldBytes, prefixBytes } from '../record/header-format.ts';
 import type { StreamFrames } from './slot-frames.ts';
 
-/** The local offsets from `from` up to `to` become those from `at` on. It may begin inside a frame, but not end there. */
+/** Local offsets that become those from `at` on. The range may begin inside a frame, but not end inside one. */
 export interface KeptRange {
   readonly from: number;
   readonly to: number;

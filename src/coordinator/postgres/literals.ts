@@ -16,10 +16,12 @@ export function withValues(text: string, values: readonly unknown[]): string {
 /** An escape string means the same whatever `standard_conforming_strings` is. The server refuses U+0000 itself. */
 export function literalOf(value: unknown): string {
   if (value === null || value === undefined) return 'NULL';
+  if (typeof value === 'number') return `'${value}'`;
   return `E'${textOf(value).replaceAll('\\', '\\\\').replaceAll("'", "''").replaceAll('\0', '\\000')}'`;
 }
 
-function textOf(value: unknown): string {
+/** What the server's input function takes. */
+export function textOf(value: unknown): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number' || typeof value === 'boolean') return String(value);
   if (types.isUint8Array(value)) return `\\x${Buffer.from(value).toString('hex')}`;
@@ -27,6 +29,7 @@ function textOf(value: unknown): string {
   return `{${value.map(elementOf).join(',')}}`;
 }
 
-function elementOf(value: unknown): string {
+function elementOf(value: unknown): string | number | boolean {
+  if (typeof value === 'number' || typeof value === 'boolean') return value;
   return value === null || value === undefined ? 'NULL' : `"${textOf(value).replace(/["\\]/g, '\\$&')}"`;
 }

@@ -12,7 +12,8 @@ import {
   type JobRecord,
   type ObjectRecord,
   type PublisherRecord,
-  type RunRecord,
+  PACKED_RUN,
+  unpackRun,
   type StreamRecord,
 } from './records.ts';
 import { PAGE_ROWS, type Session } from './session.ts';
@@ -139,10 +140,17 @@ export class Loader {
         assert(this.excerpt.lockedStreams.has(stream_id), 'a list is read under the lock of its stream');
         this.excerpt.addList(stream_id);
       }
-      for await (const runs of this.session.pages<RunRecord>(windowQuery(this.tables, part))) {
-        this.excerpt.addRuns(runs);
-        count += runs.length;
-      }
+      count += await this.#loadRuns(windowQuery(this.tables, part), []);
+    }
+    return count;
+  }
+
+  async #loadRuns(query: string, values: readonly unknown[]): Promise<number> {
+    let count = 0;
+    const text = `SELECT ${PACKED_RUN} FROM (${query}) AS run`;
+    for await (const rows of this.session.pages<{ packed: string }>(text, values)) {
+      this.excerpt.addRuns(rows.map(unpackRun));
+      count += rows.length;
     }
     return count;
   }
@@ -186,8 +194,7 @@ export class Loader {
   async loadRunsOf(numbers: Iterable<number>, { from, to }: StreamRange): Promise<void> {
     const text = `SELECT * FROM ${this.tables.runs}
       WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3`;
-    for await (const runs of this.session.pages<RunRecord>(text, [storable(numbers), from, to]))
-      this.excerpt.addRuns(runs);
+    await this.#loadRuns(text, [storable(numbers), from, to]);
   }
 
   /** Locks jobs with their inputs; with `skipLocked`, those that nobody else is changing. */

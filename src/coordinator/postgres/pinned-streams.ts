@@ -26,7 +26,7 @@ export function checkPinnable({ streams }: State): void {
   }
 }
 
-/** Sends all earlier writes, and queues those of the streams. `updated` may leave out configs that stay. */
+/** Sends all earlier writes, and queues those of the streams. */
 export async function writePinned(
   loader: Loader,
   before: Snapshot['streams'],
@@ -55,10 +55,9 @@ export async function writePinned(
     WHERE old.stream_id = new.stream_id`;
   for (const part of partsOf(rows)) {
     const ids = part.map(({ row }) => row.stream_id);
-    const configs = part.map(({ row, old }) => {
-      const { config = old.config } = row as Partial<StreamRecord>;
-      return config.lastRecordAt === old.config.lastRecordAt ? null : JSON.stringify(config);
-    });
+    const configs = part.map(({ row: { config }, old }) =>
+      config.lastRecordAt === old.config.lastRecordAt ? null : JSON.stringify(config),
+    );
     const differences = TOTALS.map((name) => part.map(({ row, old }) => row[name] - old[name]));
     await session.queue(lock, [ids]);
     await session.change(part.length, update, [ids, configs, ...differences]);

@@ -7,7 +7,7 @@ import type { KeptRun } from '../runs.ts';
 import { newObjectRow, type JobRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
-import { required } from '../../base/assert.ts';
+import { assert, required } from '../../base/assert.ts';
 import { settingsOf, type StoredConfig, storedConfig } from './stored-config.ts';
 
 export interface StreamRecord {
@@ -200,6 +200,34 @@ export function runRecordOf({ runs }: State, row: number, position: number): Run
     byte_length: runs.get(row, RUN.byteLength),
     chunks: runs.get(row, RUN.chunks),
     tracking_snapshot: runs.get(row, RUN.snapshot) === 1,
+  };
+}
+
+/** A row of `runs` as one value. The driver's cost follows the number of values, and a merge loads many runs. */
+export const PACKED_RUN = `concat_ws(',', object_number, byte_offset, stream_id, position, first_offset, next_offset,
+  end_offset, records, user_bytes, tracking_bytes, first_timestamp, last_timestamp, epoch, byte_length, chunks,
+  tracking_snapshot::int) AS packed`;
+
+export function unpackRun({ packed }: { readonly packed: string }): RunRecord {
+  const values = JSON.parse(`[${packed}]`) as number[];
+  assert(values.every(Number.isSafeInteger), 'integers of the schema are exact as numbers');
+  return {
+    object_number: values[0] as number,
+    byte_offset: values[1] as number,
+    stream_id: values[2] as number,
+    position: values[3] as number,
+    first_offset: values[4] as number,
+    next_offset: values[5] as number,
+    end_offset: values[6] as number,
+    records: values[7] as number,
+    user_bytes: values[8] as number,
+    tracking_bytes: values[9] as number,
+    first_timestamp: values[10] as number,
+    last_timestamp: values[11] as number,
+    epoch: values[12] as number,
+    byte_length: values[13] as number,
+    chunks: values[14] as number,
+    tracking_snapshot: values[15] === 1,
   };
 }
 

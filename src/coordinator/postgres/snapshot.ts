@@ -11,7 +11,6 @@ import {
   objectRecordOf,
   type PublisherRecord,
   runRecordOf,
-  type StreamRecord,
   streamRecordOf,
   type JobInputRecord,
 } from './records.ts';
@@ -19,6 +18,7 @@ import { STATE_TABLES, type StateTable } from './tables.ts';
 
 /** Of making a row, or comparing two. */
 const ROW_WORK = 2;
+const NO_CHANGE: TableChange = { inserted: [], updated: [], deleted: [] };
 
 /** Rows by primary key. */
 type Rows = Map<string | number, object>;
@@ -28,6 +28,8 @@ export interface TableChange {
   readonly inserted: readonly object[];
   readonly updated: readonly object[];
   readonly deleted: readonly object[];
+  /** In any updated row. Default all, with which every commit would store its streams' metadata anew. */
+  readonly changedColumns?: ReadonlySet<string>;
 }
 export type Changes = Readonly<Record<StateTable, TableChange>>;
 
@@ -128,37 +130,42 @@ function jobInputsOf(state: State): Rows {
 
 export function* changesBetween(before: Snapshot, after: Snapshot): Sliced<Changes> {
   const changes = {} as Record<StateTable, TableChange>;
-  for (const table of STATE_TABLES) changes[table] = yield* tableChange(before[table], after[table]);
-  return { ...changes, streams: yield* withoutSameConfigs(before.streams, changes.streams) };
-}
-
-/** Otherwise every commit would send its streams' metadata, and the server would store it anew. */
-function* withoutSameConfigs(before: Rows, change: TableChange): Sliced<TableChange> {
-  const updated: object[] = [];
-  for (const { config, ...rest } of change.updated as readonly StreamRecord[]) {
-    if (!isSame(config, (before.get(rest.stream_id) as StreamRecord).config)) return change;
-    updated.push(rest);
-    yield 2 * ROW_WORK;
+  for (const table of STATE_TABLES) {
+    const isEmpty = before[table].size + after[table].size === 0;
+    changes[table] = isEmpty ? NO_CHANGE : yield* tableChange(before[table], after[table]);
   }
-  return { ...change, updated };
+  return changes;
 }
 
 function* tableChange(before: Rows, after: Rows): Sliced<TableChange> {
   const inserted: object[] = [];
   const updated: object[] = [];
   const deleted: object[] = [];
+  const changedColumns = new Set<string>();
   yield* visit(after, 2 * ROW_WORK, ([key, record]) => {
     const old = before.get(key);
     if (old === undefined) inserted.push(record);
-    else if (!isSame(old, record)) updated.push(record);
+    else if (differs(old, record, changedColumns)) updated.push(record);
   });
   yield* visit(before, 1, ([key, record]) => {
     if (!after.has(key)) deleted.push(record);
   });
-  return { inserted, updated, deleted };
+  return { inserted, updated, deleted, changedColumns };
 }
 
-/** Of rows, and of the plain data in their columns. */
+/** Adds the columns in which two rows of a table differ. */
+function differs(old: object, record: object, columns: Set<string>): boolean {
+  const [one, other] = [old as Record<string, unknown>, record as Record<string, unknown>];
+  let isDifferent = false;
+  for (const column in one) {
+    if (isSame(one[column], other[column])) continue;
+    columns.add(column);
+    isDifferent = true;
+  }
+  return isDifferent;
+}
+
+/** Of the plain data in a column. */
 function isSame(left: unknown, right: unknown): boolean {
   if (left === right) return true;
   if (typeof left !== 'object' || typeof right !== 'object' || left === null || right === null) return false;

@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
 import type { Excerpt } from './excerpt.ts';
+import { textOf } from './literals.ts';
 import type { ObjectRecord, StreamRecord } from './records.ts';
 import type { Session } from './session.ts';
 import type { Changes } from './snapshot.ts';
@@ -20,13 +21,54 @@ const KEYS: Readonly<Record<StateTable, readonly string[]>> = {
   publisher_marks: ['stream_id', 'reference'],
 };
 
-/** Children leave before their parents, and everything leaves before anything takes its place. */
+/** Of the columns that hold no integer. */
+const TYPES: Readonly<Record<string, string>> = {
+  name: 'text',
+  key: 'text',
+  state: 'text',
+  checksum: 'text',
+  token: 'text',
+  kind: 'text',
+  worker: 'text',
+  reference: 'text',
+  config: 'jsonb',
+  tracking_snapshot: 'boolean',
+  answer: 'bigint[]',
+};
+
+/** Writes `columns` of the rows. */
+interface Write {
+  readonly verb: 'INSERT' | 'UPDATE' | 'DELETE';
+  readonly table: StateTable;
+  readonly rows: readonly object[];
+  readonly columns: readonly string[];
+}
+
 export async function writeChanges(session: Session, tables: Tables, changes: Changes): Promise<void> {
-  for (const table of [...STATE_TABLES].reverse()) await removeRows(session, tables, table, changes[table].deleted);
-  for (const table of STATE_TABLES) {
-    await insertRows(session, tables, table, changes[table].inserted);
-    await updateRows(session, tables, table, changes[table].updated);
+  const { rowsAtOnce } = session.limits;
+  for (const write of writesOf(changes)) {
+    for (let from = 0; from < write.rows.length; from += rowsAtOnce) {
+      const rows = write.rows.slice(from, from + rowsAtOnce) as Record<string, unknown>[];
+      const lists = write.columns.map((column) => rows.map((row) => valueOf(row[column])));
+      const text = statementOf(tables, write, rows.length === 1);
+      const values = rows.length === 1 ? lists.map(([value]) => value) : lists.map(textOf);
+      await session.change(rows.length, text, values);
+    }
   }
+}
+
+/** Children leave before their parents, and everything leaves before anything takes its place. */
+function writesOf(changes: Changes): Write[] {
+  const writes: Write[] = [];
+  for (const table of STATE_TABLES) {
+    const { deleted, inserted, updated, changedColumns } = changes[table];
+    if (deleted.length > 0) writes.unshift({ verb: 'DELETE', table, rows: deleted, columns: KEYS[table] });
+    if (inserted[0]) writes.push({ verb: 'INSERT', table, rows: inserted, columns: Object.keys(inserted[0]) });
+    if (updated[0] === undefined) continue;
+    const isSent = (column: string): boolean => KEYS[table].includes(column) || changedColumns?.has(column) !== false;
+    writes.push({ verb: 'UPDATE', table, rows: updated, columns: Object.keys(updated[0]).filter(isSent) });
+  }
+  return writes;
 }
 
 /** A change to what was not locked would overwrite somebody else's. */
@@ -42,46 +84,24 @@ export function* checkLocks(excerpt: Excerpt, { counters, streams, objects }: Ch
   }
 }
 
-async function insertRows(session: Session, tables: Tables, table: StateTable, rows: readonly object[]): Promise<void> {
-  await inParts(session, rows, (part, columns) => {
-    const list = columns.join(', ');
-    const text = `INSERT INTO ${tables[table]} (${list}) SELECT ${list} FROM ${parameter(tables, table)}`;
-    return session.change(part.length, text, [JSON.stringify(part)]);
+/** Each column is one parameter: a value for a single row, and otherwise an array. */
+function statementOf(tables: Tables, { verb, table, columns }: Write, isSingle: boolean): string {
+  const values = columns.map((column, index) => {
+    const type = TYPES[column] ?? 'bigint';
+    if (isSingle) return `$${index + 1}::${type} AS ${column}`;
+    // The subquery hides the number of rows from the planner, which would scan the table for a few hundred.
+    return `unnest((SELECT $${index + 1}::${type.endsWith('[]') ? 'text' : type}[]))::${type} AS ${column}`;
   });
+  const source = `SELECT ${values.join(', ')}`;
+  if (verb === 'INSERT') return `INSERT INTO ${tables[table]} (${columns.join(', ')}) ${source}`;
+  const matching = KEYS[table].map((column) => `old.${column} = new.${column}`).join(' AND ');
+  if (verb === 'DELETE') return `DELETE FROM ${tables[table]} AS old USING (${source}) AS new WHERE ${matching}`;
+  const changing = columns.filter((column) => !KEYS[table].includes(column));
+  const list = changing.map((column) => `${column} = new.${column}`).join(', ');
+  return `UPDATE ${tables[table]} AS old SET ${list} FROM (${source}) AS new WHERE ${matching}`;
 }
 
-async function updateRows(session: Session, tables: Tables, table: StateTable, rows: readonly object[]): Promise<void> {
-  await inParts(session, rows, (part, columns) => {
-    const changing = columns.filter((column) => !KEYS[table].includes(column));
-    const list = changing.map((column) => `${column} = new.${column}`).join(', ');
-    const text = `UPDATE ${tables[table]} AS old SET ${list} FROM ${parameter(tables, table)} WHERE ${matching(table)}`;
-    return session.change(part.length, text, [JSON.stringify(part)]);
-  });
-}
-
-async function removeRows(session: Session, tables: Tables, table: StateTable, rows: readonly object[]): Promise<void> {
-  await inParts(session, rows, (part) => {
-    const text = `DELETE FROM ${tables[table]} AS old USING ${parameter(tables, table)} WHERE ${matching(table)}`;
-    return session.change(part.length, text, [JSON.stringify(part, [...KEYS[table]])]);
-  });
-}
-
-/** Rows come as one JSON text, typed by the table itself. */
-function parameter(tables: Tables, table: StateTable): string {
-  return `json_populate_recordset(NULL::${tables[table]}, $1::json) AS new`;
-}
-
-function matching(table: StateTable): string {
-  return KEYS[table].map((column) => `old.${column} = new.${column}`).join(' AND ');
-}
-
-async function inParts(
-  { limits: { rowsAtOnce } }: Session,
-  rows: readonly object[],
-  send: (part: readonly object[], columns: readonly string[]) => Promise<void>,
-): Promise<void> {
-  for (let from = 0; from < rows.length; from += rowsAtOnce) {
-    const part = rows.slice(from, from + rowsAtOnce);
-    await send(part, Object.keys(part[0] ?? {}));
-  }
+function valueOf(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  return Array.isArray(value) ? textOf(value) : JSON.stringify(value);
 }
