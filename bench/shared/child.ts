@@ -40,6 +40,12 @@ function countRoundTrips(): void {
     if (name === 'readyForQuery') roundTrips += 1;
     return emit.call(this, name, ...args);
   };
+  const query = Reflect.get(pg.Connection.prototype, 'query');
+  pg.Connection.prototype.query = function (text: string): void {
+    // It leaves in one write with the message before it, so their two answers take one round trip.
+    if (this.stream.writableCorked > 0) roundTrips -= 1;
+    query.call(this, text);
+  };
 }
 
 function nextValue(): Buffer {

@@ -10,7 +10,7 @@ import type { JobReport } from './job/job-run.ts';
 import { culpritOf } from './job/resting-inputs.ts';
 import { codedError, type Round } from './job/round.ts';
 
-/** A merge takes no more once it has one of these. Its commit holds up appends to its streams, so it is small. */
+/** A merge takes no more once it has one of these. Its commit holds up trims of its streams, so it is small. */
 const ENOUGH: InlineTotals = { objects: 256, runs: 4096, bytes: 4 * MIB };
 
 interface MoveRequest {

@@ -105,7 +105,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     const sent: string[] = [];
     proxy.plan(({ text }) => (sent.push(text), 'pass'));
     await Promise.all([stream.append('a', { expectedOffset: 1 }), stream.publisher('p').append(1, 'b')]);
-    const commit = sent.findIndex((text) => text.includes('"byte_length":'));
+    const commit = sent.findIndex((text) => text.includes("E'committed'"));
     assert.match(sent[commit - 1]!, /LOCK TABLE \S+"schema_versions"/);
     assert.match(sent[commit]!, /^EXECUTE.*; COMMIT/s);
     await assert.rejects(stream.append('c', { expectedOffset: 1 }), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
@@ -160,7 +160,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     let isCut = false;
     proxy.plan(({ text }) => {
       if (isCut) return 'cutBefore';
-      isCut = text.includes('"byte_length":');
+      isCut = text.includes("E'committed'");
       return isCut ? 'cutAfter' : 'pass';
     });
     const appended = stream.append('1', { expectedOffset: 1 });

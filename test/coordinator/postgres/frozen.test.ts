@@ -71,7 +71,7 @@ describe('PostgreSQL coordinator beside a frozen one', { skip }, () => {
     test(`a statement that meets ${fate} frees its locks, and its transaction runs again`, async () => {
       const victim = await openVictim();
       // The values of the statement: as parameters they would be a message behind its first.
-      const frozen = onceAt(fate, /"byte_length":/);
+      const frozen = onceAt(fate, /E'committed'/);
       const appended = append(victim);
       await frozen;
       await Promise.all([append(healthy), appended]);
@@ -132,8 +132,8 @@ describe('PostgreSQL coordinator beside a frozen one', { skip }, () => {
     proxy.plan(({ text }) => {
       const [, timeout] = /idle_in_transaction_session_timeout', '(\d+)/.exec(text) ?? [];
       if (timeout !== undefined) timeouts.push(Number(timeout));
-      // A link on which the runs of the first two attempts do not arrive in time.
-      return text.split('"byte_length":').length > runs.length ? 'freezeWithin' : 'pass';
+      // A link on which the runs of the first two attempts do not arrive in time. Each run has one flag.
+      return text.split(/false[,}]/).length > runs.length ? 'freezeWithin' : 'pass';
     });
     await victim.commitObject(commit);
     assert.deepEqual([...new Set(timeouts)], [500, 1_000]);

@@ -103,7 +103,7 @@ describe('PostgreSQL coordinator behind PgBouncer', { skip }, () => {
         const victim = await open({ port: proxy.port, database, idleTransactionTimeout: 300 });
         const meanwhile: Promise<string>[] = [];
         proxy.plan(({ text }) => {
-          if (meanwhile.length > 0 || !text.includes('"byte_length":')) return 'pass';
+          if (meanwhile.length > 0 || !text.includes("E'committed'")) return 'pass';
           meanwhile.push(commitRuns(healthy, runs, { relative: true }));
           return 'freezeBefore';
         });
