@@ -101,15 +101,16 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
 
   test('appends of one turn share a commit of two round trips, and a refused one leaves no bytes', async () => {
     const stream = await (await openStore({}, { port: proxy.port, maxConnections: 1 })).stream('s');
-    await stream.publisher('p').append(0, 'first');
+    // A publisher's first commit changes other columns, so only its second prepares the usual statement.
+    for (const id of [0, 1]) await stream.publisher('p').append(id, 'first');
     const sent: string[] = [];
     proxy.plan(({ text }) => (sent.push(text), 'pass'));
-    await Promise.all([stream.append('a', { expectedOffset: 1 }), stream.publisher('p').append(1, 'b')]);
+    await Promise.all([stream.append('a', { expectedOffset: 2 }), stream.publisher('p').append(2, 'b')]);
     const commit = sent.findIndex((text) => text.includes("E'committed'"));
     assert.match(sent[commit - 1]!, /LOCK TABLE \S+"schema_versions"/);
     assert.match(sent[commit]!, /^EXECUTE.*; COMMIT/s);
     await assert.rejects(stream.append('c', { expectedOffset: 1 }), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
-    assert.equal(await count('inline_objects'), 2);
+    assert.equal(await count('inline_objects'), 3);
   });
 
   test('a large object goes to the object store, in its place among the others', async () => {
