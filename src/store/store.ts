@@ -445,7 +445,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * WAL, closing makes one last attempt to reach the object store, which can take minutes if it never answers. If that
    * fails, the next opening flushes what the WAL holds, and appends that found no room in it are refused with
    * `ERR_MILLRACE_UNAVAILABLE`. Without a WAL, closing waits for an outage to end. Unless compaction is off or paused,
-   * it does what is due for up to five seconds. It sends a replica its last point, unless that stalls for ten seconds.
+   * it does what is due for up to five seconds. It sends a replica its last point, unless that stalls for 10 to 20 s.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
