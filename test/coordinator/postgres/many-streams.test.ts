@@ -40,11 +40,12 @@ test('a store in PostgreSQL merges and compacts keys in steps of few statements'
     ['compact', 'keyCompaction', ['3']],
   ] as const) {
     await server.query(`UPDATE ${schema}.streams SET config = config || '{"cleanup": "${cleanup}"}'`);
+    await server.query(`UPDATE ${schema}.clock SET now = now`);
     for (const value of ROUNDS) await Promise.all(streams.map((stream) => stream.append(value, { key: 'k' })));
     script.mock.resetCalls();
     await store.compact({ force: true });
     const { calls } = script.mock;
-    const steps = calls.filter(({ arguments: [text] }) => /finished_jobs" WHERE job_id = ANY \(E'{"/.test(text));
+    const steps = calls.filter(({ arguments: [text] }) => /finished_jobs" WHERE job_id = ANY \(E'{\d/.test(text));
     assert.ok(steps.length >= 2 && store.stats().compaction!.jobs[kind] > 0, `${steps.length} steps of ${kind}`);
     assert.ok(calls.length < STREAMS / 2, `${calls.length} statements`);
     assert.ok(
