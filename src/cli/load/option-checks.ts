@@ -1,5 +1,6 @@
 /** Checks the options of a test, and applies their defaults. Messages about combinations name the flags. */
 import { checkFunction, checkSignal, flag, invalid, optional } from '../../errors/argument-checks.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
 import { TIMESTAMP_UNITS } from '../../lines/event-time.ts';
@@ -113,7 +114,9 @@ function placeOf({ target, coordinator, objects }: LoadOptions): Pick<LoadSettin
 
 function checkSizes({ target, recordBytes, threads, streams }: LoadSettings): void {
   const most = target === 'server' ? SERVER_RECORD_BYTES_MAX : RECORD_BYTES_DEFAULT;
-  if (recordBytes > most) throw usageError(`--size must be at most ${most / MIB} MiB, the limit of a record`);
+  if (recordBytes > most) {
+    throw new MillraceError('ERR_MILLRACE_RECORD_TOO_LARGE', `the size of a record must be at most ${most / MIB} MiB`);
+  }
   if (recordBytes < STAMP_BYTES) {
     throw usageError(`--size must be at least ${STAMP_BYTES} bytes, because each record carries its number`);
   }

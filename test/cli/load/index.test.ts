@@ -154,7 +154,6 @@ test('wrong options are refused by their names, before a store is made', async (
     [{ rate: '5' }, 'option rate must'],
     [{ target: undefined }, 'specify either'],
     [{ thresholds: 'p99<1' }, 'array of strings'],
-    [{ size: 16 * MIB + 1 }, 'size must be at most 16 MiB'],
     [{ keyField: 'a' }, 'keyField requires payloadFile'],
     [{ payloadFile: file, size: 9 }, 'size is for made-up records'],
     [{ payloadFile: file, report: file }, 'would overwrite'],
@@ -167,5 +166,6 @@ test('wrong options are refused by their names, before a store is made', async (
     const all: LoadOptions = { target: dir, ...options };
     await assert.rejects(load(all), coded('ERR_MILLRACE_INVALID_ARGUMENT', text));
   }
+  await assert.rejects(load({ target: dir, size: 16 * MIB + 1 }), coded('ERR_MILLRACE_RECORD_TOO_LARGE', '16 MiB'));
   assert.ok(!existsSync(dir));
 });
