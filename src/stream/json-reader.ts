@@ -52,12 +52,12 @@ export function readJson<Options extends PlainOptions, Raw, Item>(
 export function readJsonBatches<Options extends PlainOptions, Raw, Item, Batch>(
   rules: OptionRules<Options>,
   given: NoInfer<Given<Options, Raw>>,
-  read: (options: Options | undefined) => AsyncIterableIterator<RawBatch<Raw>>,
+  read: (options: Options | undefined, wanted: () => number) => AsyncIterableIterator<RawBatch<Raw>>,
   parse: (record: Raw) => Item,
   batchOf: (records: Item[], caughtUp: boolean) => Batch,
 ): AsyncGenerator<Batch, undefined> {
   let batches: AsyncIterableIterator<RawBatch<Raw>> | undefined;
-  const generator = validBatches(rules, given, (options) => (batches = read(options)), parse, batchOf);
+  const generator = validBatches(rules, given, (options, wanted) => (batches = read(options, wanted)), parse, batchOf);
   return given?.follow === true ? endable(generator, () => batches?.return?.()) : generator;
 }
 
@@ -83,13 +83,13 @@ async function* validRecords<Options extends PlainOptions, Raw, Item>(
 async function* validBatches<Options extends PlainOptions, Raw, Item, Batch>(
   rules: OptionRules<Options>,
   given: NoInfer<Given<Options, Raw>>,
-  read: (options: Options | undefined) => AsyncIterable<RawBatch<Raw>>,
+  read: (options: Options | undefined, wanted: () => number) => AsyncIterable<RawBatch<Raw>>,
   parse: (record: Raw) => Item,
   batchOf: (records: Item[], caughtUp: boolean) => Batch,
 ): AsyncGenerator<Batch, undefined> {
   const { options, onInvalid, limit } = split<Options, Raw>(rules, given);
   let left = limit;
-  for await (const batch of read(options)) {
+  for await (const batch of read(options, () => left)) {
     const items = Array.from({ length: batch.length }, (_, at) => attempt(parse, batch.record(at)));
     const last = items.findLastIndex((item) => !(item instanceof MillraceError));
     let valid: Item[] = [];

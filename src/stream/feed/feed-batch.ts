@@ -28,15 +28,18 @@ export class FeedBatch<
 /** @internal */
 export class FeedBatches extends Reading<FeedBatch> {
   readonly #windows: Reading<FeedWindow>;
+  readonly #take: (window: FeedWindow | undefined) => FeedBatch | undefined;
 
-  constructor(windows: Reading<FeedWindow>) {
+  /** Taking a record reports the gap in front of it, so a batch has at most as many as are `wanted`. */
+  constructor(windows: Reading<FeedWindow>, wanted: () => number = () => Infinity) {
     super();
     this.#windows = windows;
+    this.#take = (window) => window && takeBatch(window, wanted());
   }
 
   pull(): Soon<FeedBatch | undefined> {
     const next = this.#windows.pull();
-    return isPromise(next) ? next.then(takeBatch) : takeBatch(next);
+    return isPromise(next) ? next.then(this.#take) : this.#take(next);
   }
 
   end(): void {
@@ -44,9 +47,8 @@ export class FeedBatches extends Reading<FeedBatch> {
   }
 }
 
-function takeBatch(window: FeedWindow | undefined): FeedBatch | undefined {
-  if (window === undefined) return undefined;
+function takeBatch(window: FeedWindow, most: number): FeedBatch {
   const records: FeedRecord[] = [];
-  while (records.length < window.length) records.push(window.record(records.length));
+  while (records.length < most && records.length < window.length) records.push(window.record(records.length));
   return new FeedBatch(records, window.isCaughtUp);
 }

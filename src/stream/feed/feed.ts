@@ -65,7 +65,7 @@ export class Feed {
 
   /** The same feed with values parsed as JSON. */
   json<T = unknown>(): JsonFeed<T> {
-    return new JsonFeed<T>(this);
+    return new JsonFeed<T>(this, (options = {}, wanted) => new FeedBatches(this.#iterate(options), wanted));
   }
 
   #iterate(options: FeedReadOptions): ReturnType<typeof readFeed> {

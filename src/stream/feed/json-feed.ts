@@ -18,11 +18,12 @@ export interface JsonFeedReadOptions extends FeedReadOptions {
   readonly onInvalid?: 'error' | 'skip' | ((record: FeedRecord, error: MillraceError) => unknown);
 }
 
+type ReadBatches = (options: FeedReadOptions | undefined, wanted: () => number) => AsyncIterableIterator<FeedBatch>;
+
 /** What it needs of a feed. */
 interface JsonSource {
   readonly target: Stream;
   read(options?: FeedReadOptions): AsyncIterableIterator<FeedRecord>;
-  readBatches(options?: FeedReadOptions): AsyncIterableIterator<FeedBatch>;
   storeOffset(reference: string, position: number, options?: { readonly durable?: boolean }): Promise<void>;
   queryOffset(reference: string): Promise<number | undefined>;
   info(): Promise<FeedInfo>;
@@ -34,14 +35,16 @@ interface JsonSource {
  */
 export class JsonFeed<T> {
   readonly #feed: JsonSource;
+  readonly #readBatches: ReadBatches;
 
   static {
     takeNoOptions('feed', this.prototype, ['queryOffset', 'info']);
   }
 
   /** @internal */
-  constructor(feed: JsonSource) {
+  constructor(feed: JsonSource, readBatches: ReadBatches) {
     this.#feed = feed;
+    this.#readBatches = readBatches;
   }
 
   /** @internal As `Feed.target`. */
@@ -59,7 +62,7 @@ export class JsonFeed<T> {
     return readJsonBatches(
       READER,
       options,
-      (plain) => this.#feed.readBatches(plain),
+      this.#readBatches,
       parsedOfFeed<T>,
       (records, caughtUp) => new FeedBatch(records, caughtUp),
     );

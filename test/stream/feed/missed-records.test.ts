@@ -224,6 +224,19 @@ test('every kind of reader fails at a gap on request, after the records in front
   }
 });
 
+test('JSON batches that pass over invalid records report no gap beyond their limit', async (t) => {
+  const { feed, a, b } = await setUp(t, 'ab');
+  await Promise.all([a.append('{'), a.append('1'), b.append('1'), a.append('1')]);
+  await b.trim(2);
+  const [positions, gaps]: [number[], Seen[]] = [[], []];
+  const skipped = (from: number, to: number): number => gaps.push([from, to]);
+  for await (const batch of feed.json().readBatches({ from: 0, limit: 2, onInvalid: 'skip', skipped })) {
+    positions.push(...Array.from(batch, ({ position }) => position));
+    assert.equal(batch.caughtUp, false);
+  }
+  assert.deepEqual({ positions, gaps }, { positions: [0, 3], gaps: [[1, 2]] });
+});
+
 test('a reader from the oldest record is told of what goes while it reads', async (t) => {
   const loaded = await setUp(t, 'ababab');
   await loaded.b.trim(1);
