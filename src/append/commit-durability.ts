@@ -115,8 +115,9 @@ export class CommitDurability implements Durability {
       if ('refused' in outcome) return outcome;
       // In one filling, only the front of an append can be duplicates. If all of it is, this split lies beyond its end.
       const rest = isDuplicate(outcome.shift) ? runs[at + 1] : undefined;
-      if (rest !== undefined) {
-        if ('refused' in rest) return rest;
+      // A conflict takes all of a publisher's records in a run, so one that follows duplicates is another append's.
+      if (rest !== undefined && 'refused' in rest && rest.refused.code !== 'ERR_MILLRACE_CONFLICT') return rest;
+      if (rest !== undefined && 'shift' in rest) {
         splits?.unshift({ index: rest.localOffset - offset, offset: rest.localOffset + rest.shift });
       }
       if (outcome.localOffset <= offset) return outcome;

@@ -3,7 +3,7 @@ import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
-import { publishedPosition } from './published-position.ts';
+import { type IdBound, publishedBounds, publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
 import { type BatchMemory, type RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
@@ -236,6 +236,13 @@ export class RecordBatch implements Iterable<StreamRecord> {
       if (this.#index.fields.positions[this.#at(index)] === position) return this.offset(index);
     }
     return undefined;
+  }
+
+  /** @internal One for each record; `undefined` for those that are not marked as the publisher's. */
+  publishedBounds(reference: string): (IdBound | undefined)[] {
+    const { view, fields } = this.#index;
+    const bounds = publishedBounds(view, reference);
+    return Array.from({ length: this.length }, (_, index) => bounds.get(fields.positions[this.#at(index)] as number));
   }
 
   /** @internal The same records over bytes of their own. */

@@ -3,6 +3,7 @@
  * Stored offsets gather here, last write wins; publishers move with the commit of their records, which compares before
  * it sets.
  */
+import type { IdRange } from '../append/refused-ids.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Coordinator, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -72,6 +73,7 @@ export class SharedReferences implements StreamReferences {
   readonly #watched = new Map<string, number>();
   readonly #loading = new Map<string, Promise<void>>();
   readonly #publishers = new Map<string, PublisherMark>();
+  #conflicts: Map<string, IdRange[]> | undefined;
   #deltas = 0;
   #interval = 0;
 
@@ -284,7 +286,19 @@ export class SharedReferences implements StreamReferences {
     if (known !== undefined && known.publishingId <= mark.publishingId) this.#publishers.set(reference, mark);
   }
 
+  /** Records of the publisher are refused, and so must be those in flight behind them. `skipped` ascends. */
+  noteConflict(reference: string, skipped: readonly number[]): void {
+    const gaps = this.#conflicts?.get(reference) ?? [];
+    (this.#conflicts ??= new Map()).set(reference, gaps);
+    for (const id of skipped) gaps.push([gaps.at(-1)?.[1] === id - 1 ? (gaps.pop() as IdRange)[0] : id, id]);
+  }
+
+  conflict(reference: string): readonly IdRange[] | undefined {
+    return this.#conflicts?.get(reference);
+  }
+
   forget(reference: string): void {
+    this.#conflicts?.delete(reference);
     this.#loading.delete(reference);
     this.#publishers.delete(reference);
     this.#host.changed?.();

@@ -66,11 +66,19 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   }
 
   /** Asks the coordinator for a publisher's mark, and tells the stream's references. */
-  readonly refreshMark = async (streamId: number, reference: string): Promise<PublisherMark | undefined> => {
+  async refreshMark(streamId: number, reference: string): Promise<PublisherMark | undefined> {
     const mark = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
     if (mark !== undefined) this.find(streamId)?.advance(reference, mark);
     return mark;
-  };
+  }
+
+  noteConflict(streamId: number, reference: string, skipped: readonly number[]): void {
+    this.find(streamId)?.noteConflict(reference, skipped);
+  }
+
+  hasConflict(streamId: number, reference: string): boolean {
+    return this.find(streamId)?.conflict(reference) !== undefined;
+  }
 
   async trimmed(streamId: number, firstOffset: number): Promise<void> {
     this.find(streamId)?.trimmed(firstOffset);

@@ -1,4 +1,5 @@
 /** A stream's consumers and publishers on the writing side, wherever they are kept. */
+import type { IdRange } from '../append/refused-ids.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 
 export interface ConsumerPosition {
@@ -41,6 +42,8 @@ export interface PublisherReferences {
   committed?(reference: string): Promise<PublisherMark | undefined>;
   /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
   published(reference: string, publishingId: number, offset: number, records?: number): void;
+  /** Present from a conflict with another process until `forget`: the ids that it is known to have passed over. */
+  conflict?(reference: string): readonly IdRange[] | undefined;
   /** What is known of a publisher may be wrong: `ready` is to look again. */
   forget(reference: string): void;
 }

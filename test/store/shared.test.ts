@@ -161,6 +161,16 @@ if ('missing' in postgres) {
       assert.equal((await collect(stream.read())).length, 6);
     });
 
+    test('fails a trim whose earlier append is refused at its commit', async (t) => {
+      const shared = new SharedStore(t, server);
+      const [late, other] = [await (await shared.open()).stream('s'), await (await shared.open()).stream('s')];
+      await late.publisher('p').append(0, 'event');
+      await other.publisher('p').append(1, 'event');
+      const calls = [late.publisher('p').append(1, 'snapshot'), late.trim(1)];
+      await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_CONFLICT'))));
+      assert.equal((await late.info()).firstOffset, 0);
+    });
+
     test('holds a trim back until an earlier append that was refused at its commit is stored', async (t) => {
       const shared = new SharedStore(t, server);
       const [late, other] = [await (await shared.open()).stream('s'), await (await shared.open()).stream('s')];

@@ -104,11 +104,21 @@ for (const isCustom of [false, true]) {
   });
 }
 
+test('with a custom coordinator, more batches behind publishers than the ring has slots keep their order', async (t) => {
+  const stream = await (await openStore(t, await withRival(t, async () => undefined, true))).stream('s');
+  const publisher = stream.publisher('p');
+  await publisher.lastPublishingId();
+  const calls = Array.from({ length: 40 }, async (_, at) =>
+    at % 2 === 0 ? (await publisher.append(at, 'v')).offset : stream.append('v', { expectedOffset: at }),
+  );
+  assert.deepEqual(await Promise.all(calls), [...calls.keys()]);
+});
+
 test('records that wait for their second commit are not acknowledged once their stream is deleted', async (t) => {
   let commits = 0;
   const options = await withRival(t, async (rival) => {
     commits += 1;
-    await (commits === 1 ? rival.publisher('p').append(0, 'a') : other.deleteStream('s'));
+    await (commits === 1 ? rival.publisher('p').append(0, valueOf(0)) : other.deleteStream('s'));
   });
   const other = await openStore(t, options);
   const stream = await (await openStore(t, options)).stream('s');

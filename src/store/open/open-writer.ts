@@ -44,7 +44,8 @@ export async function openWriter(
     await finishRecovery(jobs, local, objects);
   }
   const compression = new Map<number, Compression>();
-  const writer = new DisklessWriter({ ...jobs, compression: () => compression, followers });
+  const segments = new SegmentAccess(objects, jobs.storeId, 0, { isShared: true });
+  const writer = new DisklessWriter({ ...jobs, compression: () => compression, followers, segments });
   local?.lock?.fence?.onLost((error) => writer.fail(error));
   return { writer, compression, recovery: undefined, recovered: new Map() };
 }

@@ -9,15 +9,17 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { ANY_COMMIT, type Followers } from '../../read/followers.ts';
+import type { SegmentAccess } from '../../read/segment-access.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
-import { CommitDurability } from '../../append/commit-durability.ts';
+import { CommitDurability, type RunOutcomes } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
 import { SharedFilling } from '../../tracking/shared-filling.ts';
 import { SharedTrackers } from '../../tracking/shared-trackers.ts';
 import { FillingCommit } from './filling-commit.ts';
+import { FillingResends } from './filling-resends.ts';
 import type { StoreWriter } from './store-writer.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import { FillingAge } from '../../append/filling-age.ts';
@@ -26,6 +28,7 @@ export interface DisklessWriterOptions extends JobContext {
   readonly compression: () => ReadonlyMap<number, Compression>;
   /** Notified when more is committed. */
   readonly followers: Followers;
+  readonly segments: SegmentAccess;
 }
 
 const LANE = 0;
@@ -158,8 +161,11 @@ export class DisklessWriter implements StoreWriter {
 
   #sealed(slot: SealedSlot): void {
     this.#age.stop();
-    this.#notes.set(slot.slotSequence, new FillingCommit(this.#filling.take(), this.trackers.refreshMark));
     const { geometry, logEnd } = this.lane.producer;
+    const { coordinator, segments, environment } = this.#options;
+    const source = { coordinator, segments, timers: environment.timers };
+    const resends = new FillingResends(source, this.trackers, { ring: this.#ring, geometry, slots: [slot] });
+    this.#notes.set(slot.slotSequence, new FillingCommit(this.#filling.take(), resends));
     this.#durability.sealed(slot.slotSequence, logEnd);
     this.flush.add({ lane: LANE, ring: this.#ring, geometry }, [slot], Promise.resolve());
   }
@@ -168,10 +174,18 @@ export class DisklessWriter implements StoreWriter {
   #committed(slot: SealedSlot): void {
     const { outcomes } = this.#notesOf(slot);
     this.#notes.delete(slot.slotSequence);
+    if (!this.lane.pending.isEmpty) this.#failTrims(outcomes);
     this.#durability.committed(slot, outcomes);
     this.lane.release(slot.slotSequence);
     this.#options.followers.wake(ANY_COMMIT);
     this.onCommitted();
+  }
+
+  /** The log becomes durable beyond refused records too, which a trim must not take for their being stored. */
+  #failTrims(outcomes: RunOutcomes): void {
+    for (const [streamId, runs] of outcomes) {
+      for (const run of runs) if ('refused' in run) this.lane.pending.failTrims(streamId, run.refused);
+    }
   }
 
   /** While an append waits, its filling ages and the process must not end. */

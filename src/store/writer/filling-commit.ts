@@ -1,22 +1,22 @@
 /**
- * The way of a sealed filling into a store without a WAL. That is one commit, unless another process has stored some of
- * its published records meanwhile. The coordinator then refuses their runs, which are flushed again without the
- * duplicates before any later filling is committed.
+ * The way of a sealed filling into a store without a WAL. That is one commit, unless a publisher has reached some of
+ * its ids through another process. The coordinator then refuses their runs, which are flushed again without duplicates
+ * and conflicting records before any later filling is committed.
  */
 import { deletedBeforeCommit, type RunOutcome, type RunOutcomes } from '../../append/commit-durability.ts';
 import { DUPLICATE, isDuplicate } from '../../append/durability.ts';
 import { partitionPoint } from '../../append/refused-ids.ts';
-import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced, visit } from '../../base/slices.ts';
-import type { CommitAnswer, PublisherClaim, PublisherMark } from '../../coordinator/coordinator.ts';
+import type { CommitAnswer, PublisherClaim } from '../../coordinator/coordinator.ts';
+import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushedRun } from '../../flush/flush-job.ts';
 import type { KeptRange, KeptRuns } from '../../flush/kept-frames.ts';
 import type { LocalBatch } from '../../flush/local-batches.ts';
 import type { LocalClaims } from '../../flush/local-claims.ts';
 import type { LocalFilling } from '../../flush/scheduler.ts';
 import type { FillingClaim, FillingNotes } from '../../tracking/shared-filling.ts';
+import type { FillingResends, RefusedClaims } from './filling-resends.ts';
 
-type LookUp = (streamId: number, reference: string) => Promise<PublisherMark | undefined>;
 type Range = Pick<KeptRange, 'from' | 'to'>;
 
 /** The records of a run that are not known to be duplicates, by their offsets in the ring. */
@@ -25,21 +25,40 @@ interface Content {
   readonly claims: readonly FillingClaim[];
 }
 
+/** The records of one claim that are left out. They are duplicates, unless the claim is refused. */
+interface Dropped {
+  readonly streamId: number;
+  readonly ranges: readonly Range[];
+  readonly refused: MillraceError | undefined;
+}
+
+/** Makes a claim that every coordinator refuses, since the publisher has a mark. */
+const REFUTED = { previousId: undefined, firstId: 0 } as const;
+
 export class FillingCommit implements LocalFilling {
-  claims: LocalClaims;
   batches: readonly LocalBatch[];
   kept: KeptRuns | undefined;
   readonly #notes: FillingNotes;
-  readonly #lookUp: LookUp;
+  readonly #resends: FillingResends;
+  #claims: LocalClaims;
+  /** By `keyOf` the stream and the claim's offset. */
+  readonly #dropped = new Map<string, Dropped>();
   readonly #outcomes = new Map<number, RunOutcome[]>();
   /** Of the runs that were refused, by `keyOf` their stream and start. A run keeps its start. */
   readonly #contents = new Map<string, Content>();
 
-  constructor(notes: FillingNotes, lookUp: LookUp) {
-    this.claims = notes.claims;
+  constructor(notes: FillingNotes, resends: FillingResends) {
+    this.#claims = notes.claims;
     this.batches = notes.batches;
     this.#notes = notes;
-    this.#lookUp = lookUp;
+    this.#resends = resends;
+  }
+
+  /** An id that passed those of an earlier conflict would make their resend look like a duplicate. */
+  get claims(): LocalClaims {
+    const checked = (streamId: number, claim: PublisherClaim): PublisherClaim =>
+      this.#resends.conflict(streamId, claim.reference) === undefined ? claim : { ...claim, ...REFUTED };
+    return new Map([...this.#claims].map(([id, claims]) => [id, claims.map((claim) => checked(id, claim))]));
   }
 
   /** Complete once `settle` has resolved with true. */
@@ -53,6 +72,10 @@ export class FillingCommit implements LocalFilling {
     const lastIds = refused.length === 0 ? undefined : await this.#lastIds(refused);
     await inSlices(this.#noteOutcomes(runs, answer));
     if (lastIds !== undefined && (await inSlices(this.#keep(refused, lastIds)))) return false;
+    for (const { streamId, ranges, refused: error } of this.#dropped.values()) {
+      const fate = error === undefined ? { shift: DUPLICATE } : { refused: error };
+      for (const { from } of ranges) add(this.#outcomes, streamId, { localOffset: from, ...fate });
+    }
     if (this.kept !== undefined)
       for (const [streamId, all] of this.#outcomes) this.#outcomes.set(streamId, joined(all));
     return true;
@@ -60,17 +83,18 @@ export class FillingCommit implements LocalFilling {
 
   /** By `keyOf` stream and reference. */
   async #lastIds(runs: readonly FlushedRun[]): Promise<Map<string, number | undefined>> {
-    const lastIds = new Map<string, number | undefined>();
-    const asked = runs.flatMap((run) =>
-      this.#contentOf(run).claims.map(({ reference }) => [run.streamId, reference] as const),
-    );
-    await sideBySide(asked, async ([streamId, reference]) => {
-      const key = keyOf(streamId, reference);
-      if (lastIds.has(key)) return;
-      lastIds.set(key, undefined);
-      lastIds.set(key, (await this.#lookUp(streamId, reference))?.publishingId);
-    });
-    return lastIds;
+    const publishers = new Map<string, RefusedClaims>();
+    for (const run of runs) {
+      const { streamId } = run;
+      for (const claim of this.#contentOf(run).claims) {
+        const { reference } = claim;
+        const publisher = publishers.get(keyOf(streamId, reference)) ?? { streamId, reference, claims: [] };
+        publishers.set(keyOf(streamId, reference), publisher);
+        publisher.claims.push(claim);
+      }
+    }
+    await this.#resends.judge([...publishers.values()]);
+    return new Map([...publishers].map(([key, { mark }]) => [key, mark?.publishingId]));
   }
 
   #noteOutcomes(runs: readonly FlushedRun[], answer: CommitAnswer | undefined): Sliced<void> {
@@ -106,18 +130,17 @@ export class FillingCommit implements LocalFilling {
     for (const run of refused) {
       const { streamId, localOffset } = run;
       const content = this.#contentOf(run);
-      const duplicates: Range[] = [];
+      const holes: Range[] = [];
       const claims: FillingClaim[] = [];
       for (const claim of content.claims) {
         const key = keyOf(streamId, claim.reference);
-        const rest = claimAfter(claim, lastIds.get(key), duplicates);
+        const rest = this.#restOf(streamId, claim, lastIds.get(key), holes);
         yield 1 + claim.spans.length;
         if (rest === undefined) continue;
         claims.push(rest);
         lastIds.set(key, rest.publishingId);
       }
-      for (const { from } of duplicates) add(this.#outcomes, streamId, { localOffset: from, shift: DUPLICATE });
-      const ranges = rangesWithout(content.ranges, duplicates, localOffset);
+      const ranges = rangesWithout(content.ranges, holes, localOffset);
       this.#contents.set(keyOf(streamId, localOffset), { ranges, claims });
       if (ranges.length > 0) add(kept, streamId, ranges);
       for (const claim of claims) {
@@ -126,9 +149,20 @@ export class FillingCommit implements LocalFilling {
       }
     }
     this.kept = kept;
-    this.claims = claimed;
+    this.#claims = claimed;
     this.batches = this.batches.filter(({ isJudged }) => !isJudged);
     return kept.size > 0 || this.batches.length > 0;
+  }
+
+  /** What is flushed again of a claim. Its other records are added to `holes`. */
+  #restOf(streamId: number, claim: FillingClaim, lastId: number | undefined, holes: Range[]): FillingClaim | undefined {
+    const refused = this.#resends.conflict(streamId, claim.reference);
+    const count = holes.length;
+    const rest = claimAfter(claim, refused === undefined ? lastId : Infinity, holes);
+    const key = keyOf(streamId, claim.offset);
+    const ranges = holes.slice(count).concat(this.#dropped.get(key)?.ranges ?? []);
+    this.#dropped.set(key, { streamId, ranges, refused });
+    return rest;
   }
 
   #contentOf({ streamId, localOffset: from, nextOffset }: FlushedRun): Content {
@@ -141,15 +175,11 @@ export class FillingCommit implements LocalFilling {
   }
 }
 
-/** The claim of the records above `previousId`, if there are any. The others are added to `duplicates`. */
-function claimAfter(
-  claim: FillingClaim,
-  previousId: number | undefined,
-  duplicates: Range[],
-): FillingClaim | undefined {
+/** The claim of the records above `previousId`, if there are any. The others are added to `holes`. */
+function claimAfter(claim: FillingClaim, previousId: number | undefined, holes: Range[]): FillingClaim | undefined {
   const spans = claim.spans.flatMap(({ firstId, offset, records }) => {
     const stored = Math.max(0, Math.min(records, (previousId ?? -1) - firstId + 1));
-    if (stored > 0) duplicates.push({ from: offset, to: offset + stored });
+    if (stored > 0) holes.push({ from: offset, to: offset + stored });
     return stored === records ? [] : { firstId: firstId + stored, offset: offset + stored, records: records - stored };
   });
   return spans[0] && { ...claim, previousId, firstId: spans[0].firstId, spans };

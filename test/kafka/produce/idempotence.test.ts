@@ -132,8 +132,10 @@ it('judges a batch by what another listener has stored under its sequences', asy
   const { one, other } = await twoListeners(t);
   assert.deepEqual([await one.send(0), await other.send(1, 3), await one.send(1, 3)], [0, 1, 1]);
   assert.deepEqual(await Promise.all([one.send(4, 2), other.send(4, 2)]), [4, 4]);
-  assert.deepEqual([await one.send(6), await other.send(6, 1, 0, 'different')], [6, GAP]);
-  assert.deepEqual([await one.send(0, 1, 1), await other.send(7)], [7, 'INVALID_PRODUCER_EPOCH']);
+  assert.deepEqual([await one.send(6), await other.send(6, 1, 0, 'different')], [6, 'KAFKA_STORAGE_ERROR']);
+  assert.equal(await other.send(6, 1, 0, 'different'), GAP);
+  assert.deepEqual([await one.send(0, 1, 1), await other.send(7)], [7, 'KAFKA_STORAGE_ERROR']);
+  assert.equal(await other.send(7), 'INVALID_PRODUCER_EPOCH');
   assert.deepEqual(await texts(one.stream.read()), [...numbered(7, ''), '0']);
 });
 

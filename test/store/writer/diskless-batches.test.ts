@@ -203,7 +203,7 @@ suite('batches without a WAL', () => {
       stream.append('won', { expectedOffset: 2 }),
       p.append(2, 'p2').then(({ offset }) => offset),
     ]);
-    assert.deepEqual(told, [1, 'OFFSET_CONFLICT 2', { offset: 0, duplicate: true }, 2, 3]);
+    assert.deepEqual(told, [1, 'OFFSET_CONFLICT 2', 'CONFLICT', 2, 3]);
     assert.deepEqual(await other.publisher('p').append(2, 'again'), { offset: 3, duplicate: true });
   });
 

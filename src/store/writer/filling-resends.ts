@@ -1,0 +1,93 @@
+/** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
+import { required } from '../../base/assert.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { inSlices, type Sliced } from '../../base/slices.ts';
+import type { PublisherMark } from '../../coordinator/coordinator.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { FlushJob } from '../../flush/flush-job.ts';
+import { groupFrames } from '../../flush/slot-frames.ts';
+import { readFrameHeader } from '../../record/frame-reader.ts';
+import { RecordBatch } from '../../record/record-batch.ts';
+import { OriginalsSearch, type OriginalsSource, type Resent } from '../../tracking/originals.ts';
+import type { FillingClaim } from '../../tracking/shared-filling.ts';
+import type { SharedTrackers } from '../../tracking/shared-trackers.ts';
+
+type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
+
+/** The claims of one publisher in the refused runs, in order. */
+export interface RefusedClaims {
+  readonly streamId: number;
+  readonly reference: string;
+  readonly claims: FillingClaim[];
+  /** Set by `judge`. */
+  mark?: PublisherMark | undefined;
+}
+
+export class FillingResends {
+  readonly #source: OriginalsSource;
+  readonly #trackers: SharedTrackers;
+  readonly #place: Place;
+
+  constructor(source: OriginalsSource, trackers: SharedTrackers, place: Place) {
+    this.#source = source;
+    this.#trackers = trackers;
+    this.#place = place;
+  }
+
+  /** Afterwards a publisher has a `conflict`, or its records up to its mark are duplicates. It may be repeated. */
+  async judge(publishers: readonly RefusedClaims[]): Promise<void> {
+    await sideBySide(publishers, async (publisher) => {
+      publisher.mark = await this.#trackers.refreshMark(publisher.streamId, publisher.reference);
+    });
+    const searches = await inSlices(this.#searchesOf(publishers));
+    await OriginalsSearch.runAll(this.#source, searches);
+    for (const { streamId, reference, isConfirmed, skipped } of searches) {
+      if (!isConfirmed) this.#trackers.noteConflict(streamId, reference, skipped.toReversed());
+    }
+  }
+
+  /** The error for the publisher's records. It may stem from an earlier filling, whose ids they must not pass. */
+  conflict(streamId: number, reference: string): MillraceError | undefined {
+    if (!this.#trackers.hasConflict(streamId, reference)) return undefined;
+    return new MillraceError(
+      'ERR_MILLRACE_CONFLICT',
+      `appends of publisher ${reference} to stream ${streamId} were refused: it has used or passed their ids through ` +
+        'another process, and the same records were not found. A call that spans several objects may be partly ' +
+        'stored. Use one sender for each publisher, and send calls that overlap to the same process',
+      { details: { streamId, reference } },
+    );
+  }
+
+  *#searchesOf(publishers: readonly RefusedClaims[]): Sliced<OriginalsSearch[]> {
+    const records = yield* this.#recordsOf(new Set(publishers.map(({ streamId }) => streamId)));
+    const searches: OriginalsSearch[] = [];
+    for (const { streamId, reference, claims, mark } of publishers) {
+      if (mark === undefined) continue;
+      const resent: Resent[] = [];
+      for (const span of claims.flatMap(({ spans }) => spans)) {
+        for (let index = 0; index < span.records && span.firstId + index <= mark.publishingId; index += 1) {
+          const { key, value } = required(records.get(streamId)?.find(span.offset + index), 'a claim has its records');
+          resent.push({ publishingId: span.firstId + index, key, value });
+          yield 1;
+        }
+      }
+      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, resent));
+    }
+    return searches;
+  }
+
+  *#recordsOf(streamIds: ReadonlySet<number>): Sliced<Map<number, RecordBatch>> {
+    const { ring, geometry, slots } = this.#place;
+    const view = new DataView(ring);
+    const records = new Map<number, RecordBatch>();
+    for (const { streamId, positions } of groupFrames(view, geometry, slots)) {
+      if (!streamIds.has(streamId)) continue;
+      const frames = Buffer.concat(
+        positions.map((at) => new Uint8Array(ring, at, readFrameHeader(view, at).frameBytes)),
+      );
+      records.set(streamId, RecordBatch.decode(frames, { name: 'the ring', baseOffset: 0 }, 0, Infinity));
+      yield positions.length;
+    }
+    return records;
+  }
+}

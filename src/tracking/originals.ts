@@ -1,0 +1,121 @@
+/**
+ * Finds out whether another process has stored the records whose ids its publisher has reached there. The last id does
+ * not tell: a higher id may have overtaken them, or a second sender may use the same ids for other records.
+ */
+import { finishesWithin } from '../base/bounded-wait.ts';
+import { sideBySide } from '../base/side-by-side.ts';
+import type { Timers } from '../base/timers.ts';
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { PublisherMark } from '../coordinator/coordinator.ts';
+import { MIB } from '../limits/limits.ts';
+import { BackwardScan } from '../read/backward-scan.ts';
+import { withoutLosing } from '../read/lost-objects.ts';
+import { RunsBefore } from '../read/runs-before.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
+import type { IdBound } from '../record/published-position.ts';
+import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+
+/** Back from the publisher's latest record. */
+const SEARCH_BYTES: number = 64 * MIB;
+/** Milliseconds for all searches of one commit, since the later commits of the process wait for them. */
+const SEARCH_TIME = 5_000;
+
+type Content = Pick<StreamRecord, 'key' | 'value'>;
+
+export interface Resent extends Content {
+  readonly publishingId: number;
+}
+
+export interface OriginalsSource {
+  readonly coordinator: CompleteCoordinator;
+  readonly segments: SegmentAccess;
+  readonly timers: Timers;
+}
+
+/** Compares records with those of their publisher in the stream, newest first. */
+export class OriginalsSearch {
+  readonly streamId: number;
+  readonly reference: string;
+  /** The ids that the publisher has passed over, descending. */
+  readonly skipped: number[] = [];
+  /** Those that are not accounted for yet. */
+  readonly #left: Resent[];
+  readonly #hasLastId: boolean;
+  #differs = false;
+  /** Every record from here to the mark was seen. */
+  #end: number;
+  #bytes = 0;
+  #isOver = false;
+
+  /** The ids of `records` ascend, and none is above the mark's. */
+  constructor(streamId: number, reference: string, mark: PublisherMark, records: readonly Resent[]) {
+    this.streamId = streamId;
+    this.reference = reference;
+    this.#left = [...records];
+    this.#hasLastId = records.at(-1)?.publishingId === mark.publishingId;
+    this.#end = mark.offset + 1;
+  }
+
+  /** Where originals cannot be read, the mark vouches only for a resend that includes its id. */
+  get isConfirmed(): boolean {
+    return !this.#differs && this.skipped.length === 0 && (this.#left.length === 0 || this.#hasLastId);
+  }
+
+  /** Never rejects: what cannot be read stays unconfirmed, which is reported to its sender and stops nobody else. */
+  static async runAll(source: OriginalsSource, searches: readonly OriginalsSearch[]): Promise<void> {
+    const work = sideBySide(searches, (search) =>
+      withoutLosing(source.coordinator, () => search.#run(source)).catch(() => undefined),
+    );
+    await finishesWithin(work, SEARCH_TIME, source.timers);
+    for (const search of searches) search.#isOver = true;
+  }
+
+  async #run({ coordinator, segments }: OriginalsSource): Promise<void> {
+    const lookups = new RunsBefore(coordinator, this.streamId);
+    const scan = new BackwardScan(segments, undefined);
+    while (!this.#isOver) {
+      const to = this.#end;
+      const { runs, firstOffset: from } = await lookups.find(to);
+      const prefetch = segments.prefetch(runs, { from, to, limit: Infinity });
+      for (const run of runs) {
+        for await (const batch of scan.batches(run, from, Math.min(to, run.endOffset), prefetch)) {
+          if (!this.#take(batch)) return;
+        }
+      }
+      if (this.#end === to) return;
+    }
+  }
+
+  /** Returns whether to go on. A missing offset ends the search, because its record may have been an original. */
+  #take(batch: RecordBatch): boolean {
+    if (this.#isOver) return false;
+    const bounds = batch.publishedBounds(this.reference);
+    for (let index = batch.length - 1; index >= 0; index -= 1) {
+      if (batch.offset(index) !== this.#end - 1) return false;
+      this.#end -= 1;
+      const bound = bounds[index];
+      if (bound !== undefined) this.#compare(batch.record(index), bound);
+    }
+    if (this.#end === 0) this.#skipAbove(-1);
+    this.#bytes += batch.frameBytes;
+    return this.#left.length > 0 && this.#bytes < SEARCH_BYTES;
+  }
+
+  #compare(stored: Content, { atMost, isExact }: IdBound): void {
+    this.#skipAbove(atMost);
+    const record = this.#left.at(-1);
+    if (record === undefined) return;
+    const isSame = isEqual(record.key, stored.key) && isEqual(record.value, stored.value);
+    if (record.publishingId < atMost && (isExact || !isSame)) return;
+    this.#differs ||= !isSame;
+    this.#left.pop();
+  }
+
+  #skipAbove(id: number): void {
+    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.skipped.push((this.#left.pop() as Resent).publishingId);
+  }
+}
+
+function isEqual(left: Buffer | null, right: Buffer | null): boolean {
+  return left === null || right === null ? left === right : left.equals(right);
+}

@@ -1,0 +1,87 @@
+/** Ids that a publisher has reached through another process are duplicates only if their records are stored. */
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import type { Stream } from '../../src/index.ts';
+import { withRival } from '../support/rival-writers.ts';
+import { coded, openStore, texts } from '../support/test-store.ts';
+
+const CONFLICT = coded('ERR_MILLRACE_CONFLICT');
+
+function send(stream: Stream, ids: readonly number[], name = 'p') {
+  return stream.publisher(name).appendMany(ids.map((id) => ({ publishingId: id, value: `${name}${id}` })));
+}
+
+/** A stream before whose first commits another process takes one of the `steps` each. */
+async function behind(t: TestContext, steps: ((rival: Stream) => Promise<unknown>)[], isCustom = false) {
+  const options = await withRival(t, async (rival) => steps.shift()?.(rival), isCustom);
+  const store = await openStore(t, { ...options, diskless: { ...options.diskless, maxQueuedBytes: 2 ** 24 } });
+  const stream = await store.stream('s');
+  for (const name of ['p', 'q']) await stream.publisher(name).lastPublishingId();
+  return { stream, objects: options.objects as string };
+}
+
+for (const isCustom of [false, true]) {
+  test(`an overtaken id fails, also when resent, and nothing else does (custom coordinator: ${isCustom})`, async (t) => {
+    const overtake = (rival: Stream) => send(rival, [0]).then(() => send(rival, [0], 'q')).then(() => send(rival, [3]));
+    const { stream } = await behind(t, [overtake], isCustom);
+    const answers = await Promise.all([
+      send(stream, [0], 'q'),
+      assert.rejects(send(stream, [1, 2]), CONFLICT),
+      stream.append('plain'),
+      stream.append('conditional', { expectedOffset: 4 }),
+      assert.rejects(stream.publisher('p').append(4, 'p4'), CONFLICT),
+    ]);
+    assert.deepEqual(answers, [[{ offset: 1, duplicate: true }], undefined, 3, 4, undefined]);
+    for (const id of [1, 2])
+      await assert.rejects(send(stream, [id]), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'not stored'));
+    await send(stream, [0, 3, 4]);
+    assert.deepEqual(await texts(stream.read()), ['p0', 'q0', 'p3', 'plain', 'conditional', 'p4']);
+  });
+
+  test(`later objects do not pass the ids of a conflict (custom coordinator: ${isCustom})`, async (t) => {
+    const { stream } = await behind(t, [(rival) => send(rival, [0])], isCustom);
+    const values = Array.from({ length: 40 }, (_, id) => String(id).padEnd(9_000));
+    const sendAll = () => values.map((value, id) => stream.publisher('p').append(id, value));
+    await Promise.all(sendAll().map((call) => assert.rejects(call, CONFLICT)));
+    await Promise.all(sendAll());
+    assert.deepEqual(await texts(stream.read()), ['p0', ...values.slice(1)]);
+  });
+}
+
+test('an equal record under another id is no original', async (t) => {
+  const { stream } = await behind(t, [(rival) => rival.publisher('p').append(1, 'p0')]);
+  await assert.rejects(send(stream, [0]), CONFLICT);
+});
+
+test('a gap inside a frame is noticed', async (t) => {
+  const { stream } = await behind(t, [(rival) => send(rival, [0, 2])]);
+  await assert.rejects(send(stream, [1]), CONFLICT);
+});
+
+test('a call fails whose rest is overtaken during its second commit', async (t) => {
+  const { stream } = await behind(t, [(rival) => send(rival, [0]), (rival) => send(rival, [2])]);
+  await assert.rejects(send(stream, [0, 1]), CONFLICT);
+});
+
+test('originals are found behind later objects', async (t) => {
+  const publish = async (rival: Stream) => {
+    for (let id = 0; id < 120; id += 10) await Promise.all([send(rival, [id, id + 3, id + 7]), rival.append('plain')]);
+  };
+  const { stream } = await behind(t, [publish]);
+  assert.ok((await send(stream, [3, 7, 10, 23])).every(({ duplicate }) => duplicate));
+});
+
+for (const fate of ['trimmed', 'unreadable']) {
+  test(`of ${fate} originals, only a resend with the last id is a duplicate at once`, async (t) => {
+    const publish = async (rival: Stream): Promise<void> => {
+      await Promise.all([send(rival, [0, 1]), send(rival, [0, 1], 'q')]);
+      if (fate === 'trimmed') await rival.trim(4);
+      else rmSync(join(objects, 'segments'), { recursive: true });
+    };
+    const { stream, objects } = await behind(t, [publish]);
+    const [latest] = await Promise.all([send(stream, [0, 1]), assert.rejects(send(stream, [0], 'q'), CONFLICT)]);
+    assert.ok([...latest, ...(await send(stream, [0], 'q'))].every(({ duplicate }) => duplicate));
+  });
+}
