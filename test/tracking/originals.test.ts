@@ -24,7 +24,10 @@ async function behind(t: TestContext, steps: ((rival: Stream) => Promise<unknown
 
 for (const isCustom of [false, true]) {
   test(`an overtaken id fails, also when resent, and nothing else does (custom coordinator: ${isCustom})`, async (t) => {
-    const overtake = (rival: Stream) => send(rival, [0]).then(() => send(rival, [0], 'q')).then(() => send(rival, [3]));
+    const overtake = (rival: Stream) =>
+      send(rival, [0])
+        .then(() => send(rival, [0], 'q'))
+        .then(() => send(rival, [3]));
     const { stream } = await behind(t, [overtake], isCustom);
     const answers = await Promise.all([
       send(stream, [0], 'q'),

@@ -18,6 +18,14 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     caughtBy: test('kafka/produce/idempotence', 'judges a batch by what another listener has stored'),
   },
   {
+    name: 'later object passes the ids of a conflict',
+    file: 'src/store/writer/filling-commit.ts',
+    source: `{ ...claim, ...REFUTED }`,
+    replacement: `claim`,
+    breaks: HELD_BACK,
+    caughtBy: test('tracking/originals', 'later objects do not pass the ids of a conflict'),
+  },
+  {
     name: 'batch overtakes a run that is flushed again',
     file: 'src/flush/local-batches.ts',
     source: `keepsOrder: true`,
