@@ -11,6 +11,7 @@ import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { checkedDelete } from '../object/checked-delete.ts';
 import { isLostUpload } from '../object/object-errors.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
+import { writeObject } from '../object/write-object.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import {
   type BackupPlace,
@@ -300,17 +301,6 @@ async function removeOld(
   for await (const { key } of target.list(SEGMENT_PREFIX)) if (!named.has(key)) unnamed.push(key);
   const { error } = await checkedDelete(target, unnamed);
   return { gone: old, ...(error === undefined ? {} : { deletionError: error }) };
-}
-
-export async function writeObject(target: ObjectStore, key: string, parts: readonly Uint8Array[]): Promise<void> {
-  const writer = await target.create(key);
-  try {
-    for (const part of parts) await writer.write(part);
-    await writer.commit();
-  } catch (error) {
-    await writer.abort();
-    throw error;
-  }
 }
 
 function sumOf(objects: readonly ImageObject[]): number {

@@ -17,6 +17,8 @@ export interface CopyJob {
   readonly storeId: Uint8Array;
   /** Whose the copy is; by default the original's. */
   readonly newStoreId?: Uint8Array;
+  /** A shared word that counts the reads, so that a slow copy can be told from one that hangs. */
+  readonly steps?: Int32Array;
 }
 
 /** Where copies are made: worker threads in production, in place in tests. */
@@ -29,7 +31,10 @@ export async function runCopyJob(job: CopyJob, from: ObjectStore, to: ObjectStor
   const { key: objectKey, bytes: size, storeId } = job;
   const source: SegmentSource = {
     size,
-    read: (position, length, into) => from.read(objectKey, position, length, undefined, into),
+    read: (position, length, into) => {
+      if (job.steps !== undefined) Atomics.add(job.steps, 0, 1);
+      return from.read(objectKey, position, length, undefined, into);
+    },
   };
   const expected = { objectKey, storeId, checksum: BigInt(`0x${job.checksum}`) };
   return repeatIfLost(async () => copySegment(source, expected, await to.create(objectKey), job.newStoreId));

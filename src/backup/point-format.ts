@@ -37,7 +37,7 @@ export interface PointFilling {
 export interface Point {
   /** Random, so that the point's checksum identifies it. */
   readonly nonce: string;
-  /** The checksum of the point before, if this writer wrote it and still held its term afterwards. */
+  /** The checksum of the point that this one descends from. */
   readonly previous: string | undefined;
   /** Of the manifest's snapshot and log. */
   readonly fileNumber: number;
@@ -47,6 +47,8 @@ export interface Point {
   readonly fillings: readonly PointFilling[];
   /** Keys in the target that neither this point nor any of its descendants needs. */
   readonly released: readonly string[];
+  /** When it or an ancestor last released all that a listing of the target had shown; 0 if none has. */
+  readonly sweptAt: number;
 }
 
 const pieces = list(fields<Piece>({ id: checksum, bytes: unsigned, checksum }));
@@ -58,6 +60,7 @@ const point = fields<Point>({
   log: pieces,
   fillings: list(fields<PointFilling>({ lane: unsigned, slotBytes: between(SLOT_BYTES_MIN, SLOT_BYTES_MAX), pieces })),
   released: list(text(KEY_BYTES_MAX)),
+  sweptAt: unsigned,
 });
 
 export function pieceKey({ id }: Piece): string {

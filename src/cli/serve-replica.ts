@@ -53,8 +53,8 @@ export async function openReplicated(
   made: () => void,
   json: boolean,
 ): Promise<Store> {
-  for (const code of ['MILLRACE_REPLICA_BEHIND', 'MILLRACE_REPLICA_EMPTY', 'MILLRACE_REPLICA_RETAINS'] as const)
-    silence(code, (message) => note(message, json));
+  for (const kind of ['BEHIND', 'EMPTY', 'MOUNT', 'RETAINS'] as const)
+    silence(`MILLRACE_REPLICA_${kind}`, (message) => note(message, json));
   const report = (store: Store): void => {
     const restored = store.stats().replica?.restored;
     if (restored === undefined) made();

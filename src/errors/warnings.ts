@@ -50,8 +50,10 @@ type WarningCode =
   | 'MILLRACE_PRELOAD_SKIPPED'
   /** A [replica](replica.md) cannot be reached and nothing listens to failures, or it lacks changes at `close()`. */
   | 'MILLRACE_REPLICA_BEHIND'
-  /** A store that has had a [replica](replica.md) found its target empty, and begins a new one. */
+  /** A new [replica](replica.md) begins, although the store has had one, or another store began one in the target. */
   | 'MILLRACE_REPLICA_EMPTY'
+  /** The target of a [replica](replica.md#directories) is a mount point, which looks empty without its volume. */
+  | 'MILLRACE_REPLICA_MOUNT'
   /** A [replica](replica.md) keeps deleted records for longer than a stream's `deletionDeadline`. */
   | 'MILLRACE_REPLICA_RETAINS'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */

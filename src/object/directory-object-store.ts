@@ -20,6 +20,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { BlockingReads } from './blocking-reads.ts';
 import { DirectoryWriter } from './directory-writer.ts';
 import { FolderTree } from './folder-tree.ts';
+import { MountFileSystem } from './mount-file-system.ts';
 import { KIB } from '../limits/limits.ts';
 import { checkRange, notPlain, objectEndsEarly, objectNotFound, readFailed, writeFailed } from './object-errors.ts';
 import { isObjectKey } from './object-key.ts';
@@ -298,7 +299,7 @@ export class DirectoryObjectStore implements ObjectStore {
    */
   async *#walk(folder: string, prefix: string = '', slicer = new Slicer()): AsyncGenerator<FolderEntry> {
     if (!folder.startsWith(prefix) && !prefix.startsWith(folder)) return;
-    for (const { name, stat } of await this.#entriesIn(folder, slicer)) {
+    for (const { name, stat } of await this.#entriesIn(folder, prefix, slicer)) {
       await slicer.spend(1);
       const path = folder + name;
       if (stat.kind === 'directory') yield* this.#walk(path, prefix, slicer);
@@ -307,11 +308,14 @@ export class DirectoryObjectStore implements ObjectStore {
   }
 
   /** Folders get their slash before sorting: `a/b` comes after `a-b` and before `a0`. */
-  async #entriesIn(folder: string, slicer: Slicer): Promise<FolderEntry[]> {
+  async #entriesIn(folder: string, prefix: string, slicer: Slicer): Promise<FolderEntry[]> {
     const directory = join(this.#folders.root, folder);
     try {
       const entries: FolderEntry[] = [];
-      for (const name of this.#fileSystem.listSync(directory)) {
+      // A folder on the way to the prefix may hold many other files.
+      const [next = '', ...deeper] = prefix.slice(folder.length).split('/');
+      const isOnTheWay = folder !== '' && deeper.length > 0 && isObjectKey(next);
+      for (const name of isOnTheWay ? [next] : this.#fileSystem.listSync(directory)) {
         if (name === LOST_AND_FOUND) continue;
         await slicer.spend(STAT_WORK);
         const stat = this.#fileSystem.statSync(join(directory, name));
@@ -336,7 +340,7 @@ export function describeDirectoryStore(
 
 /** Builds the store a descriptor of this module describes. */
 export async function openObjectStore(options: ObjectStoreDescriptor['options']): Promise<DirectoryObjectStore> {
-  const { root, maxOpenFiles, direct, fence, nonBlocking } = options;
+  const { root, maxOpenFiles, direct, fence, nonBlocking, onMount } = options;
   const valid =
     typeof root === 'string' &&
     (maxOpenFiles === undefined || (Number.isInteger(maxOpenFiles) && Number(maxOpenFiles) > 0)) &&
@@ -354,6 +358,7 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
       : { fileSystem: fencedFileSystem(new NodeFileSystem(), new Fence(fence as FenceData)) }),
     ...(maxOpenFiles === undefined ? {} : { maxOpenFiles: Number(maxOpenFiles) }),
     ...(direct === undefined ? {} : { direct }),
+    ...(onMount === true ? { fileSystem: new MountFileSystem(root) } : {}),
     ...(nonBlocking === true ? { syncDirectory } : {}),
   });
 }

@@ -1,8 +1,9 @@
 /** What a replica holds, and what it costs. */
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { suite, test } from 'node:test';
+import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { attachProducer, backups, MillraceError, open, restore, verifyBackup } from '../../src/index.ts';
 import { filesBelow } from '../golden/fixtures.ts';
@@ -175,21 +176,127 @@ suite('a replica', () => {
     assert.equal((await verifyBackup(scene.target)).records, 1);
   });
 
+  test('announces an upload that hangs, and lets its segments go', async (t) => {
+    const scene = new Scene(t);
+    await (await scene.open('store')).close();
+    const plain = await scene.folder.open();
+    await (await plain.stream('s')).append('one');
+    await plain.close();
+    let resume: (() => void) | undefined;
+    scene.steer = (call, key) =>
+      call === 'create' && key.startsWith('pieces/') ? new Promise((resolve) => (resume = resolve)) : undefined;
+    const store = await scene.open('store', { interval: 5 }, { compaction: { deleteGrace: 0 } });
+    const waiting = store.replicated();
+    await until('the upload', async () => resume !== undefined);
+    await store.deleteStream('s');
+    await until('the announcement', async () => {
+      scene.skew += 60_000;
+      return scene.failures.length > 0;
+    });
+    assert.ok(coded('ERR_MILLRACE_UNAVAILABLE', 'taken nothing')(scene.failures[0]));
+    await store.compact();
+    assert.deepEqual(await store.objects({ state: 'deleting' }), []);
+    scene.steer = undefined;
+    resume!();
+    await waiting;
+    assert.equal((await verifyBackup(scene.target)).records, 0);
+  });
+
+  test('leaves a directory to another thread, which may hang in it', async (t) => {
+    const scene = new Scene(t);
+    const names = ['statSync', 'listSync', 'openSync', 'open', 'remove'] as const;
+    const spies = names.map((name) => t.mock.method(NodeFileSystem.prototype, name));
+    const store = await scene.open('store', { target: scene.target, retain: 0 });
+    await play(store, 0, 3, () => store.flush());
+    await store.replicated();
+    const paths = spies.flatMap(({ mock }) => mock.calls.map((call) => call.arguments[0]));
+    assert.ok(paths.some((path) => path.startsWith(scene.folder.dir)));
+    assert.deepEqual(
+      paths.filter((path) => path.startsWith(scene.target)),
+      [],
+    );
+    assert.deepEqual(await scene.history(), [3]);
+  });
+
+  test('looks at no point in a directory to find the terms', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store');
+    const { mock } = t.mock.method(NodeFileSystem.prototype, 'listSync');
+    await play(store, 0, 1, () => store.replicated());
+    const listed = mock.calls.map((call) => basename(call.arguments[0]));
+    assert.deepEqual([listed.includes('terms'), listed.includes('backups')], [true, false]);
+  });
+
   test('never takes a target that it cannot reach for an empty one', async (t) => {
     const scene = new Scene(t);
     scene.steer = outage;
     await assert.rejects(scene.open('store'), coded('ERR_MILLRACE_UNAVAILABLE'));
-    const replica = { target: scene.path('unmounted/target'), restoreIfMissing: true };
-    await assert.rejects(open(scene.path('store'), { replica }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'mount'));
+    const [target, unmounted] = [scene.path('mount/target'), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'mount its')];
+    mkdirSync(scene.path('mount'));
+    await assert.rejects(open(scene.path('store'), { replica: { target, restoreIfMissing: true } }), unmounted);
     assert.deepEqual(filesBelow(scene.folder.parent), []);
-    const store = await scene.open('store', { target: scene.target });
-    rmSync(scene.target, { recursive: true });
+    const store = await scene.open('store', { target, restoreIfMissing: false });
+    await store.replicated();
+    rmSync(target, { recursive: true });
     await store.stream('s');
     await assert.rejects(store.replicated(), coded('ERR_MILLRACE_BACKUP_NOT_FOUND', 'no longer'));
     await store.close();
+    const again = await scene.open('store', { target });
+    await assert.rejects(again.replicated(), unmounted);
+    mkdirSync(target);
+    await assert.rejects(again.replicated(), coded('ERR_MILLRACE_BACKUP_NOT_FOUND', 'REPLICA to start'));
+    assert.deepEqual(filesBelow(target), []);
+    rmSync(scene.folder.path('REPLICA'));
+    await again.replicated();
+    await again.close();
     const warnings = t.mock.method(process, 'emitWarning', () => undefined);
-    await (await scene.open('store', { target: scene.target })).replicated();
+    await (await scene.open('store', { target: scene.path('another') })).replicated();
     assert.match(JSON.stringify(warnings.mock.calls.map((call) => call.arguments)), /MILLRACE_REPLICA_EMPTY/);
+  });
+
+  test('starts anew, with a warning, after a first upload that never finished', async (t) => {
+    const scene = new Scene(t);
+    scene.steer = (_, key) => (key.endsWith('.backup') ? outage() : undefined);
+    const lost = await scene.open('lost');
+    await play(lost, 0, 3);
+    await lost.close();
+    assert.ok(filesBelow(scene.target).some((key) => key.endsWith('.seg')));
+    scene.steer = undefined;
+    const warnings = t.mock.method(process, 'emitWarning', () => undefined);
+    await (await scene.open('store', { retain: 0 })).replicated();
+    assert.match(JSON.stringify(warnings.mock.calls.map((call) => call.arguments)), /never finished/);
+    assert.ok(!filesBelow(scene.target).some((key) => key.endsWith('.seg')));
+  });
+
+  test('keeps the segments that an interrupted restoreIfMissing has copied', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store');
+    await play(store, 0, 3, () => store.flush());
+    await store.close();
+    const segments = filesBelow(scene.target).filter((key) => key.endsWith('.seg'));
+    const [first = '', second = ''] = segments.map((key) => join(scene.target, key));
+    renameSync(second, scene.path('aside'));
+    await assert.rejects(scene.open('back'), coded('ERR_MILLRACE_OBJECT_NOT_FOUND'));
+    renameSync(scene.path('aside'), second);
+    rmSync(first);
+    assert.equal(await stepsOf(await scene.open('back')), 3);
+  });
+
+  test('names what awaits pruning once in retain, and prunes for writers of a single point', async (t) => {
+    const scene = new Scene(t);
+    await (await scene.open('store')).close();
+    const leftovers = numbered(200, 'left-').map((name) => join(scene.target, 'pieces', name));
+    for (const path of leftovers) writeFileSync(path, '');
+    const areLarge: boolean[] = [];
+    for (const hours of [0, 0.1, 0.2, 2]) {
+      scene.skew = hours * HOUR;
+      const store = await scene.open('store', { retain: HOUR });
+      await store.replicated();
+      areLarge.push(store.stats().replica!.sentBytes > 1_000);
+      await store.close();
+    }
+    assert.deepEqual(areLarge, [true, false, false, true]);
+    assert.deepEqual(leftovers.filter(existsSync), []);
   });
 
   test('prunes across reopenings, and restores each time that it retains', async (t) => {

@@ -1,5 +1,6 @@
 /** Second writers, older copies, lost answers and other stores at a replica's target. */
 import assert from 'node:assert/strict';
+import { cpSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { backups, MillraceError, restore, type Store, verifyBackup } from '../../src/index.ts';
 import { coded, listing } from '../support/test-store.ts';
@@ -61,9 +62,51 @@ suite('the history of a replica', () => {
       [0, 1, 0, 1],
     );
     scene.skew = 2 * HOUR;
-    await second!.stream('more');
+    await second!.deleteStream('s');
     await second!.replicated();
     assert.equal((await backups(scene.target)).length, 2);
+    const { records, problems } = await verifyBackup(scene.target, { backup: 4 });
+    assert.deepEqual([records, problems], [1, []]);
+  });
+
+  test('needs no conditional write, as neither rivals nor retries send a number twice', async (t) => {
+    const scene = new Scene(t);
+    const first = await scene.open('first');
+    await play(first, 0, 1, () => first.replicated());
+    let third: Store | undefined;
+    const once = (suffix: string, action: () => Promise<unknown>): void => {
+      scene.steer = async (call, key) => {
+        if (call !== 'create' || !key.endsWith(suffix)) return;
+        scene.steer = undefined;
+        await action();
+      };
+    };
+    once('.term', async () => {
+      await play(first, 1, 3, () => first.replicated());
+      once('.backup', async () => (third = await scene.open('third')));
+    });
+    await assert.rejects((await scene.open('second')).replicated(), NOT_OWNER);
+    await play(third!, 3, 4);
+    once('.backup', () => Promise.reject(new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'it may still arrive')));
+    await third!.replicated();
+    const sent = scene.requests.filter((request) => /^create .*backup$/.test(request));
+    assert.deepEqual(sent, [...new Set(sent)]);
+    assert.equal(await stepsOf(await scene.restored()), 4);
+  });
+
+  test('keeps what a copy needs whose files are older than its lineage', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store');
+    await (await store.stream('s')).append('kept');
+    await store.flush();
+    await store.replicated();
+    scene.copy('store', 'torn');
+    await store.deleteStream('s');
+    await store.replicated();
+    await store.stream('more');
+    await store.close();
+    cpSync(scene.path('store/REPLICA'), scene.path('torn/REPLICA'));
+    await (await scene.open('torn', { retain: 0 })).replicated();
     const { records, problems } = await verifyBackup(scene.target);
     assert.deepEqual([records, problems], [1, []]);
   });

@@ -1,13 +1,13 @@
 /** Where backups go: a directory, or any object store. */
-import { dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { BackupPlace } from '../../backup/catalogue.ts';
-import { NodeFileSystem, realPath } from '../../base/node-file-system.ts';
+import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { describeDirectory } from '../../object/directory-component.ts';
 import { DirectoryObjectStore } from '../../object/directory-object-store.ts';
 import type { ObjectStoreComponent, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { makeParents, openFailure } from '../directory/birth.ts';
-import { hasIdentity } from '../directory/identity.ts';
+import { refuseInside } from '../directory/refuse-inside.ts';
 import { lockStore, type FencedLock } from '../directory/lock.ts';
 import { checkComponent, invalid, isDirectoryPath } from '../../errors/argument-checks.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
@@ -73,24 +73,6 @@ async function claim(root: string): Promise<FencedLock> {
       throw new MillraceError('ERR_MILLRACE_LOCKED', message, { details: { directory: root }, cause: error });
     }
     throw openFailure(root, error);
-  }
-}
-
-/**
- * A target in the directory of a store: its segments could be taken for the backup's, and go when an older backup does.
- * Links are followed, for the place is what matters.
- */
-export function refuseInside(root: string): void {
-  const fileSystem = new NodeFileSystem();
-  for (let path = realPath(root); ; path = dirname(path)) {
-    if (hasIdentity(fileSystem, path)) {
-      throw new MillraceError(
-        'ERR_MILLRACE_DIRECTORY_UNUSABLE',
-        `${root} is inside the store ${path}: back up into a directory outside any store`,
-        { details: { directory: root, store: path } },
-      );
-    }
-    if (dirname(path) === path) return;
   }
 }
 

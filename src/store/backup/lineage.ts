@@ -1,10 +1,14 @@
 /**
  * The file `REPLICA`: the checksums of the latest points that this directory wrote, tried to write, or was restored
- * from. A copy of the directory lacks those that came after it was made, and so knows that it is behind.
+ * from. A copy of the directory lacks those that came after it was made, and so knows that it is behind. The first
+ * entry is the checksum of the target's name.
  */
 import { join } from 'node:path';
+import { nameOf } from '../../backup/catalogue.ts';
+import { checksumOf } from '../../backup/point-format.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readFileAtSync, replaceFileSync, writeWhole } from '../../base/whole-file.ts';
+import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { REPLICA_FILE } from '../directory/paths.ts';
 
 const CHECKSUM_BYTES = 8;
@@ -12,17 +16,24 @@ const ENTRIES = 64;
 const FILE_BYTES: number = ENTRIES * CHECKSUM_BYTES;
 
 export class Lineage {
+  readonly path: string;
   readonly #fileSystem: FileSystem;
-  readonly #path: string;
+  readonly #target: string;
   #next = 0;
 
-  constructor(fileSystem: FileSystem, root: string) {
+  constructor(fileSystem: FileSystem, root: string, target: ObjectStoreDescriptor) {
+    this.#target = checksumOf(Buffer.from(nameOf(target)));
     this.#fileSystem = fileSystem;
-    this.#path = join(root, REPLICA_FILE);
+    this.path = join(root, REPLICA_FILE);
   }
 
   get exists(): boolean {
-    return this.#fileSystem.statSync(this.#path) !== undefined;
+    return this.#fileSystem.statSync(this.path) !== undefined;
+  }
+
+  /** Whether the latest of them was in this target. */
+  get isOfTarget(): boolean {
+    return this.has(this.#target);
   }
 
   has(point: string): boolean {
@@ -31,7 +42,7 @@ export class Lineage {
 
   /** Forgets all other points. */
   begin(point: string): void {
-    replaceFileSync(this.#fileSystem, this.#path, Buffer.concat([Buffer.from(point, 'hex')], FILE_BYTES));
+    replaceFileSync(this.#fileSystem, this.path, Buffer.concat([Buffer.from(this.#target + point, 'hex')], FILE_BYTES));
   }
 
   /** Overwrites an entry other than that of `kept`, in place, so that a full disk does not stop the replica. */
@@ -40,9 +51,10 @@ export class Lineage {
     const bytes = this.#read();
     const keptAt = kept === undefined ? -1 : bytes.indexOf(kept, 0, 'hex');
     do this.#next = (this.#next + CHECKSUM_BYTES) % FILE_BYTES;
-    while (this.#next === keptAt);
+    while (this.#next === 0 || this.#next === keptAt);
+    bytes.write(this.#target, 'hex');
     bytes.write(point, this.#next, 'hex');
-    const file = await this.#fileSystem.open(this.#path, { access: 'write' });
+    const file = await this.#fileSystem.open(this.path, { access: 'write' });
     try {
       await writeWhole(file, bytes, 0);
       await file.sync();
@@ -53,7 +65,7 @@ export class Lineage {
 
   #read(): Buffer {
     const bytes = Buffer.alloc(FILE_BYTES);
-    if (this.exists) readFileAtSync(this.#fileSystem, this.#path, bytes);
+    if (this.exists) readFileAtSync(this.#fileSystem, this.path, bytes);
     return bytes;
   }
 }

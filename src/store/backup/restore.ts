@@ -142,7 +142,8 @@ export async function restoreSuccessor(
   await restoreInto(new NodeFileSystem(), options.dir, storeId, true, async (into) => {
     const point = await read();
     number = point.head.number;
-    await fill({ ...into, ...point, place, options, inherits: options.objects !== undefined });
+    // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
+    await fill({ ...into, ...point, place, options, resumed: true, inherits: options.objects !== undefined });
   });
   return number;
 }
@@ -240,7 +241,7 @@ async function fill(filling: Filling): Promise<void> {
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
   if (head.point !== undefined && bytesEqual(storeId, head.storeId))
-    new Lineage(fileSystem, paths.root).begin(head.point);
+    new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(head.point);
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
   if (filling.options.objects === undefined) return;
   const owner = fileIdentity(join(paths.root, STORE_FILE));

@@ -38,25 +38,28 @@ export class Pruner {
    * Only right after the latest point was confirmed. Every later writer descends from it, so a deletion does no harm
    * however late it arrives. A point expires `retain` after the next one was taken: until then it is the store's state.
    */
-  async step(now: number): Promise<void> {
+  async step(now: number, needed: ReadonlySet<string>): Promise<void> {
     const cutoff = now - this.#retain;
     const [, second] = await this.#oldest(2, now);
     if (second !== undefined && second.createdAt > cutoff - Math.min(this.#retain / 10, SLACK_MAX)) return;
     const oldest = await this.#oldest(POINTS_AT_ONCE, now);
     const released = new Set<string>();
+    // The last point of a fenced writer may release what its successor needs, so only ancestors count.
+    const last = oldest.findLast((facts) => facts !== undefined);
+    const ancestors = new Set([last?.point]);
+    for (const facts of oldest.toReversed()) if (ancestors.has(facts?.point)) ancestors.add(facts?.previous);
     let expired = 0;
-    for (const [index, facts] of oldest.slice(0, POINTS_AT_ONCE - 1).entries()) {
+    for (const [index, facts] of oldest.entries()) {
       if (facts === undefined) continue;
-      if (facts.createdAt > cutoff) break;
+      if (facts.createdAt > cutoff || (facts === last && index < this.#numbers.length - 1)) break;
       expired = index;
-      // The last point of a fenced writer may release what its successor needs. That one has released all the rest.
-      const isConfirmed = index === this.#numbers.length - 1 || oldest[index + 1]?.previous === facts.point;
-      if (isConfirmed) for (const key of facts.released) released.add(key);
+      if (ancestors.has(facts.point)) for (const key of facts.released) released.add(key);
     }
     if (expired === 0) return;
     // First the points: one whose objects are gone must not be found.
     await this.#delete(this.#numbers.slice(0, expired).map(backupKey));
-    await this.#delete([...released]);
+    // A copy that was made of a running store may be older than its lineage says, and need released keys again.
+    await this.#delete([...released].filter((key) => !needed.has(key)));
     for (const number of this.#numbers.splice(0, expired)) this.#facts.delete(number);
     const first = oldest[expired];
     this.#facts.set(this.#numbers[0] as number, first && { ...first, released: [] });

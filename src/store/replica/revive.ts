@@ -1,11 +1,14 @@
 /** `restoreIfMissing`: brings a store back from its replica, and takes the target over. */
+import { resolve } from 'node:path';
+import type { BackupPlace } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { BackupTarget } from '../backup/backup-target.ts';
 import { readPoint } from '../backup/read-point.ts';
 import { restoreSuccessor } from '../backup/restore.ts';
 import type { Settings } from '../config/options.ts';
-import { openTarget } from './target.ts';
+import { CopyPool } from '../threads/pool.ts';
+import { isWithin, openTarget } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
 /** Returns the number of the point; `undefined` if the target has answered that it is empty. */
@@ -15,7 +18,22 @@ export async function revive(
   target: BackupTarget,
   tenure: Tenure,
 ): Promise<number | undefined> {
-  const place = await openTarget(target, false);
+  // A parent that also holds the store cannot be what an unmounted volume has left.
+  const mayCreate = typeof target === 'string' && isWithin(dir, resolve(target, '..'));
+  const pool = new CopyPool({});
+  try {
+    return await reviveFrom(await openTarget(target, pool, { mayCreate }), dir, settings, tenure);
+  } finally {
+    await pool.close();
+  }
+}
+
+async function reviveFrom(
+  place: BackupPlace,
+  dir: string,
+  settings: Settings,
+  tenure: Tenure,
+): Promise<number | undefined> {
   try {
     const survey = await tenure.survey(place);
     const { latest } = survey;

@@ -2,7 +2,6 @@
  * Writes points, and remembers what the target holds. After a failure that is uncertain, so the shipper is dropped,
  * and the next one lists the target again.
  */
-import { writeObject } from '../../backup/backup.ts';
 import { type BackupPlace, unlessCorrupt } from '../../backup/catalogue.ts';
 import { copyAll } from '../../backup/copier.ts';
 import { type CopyJob, type CopyRunner, runCopyJob } from '../../backup/copy-job.ts';
@@ -24,6 +23,7 @@ import { KIB } from '../../limits/limits.ts';
 import type { ObjectEntry } from '../../object/object-store.ts';
 import { openDescriptor } from '../../object/open-descriptor.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
+import { writeObject } from '../../object/write-object.ts';
 import { SegmentReader } from '../../segment/reader.ts';
 import type { Lineage } from '../backup/lineage.ts';
 import { sendManifest, type SentManifest } from './manifest-files.ts';
@@ -45,6 +45,8 @@ export interface Shipping {
   readonly retain: number;
   readonly signal: AbortSignal;
   readonly counters: { sentBytes: number };
+  /** A shared word that changes whenever an upload gets on. */
+  readonly steps: Int32Array;
 }
 
 export class Shipper {
@@ -54,10 +56,11 @@ export class Shipper {
   readonly #pruner: Pruner;
   #number: number;
   #latest: PointHead | undefined;
-  /** The checksum of the last point that this shipper wrote. */
-  #previous: string | undefined;
-  /** Keys of the segments and pieces in the target that no point of this shipper has released. */
-  #present = new Set<string>();
+  /** Keys of the segments and pieces that this shipper's last point needs. */
+  #needed = new Set<string>();
+  /** Other keys that the listing showed, until a point releases them. */
+  #listed = new Set<string>();
+  #sweptAt = 0;
   /** The sizes of the segments that the listing showed and that may be newer than the latest point, by key. */
   readonly #unvouched = new Map<string, number>();
   #manifest: SentManifest | undefined;
@@ -75,20 +78,20 @@ export class Shipper {
     const { tenure, place, source, lineage } = shipping;
     const survey = await tenure.enter(place, source.storeId, lineage);
     const shipper = new Shipper(shipping, survey);
-    await shipper.#takeStock(failed && failed.#manifest);
+    await shipper.#takeStock(failed);
     return shipper;
   }
 
   /** Writes a point of the store as it is now. */
   async ship(): Promise<{ readonly number: number; readonly revision: string }> {
     const { source } = this.#shipping;
-    this.isUsable = false;
     // First, so that an outage costs no copy and keeps no segment from being deleted.
     await this.#checkTarget();
+    this.isUsable = false;
     const { pinned } = source.collector;
     try {
       const instant = await takeInstant(source, this.#fillings, ({ segments }) => {
-        for (const { key } of segments) if (!this.#present.has(key)) pinned.add(key);
+        for (const { key } of segments) if (this.#lacks(key)) pinned.add(key);
       });
       const manifest = await sendManifest(source, instant.manifest, this.#manifest, this.#put);
       this.#manifest = manifest;
@@ -103,30 +106,39 @@ export class Shipper {
   /** Only right after `ship`. A failure leaves the shipper usable. */
   async prune(now: number): Promise<void> {
     const { place } = this.#shipping;
-    await this.#pruner.step(now);
+    await this.#pruner.step(now, this.#needed);
     if (this.#formerTerms.length === 0) return;
     // A policy that is limited to a prefix forbids the search for the uploads of killed writers.
     await Promise.allSettled([place.objects.removeUnfinished(now)]);
     await place.objects.delete(this.#formerTerms);
   }
 
-  /** `sent`: by an attempt that failed. A failure that lasts must not send the manifest again and again. */
-  async #takeStock(sent: SentManifest | undefined): Promise<void> {
+  /** A failure that lasts must not send the manifest and the WAL again and again. */
+  async #takeStock(failed: Shipper | undefined): Promise<void> {
     const target = this.#shipping.place.objects;
     const latest = this.#latest;
     const pieces = new Map<string, ObjectEntry>();
     for await (const entry of target.list(PIECE_PREFIX)) pieces.set(entry.key, entry);
-    this.#present = new Set(pieces.keys());
+    this.#listed = new Set(pieces.keys());
     const point = latest && (await loadPoint(target, latest).catch(unlessCorrupt));
     const entriesOf = ({ snapshot, log }: SentManifest): (ObjectEntry | undefined)[] =>
       [...snapshot, ...log].map((piece) => pieces.get(pieceKey(piece)));
-    this.#manifest = [sent, point].find((each) => each !== undefined && !entriesOf(each).includes(undefined));
+    this.#sweptAt = point?.sweptAt ?? 0;
+    if (failed !== undefined && failed.#latest?.point === latest?.point)
+      this.#fillings = failed.#fillings.filter((each) => each.pieces.every((piece) => pieces.has(pieceKey(piece))));
+    this.#manifest = [failed && failed.#manifest, point].find(
+      (each) => each !== undefined && !entriesOf(each).includes(undefined),
+    );
     // By the target's clock. A point's pieces of the manifest are sent ahead of its segments.
     const vouchedUntil = (point && entriesOf(point).at(-1)?.modifiedAt) ?? -Infinity;
     for await (const { key, bytes, modifiedAt } of target.list(SEGMENT_PREFIX)) {
-      this.#present.add(key);
+      this.#listed.add(key);
       if (modifiedAt >= vouchedUntil) this.#unvouched.set(key, bytes);
     }
+  }
+
+  #lacks(key: string): boolean {
+    return !this.#needed.has(key) && !this.#listed.has(key);
   }
 
   async #checkTarget(): Promise<void> {
@@ -134,20 +146,22 @@ export class Shipper {
     await tenure.check(place);
     // A process that is resumed from a snapshot of its memory shares the term, and pruning may have freed its number.
     if (this.#latest === undefined || (await place.objects.size(backupKey(this.#latest.number))) !== undefined) return;
+    this.isUsable = false;
     throw new MillraceError('ERR_MILLRACE_CONFLICT', `point ${this.#latest.number} is gone from the replica's target`);
   }
 
   readonly #put = (piece: Piece, content: Uint8Array): Promise<void> => this.#write(pieceKey(piece), [content]);
 
   async #write(key: string, parts: readonly Uint8Array[]): Promise<void> {
-    const { place, signal, counters } = this.#shipping;
+    const { place, signal, counters, steps } = this.#shipping;
     throwIfAborted(signal);
     await writeObject(place.objects, key, parts);
+    Atomics.add(steps, 0, 1);
     for (const { length } of parts) counters.sentBytes += length;
   }
 
   async #sendSegments(segments: readonly ImageObject[]): Promise<void> {
-    const { source, place, signal, counters } = this.#shipping;
+    const { source, place, signal, counters, steps } = this.#shipping;
     const { storeId, objects: from, collector } = source;
     const doubtful = segments.filter(({ key }) => this.#unvouched.has(key));
     await sideBySide(doubtful, async ({ key, checksum }) => {
@@ -157,8 +171,8 @@ export class Shipper {
     });
     this.#unvouched.clear();
     const jobs = segments
-      .filter(({ key }) => !this.#present.has(key))
-      .map((segment): CopyJob => ({ type: 'copy', from, to: place.descriptor, storeId, ...segment }));
+      .filter(({ key }) => this.#lacks(key))
+      .map((segment): CopyJob => ({ type: 'copy', from, to: place.descriptor, storeId, steps, ...segment }));
     await copyAll(jobs, { copy: this.#copy }, { signal }, ({ key, bytes }) => {
       collector.pinned.delete(key);
       counters.sentBytes += bytes;
@@ -176,22 +190,37 @@ export class Shipper {
     const { source, place, tenure, lineage, signal } = this.#shipping;
     const pieces = [...manifest.snapshot, ...manifest.log, ...fillings.flatMap((filling) => filling.pieces)];
     const needed = new Set([...segments.map(({ key }) => key), ...pieces.map(pieceKey)]);
-    const links = { previous: this.#previous, released: [...this.#present].filter((key) => !needed.has(key)) };
-    const point: Point = { ...manifest, ...links, fillings, nonce: randomId(source.environment.random) };
+    const links = { previous: this.#latest?.point, released: this.#release(needed, facts.createdAt) };
+    const point: Point = {
+      ...manifest,
+      ...links,
+      fillings,
+      sweptAt: this.#sweptAt,
+      nonce: randomId(source.environment.random),
+    };
     const body = encodePoint(point);
     const identity = { storeId: source.storeId, number: this.#number, point: checksumOf(body) };
     const head = { ...facts, ...identity, imageBytes: body.length, hasOnlyCopies: false, followsAll: false };
     throwIfAborted(signal);
     // First: after a crash, the directory must recognize the point.
     await lineage.add(head.point, this.#latest?.point);
-    await this.#write(backupKey(head.number), [encodeHead(head), body]);
-    this.#formerTerms = await tenure.confirm(place);
+    this.#formerTerms = await tenure.commit(place, () => this.#write(backupKey(head.number), [encodeHead(head), body]));
     this.#pruner.add(head.number, { ...head, ...links });
     this.#latest = head;
-    this.#previous = head.point;
-    this.#present = needed;
+    this.#needed = needed;
     this.#fillings = fillings;
     this.isUsable = true;
     return this.#number++;
+  }
+
+  /** Earlier points have released most of a listing, so it is named once in `retain`, and not after each opening. */
+  #release(needed: ReadonlySet<string>, now: number): string[] {
+    if (this.#needed.size === 0) for (const key of needed) this.#listed.delete(key);
+    const released = [...this.#needed].filter((key) => !needed.has(key));
+    if (this.#listed.size === 0 || Math.abs(now - this.#sweptAt) < this.#shipping.retain) return released;
+    const leftovers = [...this.#listed].filter((key) => !needed.has(key));
+    this.#listed.clear();
+    this.#sweptAt = Math.max(0, now);
+    return [...released, ...leftovers];
   }
 }

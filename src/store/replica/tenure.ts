@@ -1,21 +1,26 @@
 /**
  * Who may write to a replica's target: the holder of the last term, if its directory has the latest point. The last
- * term is never pruned, so a writer that wakes up late cannot mistake a free number for its turn.
+ * term is never pruned, so a writer that wakes up late cannot mistake a free number for its turn. A term has the
+ * number of its first point, which is above any that may still be on its way, so no point is ever written twice.
  */
-import { writeObject } from '../../backup/backup.ts';
 import { type BackupPlace, nameOf, readCatalogue, readHead } from '../../backup/catalogue.ts';
 import { type BackupHead, SEGMENT_PREFIX, TERM_PREFIX, termKey, termNumber } from '../../backup/format.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
+import { writeObject } from '../../object/write-object.ts';
 import type { Lineage } from '../backup/lineage.ts';
+
+/** Pruning looks for so many of the skipped points. Others are found by the next listing. */
+const SKIPPED_PRUNED_MAX = 8;
 
 export type PointHead = BackupHead & { readonly point: string };
 
 /** What a target holds. */
 export interface Survey {
-  /** Of its points, ascending, with the one that a former writer may still be uploading. */
+  /** Of its points, ascending, with those that former writers may still be uploading. */
   readonly numbers: readonly number[];
   readonly latest: PointHead | undefined;
   /** Keys, ascending. */
@@ -27,21 +32,18 @@ export function randomId(random: Random): string {
 }
 
 export class Tenure {
-  readonly #random: Random;
-  #term: string | undefined;
-  /**
-   * The number after the latest point when the term began. The former writer may still complete that point, but it
-   * then finds this term, and tells nobody that the point is safe.
-   */
-  #skipped: number | undefined;
+  readonly #nonce: string;
+  /** The terms that this writer has sent, whatever the answer was. */
+  readonly #sent = new Set<string>();
+  /** Former writers may still complete these points, but they then find this term, and tell nobody that one is safe. */
+  readonly #skipped = new Set<number>();
+  #isClaimed = false;
+  /** False while the next number may have been used. */
+  #isReady = false;
   #hasWritten = false;
 
   constructor(random: Random) {
-    this.#random = random;
-  }
-
-  get isClaimed(): boolean {
-    return this.#term !== undefined;
+    this.#nonce = randomId(random);
   }
 
   /** Changes nothing. Refuses a target that holds anything but a replica. `storeId` is absent before a restore. */
@@ -50,12 +52,11 @@ export class Tenure {
     for await (const { key } of place.objects.list('owners/'))
       throw foreign(place, `the objects of a store, as ${key} shows`);
     const { numbers: listed, terms } = await readCatalogue(place.objects);
-    const skipped = this.#skipped === undefined ? [] : [this.#skipped];
+    const skipped = [...this.#skipped].slice(-SKIPPED_PRUNED_MAX);
     const numbers = [...new Set([...listed, ...skipped])].sort((left, right) => left - right);
-    const number = listed.findLast((each) => each !== this.#skipped);
+    const number = listed.findLast((each) => !this.#skipped.has(each));
     if (number === undefined) {
-      const isOwn = storeId !== undefined && terms.some((key) => key.includes(hex(storeId)));
-      if (!isOwn) await refuseSegments(place);
+      if (terms.length === 0) await refuseSegments(place);
       return { numbers, terms, latest: undefined };
     }
     const { point, ...head } = await readHead(place, number);
@@ -69,11 +70,24 @@ export class Tenure {
   }
 
   /** Fences every other writer. The result has all that they were ever told is replicated. */
-  async claim(place: BackupPlace, storeId: Uint8Array, { terms }: Survey): Promise<Survey> {
-    const term = termKey(termNumber(terms.at(-1)) + 1, randomId(this.#random), hex(storeId));
+  async claim(place: BackupPlace, storeId: Uint8Array, before: Survey): Promise<Survey> {
+    const number = freeNumber(before);
+    const term = termKey(number, this.#nonce, hex(storeId));
+    this.#sent.add(term);
     await writeObject(place.objects, term, [Buffer.from('millrace\n')]);
-    this.#term = term;
-    return this.#surveyHeld(place, storeId);
+    this.#isClaimed = true;
+    const survey = await this.survey(place, storeId);
+    const terms = this.#formerOf(place, survey.terms);
+    // Another writer went on meanwhile. It is fenced now.
+    if (freeNumber({ ...survey, terms }) > number) return this.claim(place, storeId, survey);
+    const superseded = terms.filter((key) => this.#sent.has(key));
+    if (superseded.length > 0)
+      for (const key of await place.objects.delete(superseded).catch(() => [])) this.#sent.delete(key);
+    const last = survey.numbers.at(-1) ?? 0;
+    const skipped = Array.from({ length: number - last - 1 }, (_, index) => last + 1 + index);
+    for (const each of skipped) this.#skipped.add(each);
+    this.#isReady = true;
+    return { ...survey, numbers: [...survey.numbers, ...skipped.slice(-SKIPPED_PRUNED_MAX)] };
   }
 
   /** Claims the target unless this writer has before. Throws `ERR_MILLRACE_NOT_OWNER` if it may not write. */
@@ -82,12 +96,12 @@ export class Tenure {
       if (survey.latest === undefined || lineage.has(survey.latest.point)) return survey;
       throw notOwner(place, `has point ${survey.latest.number}, which this copy of the store lacks`);
     };
-    if (this.isClaimed) await this.check(place);
+    if (this.#isClaimed) await this.check(place);
     try {
-      if (this.isClaimed) return unlessBehind(await this.#surveyHeld(place, storeId));
       const survey = unlessBehind(await this.survey(place, storeId));
-      if (survey.terms.length === 0 && lineage.exists) warnOfEmpty(place);
-      return unlessBehind(await this.claim(place, storeId, survey));
+      if (this.#isClaimed) this.#formerOf(place, survey.terms);
+      else if (survey.latest === undefined && this.#sent.size === 0) questionEmpty(place, survey, storeId, lineage);
+      return this.#isReady ? survey : unlessBehind(await this.claim(place, storeId, survey));
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER') || isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE'))
         await this.withdraw(place);
@@ -99,47 +113,65 @@ export class Tenure {
   async check(place: BackupPlace): Promise<string[]> {
     const terms: string[] = [];
     for await (const { key } of place.objects.list(TERM_PREFIX)) if (termNumber(key) > 0) terms.push(key);
-    const last = terms.sort().pop() ?? '';
-    if (last === this.#term) return terms;
-    if (last > (this.#term ?? '')) throw notOwner(place, 'was taken over by another writer');
-    throw new MillraceError(
-      'ERR_MILLRACE_BACKUP_NOT_FOUND',
-      `${nameOf(place.descriptor)} no longer holds the replica: bring it back, or reopen the store to start a new one`,
-    );
+    return this.#formerOf(place, terms.sort());
   }
 
-  /** As `check`, after a point was written: every later writer descends from that point. */
-  async confirm(place: BackupPlace): Promise<string[]> {
+  /** Writes a point, and then does as `check`: every later writer descends from that point. */
+  async commit(place: BackupPlace, write: () => Promise<void>): Promise<string[]> {
     this.#hasWritten = true;
+    // A request that fails may still arrive, and must not overwrite a later point.
+    this.#isReady = false;
+    await write();
+    this.#isReady = true;
+    this.#skipped.clear();
     return this.check(place);
   }
 
-  /** Lets the former writer go on, if this one has written no point. Never rejects. */
+  /** Lets the former writer go on, if this one has sent no point. Never rejects. */
   async withdraw({ objects }: BackupPlace): Promise<void> {
-    if (this.#term === undefined || this.#hasWritten) return;
-    await Promise.allSettled([objects.delete([this.#term])]);
-    this.#term = this.#skipped = undefined;
+    if (this.#sent.size === 0 || this.#hasWritten) return;
+    await Promise.allSettled([objects.delete([...this.#sent])]);
+    this.#sent.clear();
+    this.#skipped.clear();
+    this.#isClaimed = this.#isReady = false;
   }
 
-  async #surveyHeld(place: BackupPlace, storeId: Uint8Array): Promise<Survey> {
-    const survey = await this.survey(place, storeId);
-    if (this.#skipped !== undefined || this.#hasWritten || survey.terms.length === 1) return survey;
-    this.#skipped = (survey.numbers.at(-1) ?? 0) + 1;
-    return { ...survey, numbers: [...survey.numbers, this.#skipped] };
+  #formerOf(place: BackupPlace, terms: readonly string[]): string[] {
+    const last = terms.at(-1) ?? '';
+    if (this.#sent.has(last)) return terms.slice(0, -1);
+    if ([...this.#sent].some((own) => last > own)) throw notOwner(place, 'was taken over by another writer');
+    throw gone(place, 'reopen the store');
   }
+}
+
+/** Above the first point of every term, and above the one that may follow the latest point. */
+function freeNumber({ numbers, terms }: Survey): number {
+  return Math.max(termNumber(terms.at(-1)), (numbers.at(-1) ?? -1) + 1) + 1;
 }
 
 /** Pruning would delete them. */
 async function refuseSegments(place: BackupPlace): Promise<void> {
   for await (const { key } of place.objects.list(SEGMENT_PREFIX))
-    throw foreign(place, `no point but ${key}, of another store or of a first upload that never finished`);
+    throw foreign(place, `no point but ${key}, of another store or of a backup`);
 }
 
-function warnOfEmpty({ descriptor }: BackupPlace): void {
-  warn(
-    'MILLRACE_REPLICA_EMPTY',
-    `the store has had a replica, but ${nameOf(descriptor)} is empty, so a new one begins there: unless you ` +
-      'meant that, check the target and its mount',
+/** A bucket that answers is there, but an empty directory may be what an unmounted volume has left. */
+function questionEmpty(place: BackupPlace, { terms }: Survey, storeId: Uint8Array, lineage: Lineage): void {
+  const begins = (why: string): void =>
+    warn('MILLRACE_REPLICA_EMPTY', `a new replica begins in ${nameOf(place.descriptor)}, ${why}`);
+  if (terms.length > 0) {
+    if (!terms.some((key) => key.includes(hex(storeId))))
+      begins('where the first upload of another store never finished: nothing of that store can be restored');
+  } else if (lineage.isOfTarget && place.descriptor.module === DIRECTORY_MODULE)
+    throw gone(place, `delete ${lineage.path}`);
+  else if (lineage.exists)
+    begins('which is empty though the store has had one: check the target unless you meant that');
+}
+
+function gone({ descriptor }: BackupPlace, remedy: string): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_BACKUP_NOT_FOUND',
+    `${nameOf(descriptor)} no longer holds the replica: mount it or bring it back, or ${remedy} to start a new one`,
   );
 }
 

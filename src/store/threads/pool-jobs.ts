@@ -21,6 +21,7 @@ import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { openDescriptor } from '../../object/open-descriptor.ts';
 import { NO_REQUESTS, type RequestTally, tallyBetween } from '../../object/request-tally.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
+import type { DirectoryJob, DirectoryResult } from './directory-job.ts';
 import { endUnlessLoaded } from './thread-shortage.ts';
 
 const stores = new Map<string, Promise<MeteredObjectStore>>();
@@ -32,8 +33,8 @@ const environment: RewriteEnvironment = {
   sleep: (milliseconds) => sleep(milliseconds),
 };
 
-export type PoolJob = FlushJob | RewriteJob | CopyJob;
-export type PoolResult = PackedSegment | RewriteResult | CopiedSegment;
+export type PoolJob = FlushJob | RewriteJob | CopyJob | DirectoryJob;
+export type PoolResult = PackedSegment | RewriteResult | CopiedSegment | DirectoryResult;
 
 /** Runs one job. Errors come back as data: a class does not survive the thread. */
 export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
@@ -56,6 +57,7 @@ async function runJob(job: PoolJob): Promise<PoolResult> {
   }
   const objects = await storeOf(job.objects);
   if (job.type === 'flush') return packSegment(await runFlushJob(job, objects));
+  if (job.type === 'call') return (await import('./directory-job.ts')).runDirectoryJob(job, objects);
   const { runRewriteJob } = await import('../../compaction/rewrite/rewrite.ts');
   return runRewriteJob(job, objects, environment);
 }

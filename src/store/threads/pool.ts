@@ -14,6 +14,7 @@ import { RequestCounts, type RequestTally } from '../../object/request-tally.ts'
 import { CompressedAreas } from '../../ring/compressed-areas.ts';
 import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
+import type { DirectoryJob, DirectoryResult } from './directory-job.ts';
 import { flushHere } from './flush-here.ts';
 import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
 import { IDLE_TIMEOUT, WorkerGroup } from './worker-group.ts';
@@ -118,14 +119,27 @@ export class WorkerPool implements JobRunner, CompactionRunner {
 /** Threads that write segments for as long as a backup or a restore takes. */
 export class CopyPool implements CopyRunner, JobRunner {
   readonly #copies: WorkerGroup;
+  readonly #source: ObjectStoreDescriptor | undefined;
 
-  constructor(threads: number = COPY_THREADS) {
-    this.#copies = new WorkerGroup(threads, COPIES_PER_THREAD);
+  /**
+   * A `replica` gets one thread, as each loads the S3 client for itself, at full priority, as it must keep up with the
+   * appends. Its `source` may need preloads in a thread that a call has started.
+   */
+  constructor(replica?: { readonly source?: ObjectStoreDescriptor }) {
+    this.#source = replica?.source;
+    this.#copies = new WorkerGroup(replica ? 1 : COPY_THREADS, COPIES_PER_THREAD, {
+      isForeground: replica !== undefined,
+    });
   }
 
   async copy(job: CopyJob): Promise<CopiedSegment> {
     if (!this.#copies.hasThreads) requireDescriptors();
     return valueOf(await answerOf<CopiedSegment>(this.#copies, job));
+  }
+
+  async call(job: DirectoryJob): Promise<DirectoryResult> {
+    if (!this.#copies.hasThreads) requireDescriptors();
+    return valueOf(await answerOf<DirectoryResult>(this.#copies, job, this.#source));
   }
 
   async flush(job: FlushJob): Promise<PackedSegment> {
@@ -164,8 +178,12 @@ function logBytes({ slots }: FlushJob): number {
   return slots.reduce((bytes, { endPosition }) => bytes + endPosition - FIRST_BLOCK_POSITION, 0);
 }
 
-async function answerOf<T>(pool: WorkerGroup, job: FlushJob | RewriteJob | CopyJob): Promise<JobAnswer<T>> {
-  const stores = job.type === 'copy' ? [job.from, job.to] : [job.objects];
+async function answerOf<T>(
+  pool: WorkerGroup,
+  job: FlushJob | RewriteJob | CopyJob | DirectoryJob,
+  source?: ObjectStoreDescriptor,
+): Promise<JobAnswer<T>> {
+  const stores = job.type === 'copy' ? [job.from, job.to] : [source ?? job.objects];
   // A preload may route S3 requests through a proxy, or be the loader of the application's own object store.
   const needsPreloads = stores.some(({ module }) => module !== DIRECTORY_MODULE);
   try {

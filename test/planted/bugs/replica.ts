@@ -25,9 +25,17 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'an unconfirmed point releases objects',
     file: 'src/store/replica/pruner.ts',
-    source: `if (isConfirmed) for`,
+    source: `if (ancestors.has(facts.point)) for`,
     replacement: `for`,
     breaks,
     caughtBy: test(RIVALS, 'survives a point that arrives after the takeover'),
+  },
+  {
+    name: 'the number of a failed point is used again',
+    file: TENURE,
+    source: `this.#isReady ? survey`,
+    replacement: `this.#isClaimed ? survey`,
+    breaks,
+    caughtBy: test(RIVALS, 'needs no conditional write'),
   },
 ];
