@@ -5,6 +5,7 @@ import { INLINE_FLAG } from '../object-key.ts';
 import { advanceTime, applySliced } from '../state/apply.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { State } from '../state/state.ts';
+import { noteOf } from './change-notes.ts';
 import type { Priority } from './connection-queue.ts';
 import type { Database, Outcome } from './database.ts';
 import { dropContents } from './inline-rows.ts';
@@ -12,9 +13,8 @@ import { Journals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
 import { writePinned } from './pinned-streams.ts';
-import type { Topic } from './revisions.ts';
 import type { Session } from './session.ts';
-import { type Changes, changesBetween, snapshotOf } from './snapshot.ts';
+import { changesBetween, snapshotOf } from './snapshot.ts';
 import type { Tables } from './tables.ts';
 import { checkLocks, writeChanges } from './write-changes.ts';
 
@@ -76,30 +76,17 @@ async function carryOut<Answer>(
     loader.pins ? { ...changes, streams: { ...changes.streams, updated: [] } } : changes,
   );
   await loader.alsoWrite?.();
-  await dropContents(session, tables, objectNumbers);
+  const forgotten = await dropContents(session, tables, objectNumbers);
   await journals.write(events);
   if (loader.pins) await writePinned(loader, before.streams, changes.streams.updated);
   if (!renewsLease(excerpt.state, events))
-    await keepTime(session, tables, excerpt.state.now, untouchedBy(events, changes));
+    await keepTime(session, tables, excerpt.state.now, noteOf(events, changes, forgotten));
   if (!loader.defers && !loader.pins) await session.flush();
   return { answer, wrote: true };
 }
 
 function renewsLease({ streams }: State, events: readonly StateEvent[]): boolean {
   return events.every((event) => event.type === 'metadataSet' && streams.get(event.streamId)?.name === LEASE_STREAM);
-}
-
-function untouchedBy(events: readonly StateEvent[], { streams, runs, consumer_offsets }: Changes): Topic[] {
-  const created = new Set(events.flatMap((event) => (event.type === 'streamCreated' ? [event.streamId] : [])));
-  const configures = (event: StateEvent): boolean =>
-    event.type === 'streamConfigured' || (event.type === 'metadataSet' && !created.has(event.streamId));
-  if (streams.deleted.length > 0 || events.some(configures)) return [];
-  const rows = [streams, runs, consumer_offsets].flatMap(({ inserted, updated, deleted }) => [
-    inserted,
-    updated,
-    deleted,
-  ]);
-  return rows.some(({ length }) => length > 0) ? ['settings'] : ['settings', 'streams'];
 }
 
 /** The coordinator's time: the server's, unless that has gone back. */

@@ -1,12 +1,17 @@
 /**
  * Where calls wait for a connection. The driver's own queue has a deadline, which would report a busy process as an
- * unreachable server. Here a call waits for as long as the server answers others.
+ * unreachable server. Here a call waits for as long as the server answers others. If it answers nobody, a new
+ * connection tells whether it is silent or all statements are slow.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
 import type { PostgresSettings } from './options.ts';
 
 /** Appends wait for the `urgent` calls, which therefore go first. */
 export type Priority = 'urgent' | 'usual';
+
+/** Opens and closes a connection beside the pool. Rejects if the server does not answer. */
+export type Probe = (signal: AbortSignal) => Promise<void>;
 
 interface Waiter {
   readonly since: number;
@@ -23,6 +28,8 @@ interface Line {
 
 /** From this many connections on, a writer keeps one for urgent calls. */
 const RESERVE_FROM = 4;
+/** Milliseconds that calls wait without an answer to anybody before the server is probed. */
+const PROBE_AFTER = 1_000;
 
 export class ConnectionQueue {
   readonly #clock: Clock;
@@ -30,14 +37,23 @@ export class ConnectionQueue {
   readonly #limits: Readonly<Record<Priority, number>>;
   readonly #waiting: Readonly<Record<Priority, Line>> = { urgent: {}, usual: {} };
   readonly #held: Record<Priority, number> = { urgent: 0, usual: 0 };
+  readonly #probe: Probe;
+  readonly #closing: AbortController = new AbortController();
   #answeredAt = -Infinity;
+  #isWatching: boolean = false;
 
-  constructor(settings: Pick<PostgresSettings, 'maxConnections' | 'connectTimeout'>, isWriter: boolean, clock: Clock) {
+  constructor(
+    settings: Pick<PostgresSettings, 'maxConnections' | 'connectTimeout'>,
+    isWriter: boolean,
+    clock: Clock,
+    probe: Probe,
+  ) {
     const { maxConnections, connectTimeout } = settings;
     const reserved = isWriter && maxConnections >= RESERVE_FROM ? 1 : 0;
     this.#limits = { urgent: maxConnections, usual: maxConnections - reserved };
     this.#patience = connectTimeout;
     this.#clock = clock;
+    this.#probe = probe;
   }
 
   /** Resolves when the pool has a connection for the caller, or room for a new one. */
@@ -48,6 +64,7 @@ export class ConnectionQueue {
       line.first ??= waiter;
       line.last = waiter;
       this.#admit();
+      if (line.first !== undefined && !this.#isWatching) void this.#watch();
     });
   }
 
@@ -69,6 +86,31 @@ export class ConnectionQueue {
       for (; line.first !== undefined && line.first.since <= before; line.first = line.first.next)
         line.first.reject(error);
     }
+  }
+
+  /** Call it when nobody waits any more. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #watch(): Promise<void> {
+    const { urgent, usual } = this.#waiting;
+    const { signal } = this.#closing;
+    this.#isWatching = true;
+    for (let probedAt = -Infinity; (urgent.first ?? usual.first) !== undefined;) {
+      const since = Math.min(urgent.first?.since ?? Infinity, usual.first?.since ?? Infinity);
+      const now = this.#clock.monotonic();
+      const rest = Math.max(since, this.#answeredAt, probedAt) + PROBE_AFTER - now;
+      if (rest > 0) await sleep(rest, undefined, { ref: false });
+      else {
+        probedAt = now;
+        await this.#probe(signal).then(
+          () => this.answered(),
+          (error: unknown) => this.lost(error),
+        );
+      }
+    }
+    this.#isWatching = false;
   }
 
   #admit(): void {

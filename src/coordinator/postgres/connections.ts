@@ -1,7 +1,8 @@
 /** The pool of connections, and what every connection is told when it is made. */
 import pg from 'pg';
 import { destinationOf } from './client-config.ts';
-import type { Place } from './postgres-errors.ts';
+import type { Probe } from './connection-queue.ts';
+import { failureKind, type Place } from './postgres-errors.ts';
 import { TIMEOUT_MAX, type PostgresSettings } from './options.ts';
 import type { Timeouts } from './session.ts';
 import { getTypeParser } from './type-parsers.ts';
@@ -13,6 +14,7 @@ export interface Connections {
   readonly pool: pg.Pool;
   readonly place: Place;
   readonly timeouts: Timeouts;
+  readonly probe: Probe;
 }
 
 export function openConnections(settings: PostgresSettings): Connections {
@@ -30,5 +32,23 @@ export function openConnections(settings: PostgresSettings): Connections {
   // An idle connection that breaks is replaced by the pool; without a listener it would end the process.
   pool.on('error', () => undefined);
   const timeouts = { statement: statementTimeout, lock: settings.lockTimeout, idle: settings.idleTransactionTimeout };
-  return { pool, place, timeouts };
+  const probe: Probe = async (signal) => {
+    const client = new Client({
+      connectionTimeoutMillis: settings.connectTimeout,
+      application_name: settings.applicationName,
+    });
+    const cut = (): void => void client.connection.stream.destroy();
+    signal.addEventListener('abort', cut);
+    try {
+      await client.connect();
+      void client.end();
+    } catch (error) {
+      // A refusal, for example of one connection too many, is an answer. A pooler's has a code of the kind `lost`.
+      if (!(error instanceof pg.DatabaseError) && failureKind(error) === 'lost') throw error;
+    } finally {
+      signal.removeEventListener('abort', cut);
+      cut();
+    }
+  };
+  return { pool, place, timeouts, probe };
 }

@@ -10,6 +10,7 @@ import type { Pool, PoolClient } from 'pg';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lru } from '../../base/lru.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { mayUseNotes, NOTHING } from './change-notes.ts';
 import type { ConnectionQueue, Priority } from './connection-queue.ts';
 import { History } from './history.ts';
 import { keepTime } from './keep-time.ts';
@@ -49,6 +50,8 @@ export class Database {
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
   readonly #parts: DatabaseParts;
+  /** The first query of a transaction. */
+  readonly #opening: string;
   readonly #running: Set<Promise<unknown>> = new Set();
   readonly #firstUses: WeakMap<PoolClient, number> = new WeakMap();
   readonly #durableFacts: LRUCache<string, true> = lru(FACTS_REMEMBERED);
@@ -61,6 +64,8 @@ export class Database {
   constructor(parts: DatabaseParts) {
     this.history = new History(parts.tables, parts.place, parts.clock);
     this.#parts = parts;
+    this.#opening = `SELECT version, ${mayUseNotes(parts.tables, 'SELECT', 'INSERT', 'UPDATE')} AS notes
+      FROM (${versionQuery(parts.tables)}) AS latest`;
     this.#isWriter = parts.isWriter === true;
   }
 
@@ -130,9 +135,10 @@ export class Database {
       await session.beginWrite();
       session.share(tables.schema_versions);
       session.schemaVersion = this.schemaVersion;
-      await session.queue<VersionRow>(versionQuery(tables), [], ([row]) => {
+      await session.queue<VersionRow & { readonly notes: boolean | null }>(this.#opening, [], ([row]) => {
         checkVersion(row, schema);
         this.schemaVersion = session.schemaVersion = row?.version ?? 0;
+        session.writesNotes = row?.notes === true;
       });
       const {
         answer,
@@ -145,7 +151,7 @@ export class Database {
       await session.begun();
       const confirms = !wrote && (!isTentative || retries.isInDoubt) && session.role?.isSynchronous === true;
       // A commit waits for the standby only if its transaction has written something.
-      if (confirms) await keepTime(session, tables, 0, ['settings', 'streams']);
+      if (confirms) await keepTime(session, tables, 0, NOTHING);
       if (wrote || confirms) await session.commit();
       return answer;
     };
@@ -160,6 +166,7 @@ export class Database {
 
   async #end(): Promise<void> {
     await Promise.allSettled([...this.#running]);
+    this.#parts.queue.close();
     await this.#parts.pool.end();
   }
 

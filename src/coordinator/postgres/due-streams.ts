@@ -1,8 +1,10 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
 import type { OversizedStream } from '../coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../oversized.ts';
+import { BLOCK, blockOf } from './change-notes.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
+import type { BlockRow, Within } from './polls.ts';
 import { usesRetention } from './read-configs.ts';
 
 const MAX_AGE = `(config #>> '{retention,maxAge}')::bigint`;
@@ -36,35 +38,42 @@ const RULES = {
   },
 };
 
+/** Unless a stream changes, `ids` are the due ones from the time `first` to the time `last`. */
+interface DueBlock extends BlockRow {
+  readonly ids: readonly number[] | null;
+  readonly first: number;
+  readonly last: number;
+}
+
 /** By ascending id. */
 export function dueStreams(database: Database, unit: 'runs' | 'records'): Promise<number[]> {
   const { streams, runs } = database.tables;
   const { candidates, dueAfter } = RULES[unit];
-  // The streams that are not due yet share one row.
-  const text = `
-    SELECT CASE WHEN due_after < $1 THEN stream_id END AS id, least(min(due_after), ${FAR}) AS after FROM (
+  const text = (within: Within): string => `
+    SELECT stream_id / ${BLOCK} AS block, json_agg(stream_id ORDER BY stream_id) FILTER (WHERE due_after < $1) AS ids,
+      $1::bigint AS first, least(min(due_after) FILTER (WHERE due_after >= $1), ${FAR}) AS last
+    FROM (
       SELECT stream_id, ${dueAfter(runs)} AS due_after FROM ${streams} AS stream CROSS JOIN LATERAL (
         SELECT run.records, run.user_bytes, end_offset, first_timestamp, last_timestamp FROM ${runs} AS run
         WHERE ${IS_READABLE} AND ${candidates} ORDER BY end_offset, position LIMIT 1
-      ) AS oldest WHERE config ->> 'retention' <> '{}' OFFSET 0
-    ) AS dated GROUP BY 1 ORDER BY 1`;
+      ) AS oldest WHERE config ->> 'retention' <> '{}' AND ${within('stream_id')} OFFSET 0
+    ) AS dated GROUP BY 1`;
   return database.poll(async (poll) => {
     if (!(await usesRetention(poll, 'maxAge', 'maxBytes'))) return [];
-    return poll.due(`due ${unit}`, async (now) => {
-      let until = Infinity;
-      const ids = await poll.session.list(text, [now], ({ id, after }: { id: number | null; after: number }) => {
-        if (id === null) until = after + 1;
-        return id;
-      });
-      return { streamIds: ids.filter((id) => id !== null), until };
-    });
+    const blocks = await poll.blocks(
+      `due ${unit}`,
+      ['streams'],
+      (within) => poll.session.list(text(within), [poll.moment.now], (row: DueBlock) => row),
+      ({ first, last }) => poll.moment.now < first || poll.moment.now > last,
+    );
+    return blocks.flatMap(({ ids }) => ids ?? []);
   });
 }
 
 /** By the rule of `isOversized`. No run is read for a stream that is near its limit. */
 export async function oversizedStreams(database: Database): Promise<OversizedStream[]> {
   const { streams, runs, objects } = database.tables;
-  const text = `
+  const text = (within: Within): string => `
     SELECT stream_id AS "streamId", ${MAX_BYTES} AS "maxBytes", stream.user_bytes AS "userBytes",
       stream.first_offset AS "firstOffset", object.key AS "objectKey"
     FROM ${streams} AS stream CROSS JOIN LATERAL (
@@ -75,12 +84,15 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
     WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES} AND generation > 0
-      AND stream.user_bytes > oldest.user_bytes
+      AND stream.user_bytes > oldest.user_bytes AND ${within('stream_id')}
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
         > ${CUT_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;
   return database.poll(async (poll) => {
     if (!(await usesRetention(poll, 'maxBytes'))) return [];
-    return poll.list('oversized', 'streams', () => poll.session.list(text, [], (row: OversizedStream) => ({ ...row })));
+    const rows = await poll.blocks('oversized', ['streams'], (within) =>
+      poll.session.list(text(within), [], (stream: OversizedStream) => ({ block: blockOf(stream.streamId), stream })),
+    );
+    return rows.map(({ stream }) => ({ ...stream }));
   });
 }

@@ -13,21 +13,31 @@ const LACKS_INDEX = `SELECT FROM pg_catalog.pg_class
   WHERE oid = to_regclass($1) AND to_regclass(relnamespace::regnamespace || '.streams_emptied') IS NULL
     AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'CREATE')`;
 
+/** Unless a stream changes, these are due from the time `first` to the time `last`. */
+interface Due {
+  readonly streamIds: readonly number[];
+  readonly first: number;
+  readonly last: number;
+}
+
 /** By ascending id. */
 export async function emptiedStreams(database: Database, mayAddIndex: boolean): Promise<number[]> {
   if (!(await database.poll((poll) => usesRetention(poll, 'deleteWhenEmpty')))) return [];
   if (mayAddIndex) await ensureEmptiedIndex(database);
   const emptied = `FROM ${database.tables.streams} WHERE ${IS_EMPTIED} AND ${DELETE_AFTER}`;
-  return database.poll((poll) =>
-    poll.due('emptied', async (now) => {
+  const { streamIds } = await database.poll((poll) =>
+    poll.update<Due>('emptied', ['streams'], async (before, changed) => {
+      const { now } = poll.moment;
+      if (before !== undefined && changed?.size === 0 && before.first <= now && now <= before.last) return before;
       const text = `SELECT stream_id ${emptied} < (SELECT ${now}) ORDER BY ${DELETE_AFTER}`;
       const due = await poll.session.list(text, [], (row: { stream_id: number }) => row.stream_id);
       const [next] = await poll.session.rows<{ after: number }>(
         `SELECT least(min(${DELETE_AFTER}), ${FAR}) AS after ${emptied} >= ${now}`,
       );
-      return { streamIds: Array.from(Float64Array.from(due).sort()), until: (next?.after ?? FAR) + 1 };
+      return { streamIds: Array.from(Float64Array.from(due).sort()), first: now, last: next?.after ?? FAR };
     }),
   );
+  return [...streamIds];
 }
 
 /** This is no migration, because the query also works without the index. What fails is left to the next call. */

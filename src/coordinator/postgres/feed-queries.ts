@@ -62,9 +62,7 @@ export async function feedJournal(
 export function journalSizes(database: Database): Promise<JournalSize[]> {
   const text = `SELECT stream_id AS "streamId", count(*) AS pages, sum(length(entries)) AS bytes
     FROM ${database.tables.feed_pages} GROUP BY stream_id ORDER BY stream_id`;
-  return database.poll((poll) =>
-    poll.list('journals', 'all', () => feedRows<JournalSize>(database, poll.session, text)),
-  );
+  return database.poll((poll) => poll.list('journals', () => feedRows<JournalSize>(database, poll.session, text)));
 }
 
 export function logStarts(database: Database, prefix: string, limit: number): Promise<Map<number, number>> {

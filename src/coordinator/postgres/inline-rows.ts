@@ -38,9 +38,10 @@ export function attachContent(
 /**
  * Deletes the bytes of objects that are gone. A tombstone serves only to answer a repeated commit, so it goes too once
  * a later commit has said that the answer arrived. An empty answer notes that for an object which still lives.
+ * Returns the numbers of the deleted tombstones.
  */
-export async function dropContents(session: Session, tables: Tables, numbers: readonly number[]): Promise<void> {
-  if (numbers.length === 0) return;
+export async function dropContents(session: Session, tables: Tables, numbers: readonly number[]): Promise<number[]> {
+  if (numbers.length === 0) return [];
   const { inline_objects, objects } = tables;
   const text = `
     WITH dropped AS (DELETE FROM ${inline_objects} WHERE number = ANY ($1::bigint[]) RETURNING answered),
@@ -52,8 +53,9 @@ export async function dropContents(session: Session, tables: Tables, numbers: re
     ), noted AS (
       UPDATE ${objects} SET answer = '{}' WHERE number = ANY (ARRAY(SELECT number FROM settled WHERE state <> 'gone'))
     )
-    DELETE FROM ${objects} WHERE number = ANY (ARRAY(SELECT number FROM settled WHERE state = 'gone'))`;
-  await session.queue(text, [numbers]);
+    DELETE FROM ${objects} WHERE number = ANY (ARRAY(SELECT number FROM settled WHERE state = 'gone'))
+    RETURNING number`;
+  return (await session.rows<{ number: number }>(text, [numbers])).map(({ number }) => number);
 }
 
 export async function readInline(database: Database, keys: readonly string[]): Promise<Map<string, Uint8Array>> {
@@ -72,7 +74,7 @@ export function listInline(database: Database): Promise<InlineEntry[]> {
     SELECT key, bytes, live_runs AS "liveRuns" FROM ${objects}
     WHERE ${IS_INLINE} AND number NOT IN (SELECT object_number FROM ${job_inputs}) ORDER BY committed_at, number`;
   return database.poll((poll) =>
-    poll.list('inline objects', 'all', () => poll.session.list(text, [], (entry: InlineEntry) => entry)),
+    poll.list('inline objects', () => poll.session.list(text, [], (entry: InlineEntry) => entry)),
   );
 }
 
@@ -81,7 +83,7 @@ export async function inlineTotals(database: Database): Promise<InlineTotals> {
     SELECT count(*) AS objects, coalesce(sum(bytes), 0)::bigint AS bytes, coalesce(sum(live_runs), 0)::bigint AS runs
     FROM ${database.tables.objects} WHERE ${IS_INLINE}`;
   const [totals] = await database.poll((poll) =>
-    poll.list('inline totals', 'all', () => poll.session.rows<InlineTotals>(text)),
+    poll.list('inline totals', () => poll.session.rows<InlineTotals>(text)),
   );
   return totals as InlineTotals;
 }

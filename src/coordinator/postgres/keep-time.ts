@@ -1,32 +1,32 @@
 /** The last write of a transaction. */
 import { assert } from '../../base/assert.ts';
+import { type Note, TOPICS } from './change-notes.ts';
 import { CLOCK_ROWS } from './migrations.ts';
-import { STAMP, type Topic } from './revisions.ts';
+import { STAMP } from './revisions.ts';
 import type { Session } from './session.ts';
 import type { Tables } from './tables.ts';
+
+const OWN = `pg_backend_pid() % ${CLOCK_ROWS}`;
+const COLUMNS = ['slot', 'previous', 'stamp', ...TOPICS];
+const NOTED = `(${COLUMNS.join()})
+  SELECT *, ${TOPICS.map((_, index) => `$${index + 2}::bigint[]`).join()} FROM kept
+  ON CONFLICT (place) DO UPDATE SET ${COLUMNS.map((column) => `${column} = excluded.${column}`).join()}`;
 
 /**
  * Whatever sees this change will not be earlier than `now`. Any row will do that nobody holds: waiting for one would
  * queue the commit behind the disk write, or the frozen client, of an unrelated one.
- * It also gives the store a new revision, except for the `untouched` topics.
+ * It also gives the store a new revision. Without a `note`, polls take everything to have changed.
  */
-export async function keepTime(
-  session: Session,
-  { clock, counters }: Tables,
-  now: number,
-  untouched: readonly Topic[] = [],
-): Promise<void> {
-  const own = `pg_backend_pid() % ${CLOCK_ROWS}`;
+export function keepTime(session: Session, { clock, changes }: Tables, now: number, note?: Note): Promise<void> {
+  const free = `coalesce((SELECT slot FROM ${clock} ORDER BY slot <> ${OWN} LIMIT 1 FOR UPDATE SKIP LOCKED), ${OWN})`;
+  const update = `UPDATE ${clock} AS clock SET now = greatest(now, $1)`;
+  const check = (rows: object[]): void => assert(rows.length === 1, 'the clock has all its rows');
+  if (note === undefined || !session.writesNotes)
+    return session.queue(`${update} WHERE slot = ${free} RETURNING 1`, [now], check);
+  // The previous stamp is read under the lock, so that no other transaction comes between the two.
   const text = `
-    WITH free AS (
-      SELECT slot, xmin AS writer, ${STAMP} AS stamp FROM ${clock} AS clock
-      ORDER BY slot <> ${own} LIMIT 1 FOR UPDATE SKIP LOCKED
-    ), noted AS (
-      INSERT INTO ${counters} AS note SELECT topic || ' ' || slot, stamp FROM free, unnest($2::text[]) AS topic
-      ON CONFLICT (name) DO UPDATE
-      SET next = CASE WHEN note.xmin = (SELECT writer FROM free) THEN note.next ELSE excluded.next END
-    )
-    UPDATE ${clock} SET now = greatest(now, $1) WHERE slot = coalesce((SELECT slot FROM free), ${own})
-    RETURNING 1`;
-  await session.queue(text, [now, untouched], (rows) => assert(rows.length === 1, 'the clock has all its rows'));
+    WITH held AS (SELECT slot, ${STAMP} AS stamp FROM ${clock} AS clock WHERE slot = ${free} FOR UPDATE),
+    kept AS (${update} FROM held WHERE clock.slot = held.slot RETURNING held.*, ${STAMP})
+    INSERT INTO ${changes} ${NOTED} RETURNING 1`;
+  return session.queue(text, [now, ...TOPICS.map((topic) => note[topic])], check);
 }

@@ -1,6 +1,7 @@
 /** `findRuns` of many streams as one statement, which sends nothing back for those that have not changed. */
 import { required } from '../../base/assert.ts';
 import type { FindLimits, FoundRun, RunsAnswer, RunsQuestion } from '../coordinator.ts';
+import { blockOf } from './change-notes.ts';
 import type { Database } from './database.ts';
 import type { Poll } from './polls.ts';
 import type { Session } from './session.ts';
@@ -21,8 +22,13 @@ interface AnswerRow extends KeyedRun, LastCommitRow {
 
 /** No stream has this log start or epoch. */
 const NONE = -1;
-/** So many streams are read as quickly as the revisions that would spare it. */
+/** So many streams are read as quickly as the notes that would spare it. */
 const FEW_QUESTIONS = 16;
+/** Beyond this, the next change forgets them all, and with them the streams that nobody follows any more. */
+const SETTLED_BLOCKS_MAX = 16_384;
+
+/** By block and stream id. */
+type Settled = Map<number, Map<number, RunsQuestion>>;
 
 export async function findManyRuns(
   database: Database,
@@ -52,16 +58,24 @@ export async function findManyRuns(
   return answers;
 }
 
-/** Leaves out the questions that were answered with `unchanged`, for as long as no stream has changed. */
+/** Leaves out the questions that were answered with `unchanged`, for as long as their block has not changed. */
 async function askUnsettled(poll: Poll, questions: readonly RunsQuestion[], limits: FindLimits): Promise<AnswerRow[]> {
-  const settled = await poll.update('ends', 'streams', (known: Map<number, RunsQuestion> = new Map()) => known);
-  const open = [...questions.entries()].filter(([, question]) => !isSame(question, settled.get(question.streamId)));
+  const settled = await poll.update<Settled>('ends', ['streams'], (before = new Map(), changed) => {
+    if (changed?.size === 0) return before;
+    const keepsSome = changed !== undefined && before.size <= SETTLED_BLOCKS_MAX;
+    return new Map(keepsSome ? [...before].filter(([block]) => !changed.has(block)) : []);
+  });
+  const open = [...questions.entries()].filter(
+    ([, question]) => !isSame(question, settled.get(blockOf(question.streamId))?.get(question.streamId)),
+  );
   if (open.length === 0) return [];
   const asked = open.map(([, question]) => question);
   const rows = await ask(poll.session, poll.tables, asked, limits);
   const changed = new Set(rows.map(({ ordinal }) => ordinal));
   for (const [index, question] of poll.isOnOneServer ? asked.entries() : []) {
-    if (!changed.has(index + 1)) settled.set(question.streamId, question);
+    if (changed.has(index + 1)) continue;
+    const block = blockOf(question.streamId);
+    settled.set(block, (settled.get(block) ?? new Map<number, RunsQuestion>()).set(question.streamId, question));
   }
   return rows.map((row) => ({ ...row, ordinal: required(open[row.ordinal - 1], 'a row answers a question')[0] + 1 }));
 }

@@ -227,7 +227,7 @@ function createFeeds({ feeds, feed_pages, streams, objects }: Tables): string {
 }
 
 /** Every role may do with the new tables what it may do with `model`. */
-function grantLike(model: string, created: string): string {
+export function grantLike(model: string, created: string): string {
   return `
     DO $$ DECLARE given record; BEGIN
       FOR given IN SELECT (aclexplode(coalesce(relacl, acldefault('r', relowner)))).*

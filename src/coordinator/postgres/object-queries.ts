@@ -13,19 +13,20 @@ import type {
 } from '../coordinator.ts';
 import type { JobDescription, StreamRange } from '../job.ts';
 import { describeDeadline } from '../object-deadline.ts';
+import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './change.ts';
 import type { Database } from './database.ts';
 import { ALL_STREAMS, FAR } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
-import { Poll } from './polls.ts';
-import type { JobRecord, ObjectRecord } from './records.ts';
+import { type BlockRow, Poll, type Within } from './polls.ts';
+import type { JobInputRecord, JobRecord, ObjectRecord } from './records.ts';
 import { toFoundRun, type KeyedRun } from './stream-queries.ts';
 
 const CUT_BLOCK_STREAMS = 1024;
 const IS_CUT = `(stream.first_offset > 0 OR stream.epoch > 0) AND run.records > 0
   AND (run.first_offset < stream.first_offset OR end_offset < run.next_offset)`;
 
-type DescribedObject = ObjectRecord & { readonly job_id: number | null };
+type DescribedObject = ObjectRecord & { readonly job_id?: number | null };
 
 export async function listObjects(database: Database, filter: ObjectFilter): Promise<ObjectDescription[]> {
   const { objects, job_inputs } = database.tables;
@@ -43,11 +44,33 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
     async (session) => {
       const list = (): Promise<ObjectDescription[]> => session.list(text, [...values, start, limit], describeObject);
       const isPolled = Object.keys(filter).join() === 'state' && (state === 'committed' || state === 'deleting');
-      return isPolled ? (await Poll.begin(session, database)).list(`${state} objects`, 'all', list) : list();
+      if (!isPolled) return list();
+      const poll = await Poll.begin(session, database);
+      // Callers may change what they get.
+      return state === 'committed'
+        ? listCommitted(poll)
+        : (await poll.list('garbage', list)).map((object) => ({ ...object }));
     },
     // A writer deletes some garbage before its grace has passed.
     (found) => (database.isWriter && state === 'deleting' ? found.map(({ key }) => garbageFact(key)) : []),
   );
+}
+
+/** Claims are read apart, since no note tells of them. */
+async function listCommitted(poll: Poll): Promise<ObjectDescription[]> {
+  const { session, tables } = poll;
+  const rows = await poll.blocks('committed', ['objects'], (within) => {
+    const text = `SELECT * FROM ${tables.objects} WHERE state = 'committed' AND ${within('number')} ORDER BY number`;
+    return session.list(text, [], (row: ObjectRecord) => ({
+      block: blockOf(row.number),
+      number: row.number,
+      object: describeObject(row),
+    }));
+  });
+  const claimOf = (input: JobInputRecord): [number, number] => [input.object_number, input.job_id];
+  const read = (): Promise<[number, number][]> => session.list(`SELECT * FROM ${tables.job_inputs}`, [], claimOf);
+  const claims = new Map(poll.moment.jobs === 0 ? [] : await poll.list('claims', read));
+  return rows.map(({ number, object }) => ({ ...object, jobId: claims.get(number) }));
 }
 
 /** Deleting an object cannot be undone, as a failover undoes the commit that made it garbage. */
@@ -94,14 +117,27 @@ export async function runsOfObject(
   return database.read((session) => session.list(text, [numbers[0], key, fromByte, maxRuns], toFoundRun));
 }
 
-export function cutStamps(database: Database): Promise<CutStamp[]> {
+export async function cutStamps(database: Database): Promise<CutStamp[]> {
   const { streams, runs } = database.tables;
-  const first = `stream_id - stream_id % ${CUT_BLOCK_STREAMS}`;
-  const text = `
-    SELECT ${first} AS "from", ${first} + ${CUT_BLOCK_STREAMS} AS "to",
-      sum(hashtextextended((object_number, byte_offset, stream.first_offset, end_offset)::text, 0))::text AS stamp
-    FROM ${streams} AS stream JOIN ${runs} AS run USING (stream_id) WHERE ${IS_CUT} GROUP BY 1, 2`;
-  return database.poll((poll) => poll.list('cuts', 'streams', () => poll.session.rows<CutStamp>(text)));
+  const text = (within: Within): string => `
+    SELECT stream_id / ${BLOCK} AS block,
+      sum(hashtextextended((object_number, byte_offset, stream.first_offset, end_offset)::text, 0))::text AS hash
+    FROM ${streams} AS stream JOIN ${runs} AS run USING (stream_id)
+    WHERE ${IS_CUT} AND ${within('stream.stream_id')} GROUP BY 1`;
+  const rows = await database.poll((poll) =>
+    poll.blocks('cuts', ['streams'], (within) =>
+      poll.session.list(text(within), [], ({ block, hash }: BlockRow & { hash: string }) => ({
+        block,
+        hash: BigInt(hash),
+      })),
+    ),
+  );
+  const sums = new Map<number, bigint>();
+  for (const { block, hash } of rows) {
+    const from = firstIdOf(block, CUT_BLOCK_STREAMS);
+    sums.set(from, (sums.get(from) ?? 0n) + hash);
+  }
+  return [...sums].map(([from, sum]) => ({ from, to: from + CUT_BLOCK_STREAMS, stamp: String(sum) }));
 }
 
 export function cutRuns(database: Database, { from, to }: StreamRange = ALL_STREAMS): Promise<CutRun[]> {
@@ -162,54 +198,38 @@ export function classifyKeys(database: Database, keys: readonly string[]): Promi
   );
 }
 
-interface StatsRow {
+/** Of the objects of one block that are in one state. */
+interface TotalsRow extends BlockRow {
+  readonly state: ObjectState;
+  readonly count: number;
+  readonly bytes: number;
+  readonly live_bytes: number;
   readonly runs: number;
-  readonly jobs: number;
-  /** By state: number of objects, their bytes and their live bytes. */
-  readonly objects: Readonly<Partial<Record<ObjectState, readonly [number, number, number]>>> | null;
-}
-
-/** Where streams were only created, the older ones are not counted again. */
-async function countStreams(poll: Poll): Promise<number> {
-  const text = `SELECT count(*) FROM ${poll.tables.streams}
-    WHERE stream_id >= $1 AND stream_id < $2 AND NOT starts_with(name, '${INDEX_NAME_PREFIX}')`;
-  const below = poll.moment.nextStreamId;
-  const counted = await poll.update(
-    'count',
-    'settings',
-    async (known: { count: number; below: number } = { count: 0, below: 1 }) => {
-      if (known.below >= below) return known;
-      const [row] = await poll.session.rows<{ count: number }>(text, [known.below, below]);
-      return { count: known.count + (row?.count ?? 0), below };
-    },
-  );
-  return counted.count;
 }
 
 export async function countAll(poll: Poll): Promise<CoordinatorStats> {
-  const { jobs, objects } = poll.tables;
-  const text = `
-    SELECT (SELECT count(*) FROM ${jobs}) AS jobs, coalesce(sum(runs), 0)::bigint AS runs,
-      json_object_agg(state, counts) AS objects
-    FROM (
-      SELECT state, sum(live_runs) AS runs, json_build_array(count(*), sum(bytes), sum(live_bytes)) AS counts
-      FROM ${objects} GROUP BY state
-    ) AS by_state`;
-  const [row] = await poll.list('totals', 'all', () => poll.session.rows<StatsRow>(text));
-  const { runs: runCount = 0, jobs: jobCount = 0 } = row ?? {};
-  const of = (state: ObjectState): readonly [number, number, number] => row?.objects?.[state] ?? [0, 0, 0];
-  const [reserved] = of('reserved');
-  const [committed, committedBytes, liveBytes] = of('committed');
-  const [deleting, deletingBytes] = of('deleting');
-  const [gone] = of('gone');
+  const { session, tables } = poll;
+  const totals = await poll.blocks('totals', ['objects'], (within) => {
+    const text = `SELECT number / ${BLOCK} AS block, state, count(*), sum(bytes)::bigint AS bytes,
+        sum(live_bytes)::bigint AS live_bytes, sum(live_runs)::bigint AS runs
+      FROM ${tables.objects} WHERE ${within('number')} GROUP BY 1, 2`;
+    return session.list(text, [], (row: TotalsRow) => row);
+  });
+  const streams = await poll.blocks('count', ['created', 'settings'], (within) => {
+    const text = `SELECT stream_id / ${BLOCK} AS block, count(*) FROM ${tables.streams}
+      WHERE ${within('stream_id')} AND NOT starts_with(name, '${INDEX_NAME_PREFIX}') GROUP BY 1`;
+    return session.list(text, [], (row: BlockRow & { readonly count: number }) => row);
+  });
+  const sum = (state: ObjectState, column: Exclude<keyof TotalsRow, 'state'> = 'count'): number =>
+    totals.reduce((total, row) => total + (row.state === state ? row[column] : 0), 0);
   return {
-    streams: await countStreams(poll),
-    runs: runCount,
-    jobs: jobCount,
-    objects: { reserved, committed, deleting, gone },
-    committedBytes,
-    liveBytes,
-    deletingBytes,
+    streams: streams.reduce((total, { count }) => total + count, 0),
+    runs: sum('committed', 'runs'),
+    jobs: poll.moment.jobs,
+    objects: { reserved: sum('reserved'), committed: sum('committed'), deleting: sum('deleting'), gone: sum('gone') },
+    committedBytes: sum('committed', 'bytes'),
+    liveBytes: sum('committed', 'live_bytes'),
+    deletingBytes: sum('deleting', 'bytes'),
     now: poll.moment.now,
   };
 }

@@ -59,6 +59,7 @@ import { claim, finish, giveUp, renew } from './job-changes.ts';
 import { listStreams } from './list-streams.ts';
 import { findManyRuns } from './many-runs.ts';
 import { prepareSchema } from './migrate.ts';
+import { ensureNotesTable } from './notes-table.ts';
 import { abort, advance, commit, commitWithBatches, confirm, expireAll, reserve } from './object-changes.ts';
 import {
   classifyKeys,
@@ -111,8 +112,8 @@ export function describePostgres(options: PostgresOptions): ImportingComponent {
 function databaseOf(settings: PostgresSettings, { clock, random }: PostgresEnvironment, isWriter: boolean): Database {
   const { schema, resolveTimeout } = settings;
   const tables = tablesOf(schema);
-  const connections = openConnections(settings);
-  const queue = new ConnectionQueue(settings, isWriter, clock);
+  const { probe, ...connections } = openConnections(settings);
+  const queue = new ConnectionQueue(settings, isWriter, clock, probe);
   return new Database({ ...connections, queue, tables, schema, resolveTimeout, clock, random, isWriter });
 }
 
@@ -128,6 +129,7 @@ export async function openPostgresCoordinator(
   try {
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
     if (migrate) await ensureReplicaIdentity(database);
+    if (migrate) await ensureNotesTable(database);
     const storeId = await readStoreId(database);
     const encoding = await limitedEncoding(database);
     const allTimes = { ...COORDINATOR_TIMES_DEFAULT, ...times };
@@ -348,7 +350,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
   }
 
   changeRevisions(): Promise<Revisions> {
-    return this.#database.poll(({ moment }) => moment);
+    return this.#database.poll((poll) => poll.revisions());
   }
 
   coordinatorTime(): Promise<number> {

@@ -1,36 +1,32 @@
-/** Polls the settings of all streams. The server hashes them in blocks, and sends only the blocks that have changed. */
+/** Polls the settings of all streams. Where no notes tell which blocks have changed, the server hashes them all. */
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { CONFIG_BLOCK_STREAMS, type ConfigBlock, type ConfigTable } from '../complete/config-table.ts';
+import { firstIdOf } from './change-notes.ts';
 import type { Poll } from './polls.ts';
 import { settingsOf, type StoredConfig } from './stored-config.ts';
 
 const SETTINGS = `config - 'metadata' - 'lastRecordAt' - 'deleteAfter'`;
 const HASH = `sum(hashtextextended(stream_id || (${SETTINGS})::text, 0))`;
 
-interface Configs {
-  readonly table: ConfigTable;
-  /** The table may lack the streams from this id on. */
-  readonly nextStreamId: number;
-}
-
-/** Where streams were only created, the older blocks are not hashed again. */
-export async function readConfigs(poll: Poll): Promise<ConfigTable> {
-  const { nextStreamId } = poll.moment;
-  const text = `SELECT stream_id - stream_id % ${CONFIG_BLOCK_STREAMS} AS first_id, ${HASH}::text AS hash
-    FROM ${poll.tables.streams} WHERE stream_id >= $1 GROUP BY 1`;
-  const configs = await poll.update<Configs>('configs', 'settings', async (known, before) => {
-    if (known !== undefined && known.nextStreamId >= nextStreamId) return known;
-    const from = Math.floor((known?.nextStreamId ?? 0) / CONFIG_BLOCK_STREAMS) * CONFIG_BLOCK_STREAMS;
-    const table = new Map(known?.table);
-    for (const { first_id: firstId, hash } of await poll.session.rows<{ first_id: number; hash: string }>(text, [
-      from,
-    ])) {
-      const block = before?.table.get(firstId);
-      table.set(firstId, block?.hash === hash ? block : await readBlock(poll, firstId));
+export function readConfigs(poll: Poll): Promise<ConfigTable> {
+  const text = `SELECT stream_id - stream_id % ${CONFIG_BLOCK_STREAMS} AS "firstId", ${HASH}::text AS hash
+    FROM ${poll.tables.streams} GROUP BY 1`;
+  return poll.update<ConfigTable>('configs', ['created', 'settings'], async (before = new Map(), changed) => {
+    if (changed?.size === 0) return before;
+    const table = new Map(changed && before);
+    const stale = new Set([...(changed ?? [])].map((block) => firstIdOf(block, CONFIG_BLOCK_STREAMS)));
+    for (const { firstId, hash } of changed ? [] : await poll.session.rows<{ firstId: number; hash: string }>(text)) {
+      const block = before.get(firstId);
+      if (block?.hash === hash) table.set(firstId, block);
+      else stale.add(firstId);
     }
-    return { table, nextStreamId };
+    for (const firstId of stale) {
+      const block = await readBlock(poll, firstId);
+      if (block.configs.length > 0) table.set(firstId, block);
+      else table.delete(firstId);
+    }
+    return table;
   });
-  return configs.table;
 }
 
 /** Whether any stream has one of these options of `retention`. */

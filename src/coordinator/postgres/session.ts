@@ -86,6 +86,8 @@ export class Session {
   stage: 'none' | 'beginning' | 'open' | 'committing' = 'none';
   /** In a transaction that writes. Until it has begun, this is the version that the process saw last. */
   schemaVersion: number = 0;
+  /** Known once a transaction that writes has begun. */
+  writesNotes: boolean = false;
   readonly limits: Limits;
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;

@@ -25,6 +25,9 @@ const OTHERS = [
   /** From version 5 on. */
   'feeds',
   'feed_pages',
+  /** Of no version, and optional: a table and its sequence. */
+  'changes',
+  'changes_place_seq',
   /** The one function: the server's clock in milliseconds. */
   'wall_clock',
 ] as const;

@@ -23,7 +23,7 @@ const found = findPostgres();
 
 test('a writer keeps a connection for commits, and a lost one fails only calls that waited in silence', async () => {
   const time = new SimulatedTime();
-  const queue = new ConnectionQueue({ maxConnections: 4, connectTimeout: 100 }, true, time);
+  const queue = new ConnectionQueue({ maxConnections: 4, connectTimeout: 100 }, true, time, () => Promise.resolve());
   await Promise.all(numbered(3).map(() => queue.enter('usual')));
   const early = queue.enter('usual');
   await queue.enter('urgent');
@@ -74,6 +74,18 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
     assert.ok(proxy.count < 8);
     proxy.plan(() => 'pass');
     assert.equal(await makeStream(coordinator, 's'), 1);
+  });
+
+  test('calls that queue behind a silent connection fail without waiting for its statementTimeout', async (t) => {
+    const proxy = new PostgresProxy(server.options.port);
+    await proxy.listen();
+    const coordinator = await openWith(t, { port: proxy.port, connectTimeout: 2_000, statementTimeout: 3_600_000 });
+    proxy.plan(() => 'silence');
+    const [running, ...queued] = numbered(20).map((name) =>
+      assert.rejects(coordinator.findStream(name), { code: 'ERR_MILLRACE_UNAVAILABLE' }),
+    );
+    await Promise.all(queued).finally(() => proxy.close());
+    await running;
   });
 
   test('creations share transactions, each name is created once, and a refused one fails alone', async (t) => {

@@ -8,6 +8,7 @@ import {
   completeCoordinator,
 } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { ONE_RUN } from '../../../src/coordinator/coordinator.ts';
+import { BLOCK, NOTE_BLOCKS_MAX } from '../../../src/coordinator/postgres/change-notes.ts';
 import { Session } from '../../../src/coordinator/postgres/session.ts';
 import type { OpenOptions, Store, StreamOptions } from '../../../src/index.ts';
 import { serveKafka } from '../../../src/kafka/listener.ts';
@@ -147,19 +148,100 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.deepEqual([...subject.store.externalConsumers.source!.streamIds()], []);
   });
 
-  test('appends and new streams do not have the older streams counted or hashed again', async (t) => {
+  test('after a change, polls read only its blocks and answer as a new process does', async (t) => {
+    const schema = newSchema();
+    const [writer, watcher] = [await openCoordinator(t, schema), await openCoordinator(t, schema)];
+    const rowsOf = rowCounter(t, schema, 'streams|runs|objects');
+    const retention = { maxAge: DAY, maxBytes: 1 };
+    const ids = await Promise.all(numbered(2_060).map((name) => makeStream(writer, name, { retention })));
+    const fresh = { firstTimestamp: Date.now(), lastTimestamp: Date.now() };
+    await commitRuns(
+      writer,
+      ids.slice(0, 100).map((id) => sampleRun(id, 0, 2, fresh)),
+    );
+    await writer.reserveObjects(1_000);
+    const questions = ids
+      .slice(100)
+      .map((streamId) => ({ streamId, fromOffset: 0, unless: { firstOffset: 0, epoch: 0 } }));
+    const poll = async (coordinator: CompleteCoordinator): Promise<unknown> => [
+      { ...(await coordinator.stats()), now: 0 },
+      await coordinator.listObjects({ state: 'committed' }),
+      await coordinator.dueStreams('runs'),
+      await coordinator.dueStreams('records'),
+      await coordinator.oversizedStreams(),
+      (await coordinator.cutBlocks()).map(({ from, stamp }) => [from, stamp]),
+      await coordinator.shortestDeadline(),
+      await coordinator.findManyRuns(questions, ONE_RUN),
+    ];
+    assert.ok((await rowsOf(() => poll(watcher))) > 10_000);
+    const changes = {
+      append: () => commitRuns(writer, [sampleRun(2_050, 0, 2)]),
+      'second run': () => commitRuns(writer, [sampleRun(63, 2, 1, fresh)]),
+      cut: () => writer.trim(64, 1),
+      trim: () => writer.trim(63, 2),
+      creation: () => makeStream(writer, 'new', { deletionDeadline: DAY }),
+      settings: () => writer.configureStream(2_050, (config) => ({ ...config, retention: {} })),
+      deletion: () => writer.deleteStream(2_050),
+    };
+    for (const [name, change] of Object.entries(changes)) {
+      await change();
+      const rows = await rowsOf(() => poll(watcher));
+      assert.ok(rows < 600, `${name}: ${rows} rows`);
+      assert.deepEqual(await poll(watcher), await poll(await openCoordinator(t, schema)), name);
+    }
+  });
+
+  test('a list is of one moment, although the store changes while its blocks are read', async (t) => {
     const schema = newSchema();
     const coordinator = await openCoordinator(t, schema);
-    const rowsOf = rowCounter(t, schema, 'streams|runs');
-    await Promise.all(numbered(2_050).map((name) => makeStream(coordinator, name)));
-    const poll = async (): Promise<unknown> => [await coordinator.stats(), await coordinator.dueStreams('runs')];
-    assert.ok((await rowsOf(poll)) >= 2_050);
-    await commitRuns(coordinator, [sampleRun(1, 0, 1)]);
-    assert.equal(await rowsOf(poll), 0);
-    await makeStream(coordinator, 'new', { deletionDeadline: DAY });
-    assert.ok((await rowsOf(poll)) < 20);
-    const { streams, runs } = await coordinator.stats();
-    assert.deepEqual([streams, runs, await coordinator.shortestDeadline()], [2_051, 1, DAY]);
+    const list = async (): Promise<number> => (await coordinator.listObjects({ state: 'committed' })).length;
+    const streamId = await makeStream(coordinator, 's');
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 1)]);
+    await coordinator.reserveObjects(2 * BLOCK);
+    await list();
+    await commitRuns(coordinator, [sampleRun(streamId, 1, 1)]);
+    const { mock } = t.mock.method(
+      Session.prototype,
+      'list',
+      async function (this: Session, ...args: Parameters<Session['list']>) {
+        mock.restore();
+        await coordinator.deleteStream(streamId);
+        return this.list(...args);
+      },
+    );
+    assert.deepEqual([await list(), await list()], [2, 0]);
+  });
+
+  test('changes show whose notes were overwritten, too large, or could not be written', async (t) => {
+    const schema = newSchema();
+    const coordinator = await openCoordinator(t, schema);
+    const counted = async (): Promise<number> => (await coordinator.stats()).objects.reserved;
+    await admin.query(`ALTER SEQUENCE ${schema}.changes_place_seq MAXVALUE 2`);
+    assert.equal(await counted(), 0);
+    for (let count = 0; count < 4; count += 1) await coordinator.reserveObjects(BLOCK);
+    assert.equal(await counted(), 4 * BLOCK);
+    await admin.query(`INSERT INTO ${schema}.objects
+      SELECT number * ${BLOCK}, 'segments/' || lpad((number * ${BLOCK})::text, 16, '0') || '-000000000000.seg', 'reserved', 1, 0, 0, '', 0, 0, 0, 0, 0, 0
+      FROM generate_series(10, ${10 + NOTE_BLOCKS_MAX}) AS number; UPDATE ${schema}.clock SET now = now`);
+    assert.equal(await counted(), 4 * BLOCK + NOTE_BLOCKS_MAX + 1);
+    await coordinator.expire();
+    assert.equal(await counted(), 4 * BLOCK);
+    await admin.query(`DROP TABLE ${schema}.changes`);
+    await coordinator.reserveObjects(BLOCK);
+    assert.equal(await counted(), 5 * BLOCK);
+  });
+
+  test('a note does not skip the change for whose row of the clock it has waited', async (t) => {
+    const schema = newSchema();
+    const coordinator = await openCoordinator(t, schema);
+    await coordinator.reserveObjects(1);
+    await admin.query(`BEGIN; UPDATE ${schema}.clock SET now = now`);
+    const { rows: held } = await admin.query(`SELECT DISTINCT xmin::text AS writer FROM ${schema}.clock`);
+    const reserving = coordinator.reserveObjects(1);
+    await until('the wait', async () => (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1);
+    await Promise.all([admin.query('COMMIT'), reserving]);
+    const text = `SELECT (previous & 4294967295)::text AS writer FROM ${schema}.changes ORDER BY place DESC LIMIT 1`;
+    assert.deepEqual((await admin.query(text)).rows, held);
   });
 
   test('the change of an earlier release shows, also behind one that leaves the streams alone', async (t) => {
