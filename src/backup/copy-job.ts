@@ -37,7 +37,9 @@ export async function runCopyJob(job: CopyJob, from: ObjectStore, to: ObjectStor
     },
   };
   const expected = { objectKey, storeId, checksum: BigInt(`0x${job.checksum}`) };
-  return repeatIfLost(async () => copySegment(source, expected, await to.create(objectKey), job.newStoreId));
+  return repeatIfLost(async () =>
+    copySegment(source, expected, await to.create(objectKey, undefined, size), job.newStoreId),
+  );
 }
 
 export function checksumText(checksum: bigint): string {

@@ -68,6 +68,7 @@ export class S3ObjectStore implements ObjectStore {
       requests: this.#requests,
       key,
       parts: planParts(this.#options, memory, bytes),
+      expectedBytes: bytes,
       conditionalWrites: this.#options.conditionalWrites ?? true,
       nonce: Buffer.from(systemRandom.bytes(NONCE_BYTES)).toString('hex'),
     });

@@ -25,6 +25,7 @@ export interface S3WriterOptions {
   readonly requests: S3Requests;
   readonly key: string;
   readonly parts: PartPlan;
+  readonly expectedBytes?: number | undefined;
   readonly conditionalWrites: boolean;
   /** Random, and different for each writer. */
   readonly nonce: string;
@@ -49,7 +50,9 @@ export class S3Writer implements ObjectWriter {
 
   constructor(options: S3WriterOptions) {
     this.#options = options;
-    this.#buffer = options.memory.take(options.parts.partBytes);
+    const { memory, parts, expectedBytes = 0 } = options;
+    // Growing later takes a copy, and fresh memory if two writers share the arena.
+    this.#buffer = memory.take(expectedBytes > parts.partBytes ? parts.singleBytes : parts.partBytes);
   }
 
   async write(bytes: Uint8Array): Promise<void> {
