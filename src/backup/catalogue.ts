@@ -84,7 +84,9 @@ export async function chooseByTime(place: BackupPlace, at: number): Promise<Back
   for (const [number, error] of damages)
     if (number > (found?.number ?? 0) && number < (later?.number ?? Infinity)) throw error;
   if (found !== undefined) return found;
-  const what = later && `no backup that old, as its first is of ${new Date(later.createdAt).toISOString()}`;
+  const what =
+    later &&
+    `no backup as old as ${new Date(at).toJSON() ?? at}, as its first is of ${new Date(later.createdAt).toISOString()}`;
   throw backupNotFound(place.descriptor, what ?? 'no complete backup');
 }
 

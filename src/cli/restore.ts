@@ -1,6 +1,7 @@
 /** `millrace restore`: makes a store of a backup. */
 import { Command, Option } from 'commander';
 import { describeSpared } from '../backup/retention.ts';
+import { systemClock } from '../base/clock.ts';
 import type { Time } from '../units/place.ts';
 import { parseDirectory, parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
@@ -45,7 +46,8 @@ export function restoreCommand(): Command {
     .addOption(
       new Option(
         '--at <time>',
-        'restore the last backup, or point of a replica, up to this time: milliseconds or a date',
+        'restore the last backup, or point of a replica, up to this time: milliseconds, or a date that is local unless it ' +
+          'has a zone',
       )
         .argParser(parseTime)
         .conflicts('backup'),
@@ -86,6 +88,8 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
     ...(backup === undefined ? {} : { backup }),
     ...(options.at && { at: options.at.timestamp }),
   };
+  if (chosen.at !== undefined && chosen.at > systemClock.now())
+    note(`--at means ${time(chosen.at)}, which is in the future: check its time zone`, json === true);
   const report = await interruptible((signal) =>
     withProgress('restore', (progress) => restore(place, { ...home, ...chosen, signal, progress })),
   );

@@ -44,6 +44,8 @@ test('a server that has lost its disk goes on from its replica, and a restore go
   };
   assert.deepEqual(await restored('latest'), ['before', 'after']);
   assert.deepEqual(await restored('earlier', '--at', lostAt), ['before']);
+  const future = await host.run(['restore', folder.parent, folder.dir, '--at', '2999-01-01T00:00Z']);
+  assert.match(future.stderr, /2999-01-01.*in the future/);
   const tooEarly = await host.run(['restore', target, join(folder.parent, 'none'), '--at', '2001-01-01', '--json']);
   assert.match(tooEarly.stderr, /ERR_MILLRACE_BACKUP_NOT_FOUND/);
 });

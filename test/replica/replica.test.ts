@@ -284,7 +284,7 @@ suite('a replica', () => {
 
   test('names what awaits pruning once in retain, and prunes for writers of a single point', async (t) => {
     const scene = new Scene(t);
-    await (await scene.open('store')).close();
+    await (await scene.open('store', { retain: Infinity })).close();
     const leftovers = numbered(200, 'left-').map((name) => join(scene.target, 'pieces', name));
     for (const path of leftovers) writeFileSync(path, '');
     const areLarge: boolean[] = [];
@@ -355,6 +355,6 @@ suite('a replica', () => {
     const shared = { wal: false as const, coordinator: { open: outage } };
     await assert.rejects(scene.open('store', {}, shared), coded('ERR_MILLRACE_UNSUPPORTED', 'replica'));
     for (const choice of [{ at: NaN }, { at: 1, backup: 1 }]) await assert.rejects(scene.restored(choice), invalid);
-    await assert.rejects((await scene.folder.open()).replicated(), coded('ERR_MILLRACE_UNSUPPORTED'));
+    await assert.rejects((await scene.folder.open({ replica: false })).replicated(), coded('ERR_MILLRACE_UNSUPPORTED'));
   });
 });

@@ -129,7 +129,7 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
    */
   readonly compaction?: CompactionOptions | false;
   /** Backs the store up continuously. Not for a store with a `coordinator`. Default none. */
-  readonly replica?: ReplicaOptions;
+  readonly replica?: ReplicaOptions | false;
 }
 
 /** The options with every default filled in, but for those whose default is what an existing store has. */
@@ -264,7 +264,7 @@ function warnOfIdle(options: OpenOptions<FlushInterval>, readOnly: boolean): voi
 }
 
 function replicaGiven({ replica, coordinator }: OpenOptions<FlushInterval>, readOnly: boolean): Settings['replica'] {
-  if (replica === undefined) return undefined;
+  if (replica === undefined || replica === false) return undefined;
   const settings = replicaSettings(replica);
   if (coordinator === undefined) return readOnly ? undefined : settings;
   throw new MillraceError(

@@ -9,7 +9,7 @@ export interface ReplicaOptions {
   readonly target: string | ObjectStoreComponent;
   /** Milliseconds between two points while the store changes. Default 10,000. */
   readonly interval?: number;
-  /** Milliseconds into the past that a restore can reach. The latest point always stays. Default a day. */
+  /** Milliseconds into the past that a restore can reach, or `Infinity`. The latest point always stays. Default a day. */
   readonly retain?: number;
   /**
    * If `dir` holds no store, restores the latest point into it and takes the target over. `open` then rejects unless
@@ -25,15 +25,22 @@ const INTERVAL_DEFAULT = 10_000;
 const RETAIN_DEFAULT = 86_400_000;
 
 export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
-  if (typeof given !== 'object' || given === null) throw invalid('option replica must be an object with a target');
+  if (typeof given !== 'object' || given === null || 'open' in given)
+    throw invalid('option replica must be an object with a target');
   checkOptionNames(given, OPTION_NAMES, 'open', 'replica.');
   const { target } = given;
   if (!isDirectoryPath(target))
-    checkComponent('option replica.target must be a directory path or an object store such as `s3(...)`', target);
+    checkComponent(
+      'option replica.target must be a directory path (not a URL), `s3(...)`, or a custom `{ descriptor, open }`',
+      target,
+    );
   return {
     target,
     interval: whole('replica.interval', given.interval, INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
-    retain: whole('replica.retain', given.retain, RETAIN_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
+    retain:
+      given.retain === Infinity
+        ? Infinity
+        : whole('replica.retain', given.retain, RETAIN_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
     restoreIfMissing: flag('replica.restoreIfMissing', given.restoreIfMissing),
   };
 }

@@ -88,9 +88,10 @@ export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array
   refuseRestoring(fileSystem, paths.root);
   const stranger = fileSystem.listSync(paths.root).find((name) => !STORE_NAMES.has(name) && name !== LOST_AND_FOUND);
   if (stranger !== undefined) {
+    const hint = stranger === 'backups' ? '; a backup or a replica must be restored with "millrace restore"' : '';
     throw unusable(
       paths.root,
-      `it is not a millrace store and contains other files (${stranger}): choose an empty directory`,
+      `it is not a millrace store and contains other files (${stranger}): choose an empty directory${hint}`,
     );
   }
   return undefined;

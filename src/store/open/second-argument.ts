@@ -33,7 +33,8 @@ export async function openWithBoth(
   const known = knownOptions(second);
   const requireOwner = flag('requireOwner', known.requireOwner) || alone.requireOwner;
   // Without its replica, a store would be unprotected, or empty where it was to be restored.
-  if (known.replica?.target !== undefined && known.readOnly !== true) return open(settingsOf({ ...options, ...known }));
+  if (known.replica !== false && known.replica?.target !== undefined && known.readOnly !== true)
+    return open(settingsOf({ ...options, ...known }));
   const more = withoutInvalid(options, known);
   if (Object.keys(more).length === 0) return open(alone);
   const without = async (reason: string): Promise<Store> => {
