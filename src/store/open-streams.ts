@@ -89,7 +89,10 @@ export class OpenStreams {
     if (this.#parts.writer !== undefined) checkOptionSupport(this.#parts.coordinator, options);
     const config = configOf(options);
     checkStreamName(name);
-    const { handle } = this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, config)));
+    const outcome = { isNewShared: false };
+    const { handle } = this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, config, outcome)));
+    // It was created with these options. Creations share a transaction, but each configuration would take its own.
+    if (outcome.isNewShared) return handle;
     if (this.#parts.writer === undefined) warnOfUnapplied(options, handle.config, 'in a read-only store');
     else if (Object.keys(options).length > 0) {
       const configured = handle.takeOver(options).then(() => handle);
@@ -326,7 +329,7 @@ export class OpenStreams {
   }
 
   /** Creates a missing stream only if it is given a `config`. */
-  async #open(name: string, config: StreamConfig | undefined): Promise<OpenStream> {
+  async #open(name: string, config: StreamConfig | undefined, outcome?: { isNewShared: boolean }): Promise<OpenStream> {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
@@ -336,7 +339,10 @@ export class OpenStreams {
     if (description === undefined && writer !== undefined && config !== undefined) {
       const { stream, created } = await coordinator.createStream(name, config);
       if (created && this.#parts.wal !== undefined) return this.#makeEmpty(stream);
-      if (created && shared && known === undefined) return this.#make(stream, EMPTY);
+      if (created && shared && known === undefined) {
+        if (outcome !== undefined) outcome.isNewShared = true;
+        return this.#make(stream, EMPTY);
+      }
       description = stream;
     }
     if (description === undefined) {

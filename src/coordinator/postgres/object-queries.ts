@@ -1,4 +1,5 @@
 /** Questions about objects and jobs, and the totals of the store. */
+import { mapped } from '../../base/slices.ts';
 import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
 import type { CutStamp } from '../complete/change-queries.ts';
 import type {
@@ -70,7 +71,7 @@ async function listCommitted(poll: Poll): Promise<ObjectDescription[]> {
   const claimOf = (input: JobInputRecord): [number, number] => [input.object_number, input.job_id];
   const read = (): Promise<[number, number][]> => session.list(`SELECT * FROM ${tables.job_inputs}`, [], claimOf);
   const claims = new Map(poll.moment.jobs === 0 ? [] : await poll.list('claims', read));
-  return rows.map(({ number, object }) => ({ ...object, jobId: claims.get(number) }));
+  return session.inSlices(mapped(rows, 1, ({ number, object }) => ({ ...object, jobId: claims.get(number) })));
 }
 
 /** Deleting an object cannot be undone, as a failover undoes the commit that made it garbage. */

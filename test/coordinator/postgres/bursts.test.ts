@@ -108,6 +108,22 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
     assert.deepEqual(await other.verify(), []);
   });
 
+  test('a new stream takes no transaction of its own for its options', async (t) => {
+    const directory = temporaryDirectory();
+    atEnd(t, () => directory.remove());
+    const coordinator = postgres({ ...server.options, schema: newSchema(), maxConnections: 1 });
+    const store = await open({ wal: false, objects: directory.path, coordinator });
+    atEnd(t, () => store.close());
+    const { mock } = t.mock.method(Session.prototype, 'commit');
+    await Promise.all(numbered(40).map((name) => store.stream(name, { retention: { maxBytes: 7 } })));
+    assert.ok(mock.callCount() < 10);
+    await Promise.all([8, 7].map((maxBytes) => store.stream('twice', { retention: { maxBytes } })));
+    assert.deepEqual(
+      (await store.streams()).map(({ config }) => config.retention.maxBytes),
+      Array(41).fill(7),
+    );
+  });
+
   test('no timeout, cancellation, deadlock, termination or constraint puts an inline record into the log', async (t) => {
     const [schema, directory] = [newSchema(), temporaryDirectory()];
     atEnd(t, () => directory.remove());

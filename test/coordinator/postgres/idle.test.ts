@@ -191,6 +191,23 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     }
   });
 
+  test('a tombstone that goes with an inline object of another block leaves the counts', async (t) => {
+    const [schema, directory] = [newSchema(), temporaryDirectory()];
+    atEnd(t, () => directory.remove());
+    const coordinator = postgres({ ...server.options, schema });
+    const options = { wal: false, objects: directory.path, diskless: { inline: true }, compaction: false } as const;
+    const store = await openIn(systemEnvironment, { ...options, coordinator });
+    atEnd(t, () => store.close());
+    const [stream, watcher] = [await store.stream('s'), await openCoordinator(t, schema)];
+    await stream.append('first');
+    await stream.append('second');
+    await admin.query(`UPDATE ${schema}.inline_objects SET answered = 100001; UPDATE ${schema}.clock SET now = now;
+      INSERT INTO ${schema}.objects VALUES (100001, 'far', 'gone', ${Date.now()}, 0, 0, '', 0, 0, 0, 0, 0, 0)`);
+    assert.equal((await watcher.stats()).objects.gone, 1);
+    await stream.trim(2);
+    assert.equal((await watcher.stats()).objects.gone, 2);
+  });
+
   test('a list is of one moment, although the store changes while its blocks are read', async (t) => {
     const schema = newSchema();
     const coordinator = await openCoordinator(t, schema);
@@ -221,7 +238,8 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     for (let count = 0; count < 4; count += 1) await coordinator.reserveObjects(BLOCK);
     assert.equal(await counted(), 4 * BLOCK);
     await admin.query(`INSERT INTO ${schema}.objects
-      SELECT number * ${BLOCK}, 'segments/' || lpad((number * ${BLOCK})::text, 16, '0') || '-000000000000.seg', 'reserved', 1, 0, 0, '', 0, 0, 0, 0, 0, 0
+      SELECT number * ${BLOCK}, 'segments/' || lpad((number * ${BLOCK})::text, 16, '0') || '-000000000000.seg',
+        'reserved', 1, 0, 0, '', 0, 0, 0, 0, 0, 0
       FROM generate_series(10, ${10 + NOTE_BLOCKS_MAX}) AS number; UPDATE ${schema}.clock SET now = now`);
     assert.equal(await counted(), 4 * BLOCK + NOTE_BLOCKS_MAX + 1);
     await coordinator.expire();
