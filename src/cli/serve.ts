@@ -109,6 +109,7 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
   } finally {
     clearInterval(watch);
     await store.close();
+    if (store.hasLeftReplicaBehind) process.exitCode = 1;
   }
 }
 

@@ -411,6 +411,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return { ...statsOf(this.#parts, { objects, housekeeping, orphans: this.#orphans }), ...(inline && { inline }) };
   }
 
+  /** @internal Whether it was closed with changes that its replica lacks. */
+  get hasLeftReplicaBehind(): boolean {
+    return this.#parts.replica?.wasLeftBehind === true;
+  }
+
   /** @internal Why the store has to be reopened, if it has. */
   get failure(): MillraceError | undefined {
     return this.#parts.writer?.lane.failure ?? this.#gauge.lostCommits;

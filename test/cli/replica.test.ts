@@ -34,7 +34,9 @@ test('a server that has lost its disk goes on from its replica, and a restore go
 
   const second = await serveAndAppend(t, 'after', folder.dir, '--replica', target, '--replica-interval', '1h');
   second.kill('SIGTERM');
-  assert.match((await finished(second)).stderr, /restored point \d+ of the replica/);
+  const ended = await finished(second);
+  assert.equal(ended.code, 0);
+  assert.match(ended.stderr, /restored point \d+ of the replica/);
 
   const restored = async (name: string, ...flags: readonly string[]): Promise<unknown> => {
     const dir = join(folder.parent, name);
@@ -48,6 +50,17 @@ test('a server that has lost its disk goes on from its replica, and a restore go
   assert.match(future.stderr, /2999-01-01.*in the future/);
   const tooEarly = await host.run(['restore', target, join(folder.parent, 'none'), '--at', '2001-01-01', '--json']);
   assert.match(tooEarly.stderr, /ERR_MILLRACE_BACKUP_NOT_FOUND/);
+});
+
+test('a server whose last point does not arrive exits with 1', async (t) => {
+  const { dir, parent } = new StoreFolder(t);
+  const target = join(parent, 'replica');
+  const server = await serveAndAppend(t, 'unsent', dir, '--replica', target, '--replica-interval', '1h');
+  rmSync(target, { recursive: true });
+  server.kill('SIGTERM');
+  const { code, stderr } = await finished(server);
+  assert.equal(code, 1);
+  assert.match(stderr, /changes that its replica lacks/);
 });
 
 test('wrong uses of --replica and --at are explained', async (t) => {

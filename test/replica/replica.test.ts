@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { suite, test } from 'node:test';
+import { backupKey } from '../../src/backup/format.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { attachProducer, backups, MillraceError, open, restore, verifyBackup } from '../../src/index.ts';
@@ -344,6 +345,9 @@ suite('a replica', () => {
     writeFileSync(log, readFileSync(log, 'latin1').replace('damaged', 'DAMAGED'), 'latin1');
     await assert.rejects(store.replicated(), coded('ERR_MILLRACE_MANIFEST_CORRUPT'));
     assert.equal(await stepsOf(await scene.open('other')), 4);
+    const points = await backups(scene.target);
+    writeFileSync(join(scene.target, backupKey(points.pop()!.backup)), 'torn');
+    assert.deepEqual(await backups(scene.target), points);
   });
 
   test('refuses bad options', async (t) => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { suite, test } from 'node:test';
 import { backups, MillraceError, restore, type Store, verifyBackup } from '../../src/index.ts';
+import { steered } from '../support/steered-object-store.ts';
 import { coded, listing } from '../support/test-store.ts';
 import { play, stepsOf } from './model.ts';
 import { HOUR, ROOMY, Scene } from './scene.ts';
@@ -128,6 +129,16 @@ suite('the history of a replica', () => {
     }
     assert.ok(scene.failures.length >= 6);
     assert.deepEqual(await scene.history(), [36]);
+  });
+
+  test('goes on after a start with a wrong target', async (t) => {
+    const scene = new Scene(t);
+    for (const [round, name] of ['target', 'mistyped', 'target'].entries()) {
+      const store = await scene.open('store', { target: steered(scene.path(name)) });
+      await play(store, round * round, (round + 1) ** 2, () => store.replicated());
+      await store.close();
+    }
+    assert.equal(await stepsOf(await scene.restored()), 9);
   });
 
   test('outlasts a clock that jumps ahead', async (t) => {

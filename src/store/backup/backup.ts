@@ -170,9 +170,14 @@ export async function backups(target: BackupTarget): Promise<BackupDescription[]
   await loadChecksum();
   return withTarget(target, 'read', async (place) => {
     const found: BackupDescription[] = [];
-    const { numbers, marked } = await readCatalogue(place.objects);
+    const { numbers, marked, terms } = await readCatalogue(place.objects);
+    // The numbers of a replica have gaps, so only this list tells which point to restore instead.
+    const unlessCorruptPoint = (error: unknown): undefined => {
+      if (terms.length === 0 || !isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
+      warn(error.code, error.message);
+    };
     await sideBySide(numbers, async (number) => {
-      const head = await readHead(place, number).catch(unlessPruned);
+      const head = await readHead(place, number).catch(unlessPruned).catch(unlessCorruptPoint);
       if (head !== undefined) found.push({ ...describe(head), ...(marked.has(number) ? { spared: true } : {}) });
     });
     return found.sort((left, right) => left.backup - right.backup);

@@ -1,7 +1,7 @@
 /**
  * The file `REPLICA`: the checksums of the latest points that this directory wrote, tried to write, or was restored
- * from. A copy of the directory lacks those that came after it was made, and so knows that it is behind. The first
- * entry is the checksum of the target's name.
+ * from. A copy of the directory lacks those that came after it was made, and so knows that it is behind. Each target
+ * has a section, so that a start with a wrong one does not cost the right one.
  */
 import { join } from 'node:path';
 import { nameOf } from '../../backup/catalogue.ts';
@@ -13,7 +13,9 @@ import { REPLICA_FILE } from '../directory/paths.ts';
 
 const CHECKSUM_BYTES = 8;
 const ENTRIES = 64;
-const FILE_BYTES: number = ENTRIES * CHECKSUM_BYTES;
+/** Its first entry is the checksum of the target's name. */
+const SECTION_BYTES: number = ENTRIES * CHECKSUM_BYTES;
+const FILE_BYTES_MAX: number = 16 * SECTION_BYTES;
 
 export class Lineage {
   readonly path: string;
@@ -31,7 +33,7 @@ export class Lineage {
     return this.#fileSystem.statSync(this.path) !== undefined;
   }
 
-  /** Whether the latest of them was in this target. */
+  /** Whether any of them was in this target. */
   get isOfTarget(): boolean {
     return this.has(this.#target);
   }
@@ -40,23 +42,25 @@ export class Lineage {
     return this.#read().includes(point, 0, 'hex');
   }
 
-  /** Forgets all other points. */
-  begin(point: string): void {
-    replaceFileSync(this.#fileSystem, this.path, Buffer.concat([Buffer.from(this.#target + point, 'hex')], FILE_BYTES));
+  /** Forgets all other points but those in the sections of `others` that fit. */
+  begin(point: string, others: Uint8Array = new Uint8Array(0)): void {
+    const section = Buffer.concat([Buffer.from(this.#target + point, 'hex')], SECTION_BYTES);
+    replaceFileSync(this.#fileSystem, this.path, Buffer.concat([section, others]).subarray(0, FILE_BYTES_MAX));
   }
 
   /** Overwrites an entry other than that of `kept`, in place, so that a full disk does not stop the replica. */
   async add(point: string, kept: string | undefined): Promise<void> {
-    if (!this.exists) this.begin(point);
-    const bytes = this.#read();
+    if (!this.isOfTarget) this.begin(point, this.#read());
+    const all = this.#read();
+    const position = all.indexOf(this.#target, 0, 'hex');
+    const bytes = Buffer.concat([all.subarray(position)], SECTION_BYTES);
     const keptAt = kept === undefined ? -1 : bytes.indexOf(kept, 0, 'hex');
-    do this.#next = (this.#next + CHECKSUM_BYTES) % FILE_BYTES;
+    do this.#next = (this.#next + CHECKSUM_BYTES) % SECTION_BYTES;
     while (this.#next === 0 || this.#next === keptAt);
-    bytes.write(this.#target, 'hex');
     bytes.write(point, this.#next, 'hex');
     const file = await this.#fileSystem.open(this.path, { access: 'write' });
     try {
-      await writeWhole(file, bytes, 0);
+      await writeWhole(file, bytes, position);
       await file.sync();
     } finally {
       await file.close();
@@ -64,8 +68,7 @@ export class Lineage {
   }
 
   #read(): Buffer {
-    const bytes = Buffer.alloc(FILE_BYTES);
-    if (this.exists) readFileAtSync(this.#fileSystem, this.path, bytes);
-    return bytes;
+    const bytes = Buffer.alloc(FILE_BYTES_MAX);
+    return bytes.subarray(0, this.exists ? readFileAtSync(this.#fileSystem, this.path, bytes) : 0);
   }
 }

@@ -40,6 +40,8 @@ interface Waiter {
 }
 
 export class Replica {
+  /** The last point of `close` did not arrive. */
+  wasLeftBehind: boolean = false;
   readonly #settings: ReplicaSettings;
   readonly #source: ReplicaSource;
   readonly #tenure: Tenure;
@@ -130,6 +132,7 @@ export class Replica {
     if (this.#isCurrent()) for (const { resolve } of this.#waiters) resolve();
     else {
       for (const { reject } of this.#waiters) reject(closed());
+      this.wasLeftBehind = true;
       warn('MILLRACE_REPLICA_BEHIND', `${this.#source.paths.root} was closed with changes that its replica lacks`);
     }
     const ended = Promise.allSettled([this.#pool.destroy(), this.#place?.objects.close()]);
