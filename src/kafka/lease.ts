@@ -3,6 +3,7 @@
  * stream's end is the fencing token. The holder renews by changing the stream's metadata, which uploads no object.
  * Each process measures time on its own monotonic clock.
  */
+import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { LEASE_STREAM } from '../record/lease-stream.ts';
 import type { Batch } from '../stream/batch.ts';
@@ -124,7 +125,9 @@ class LeasedTerm implements Term {
   }
 
   async #isLatest(): Promise<boolean> {
-    return (await rangeOf(this.#stream)).durableOffset === this.#term;
+    // `rangeOf` would wait for the lookups of other streams.
+    const { coordinator } = this.#stream.readParts().context;
+    return (await coordinator.findRuns(this.#stream.streamId, 0, ONE_RUN)).nextOffset === this.#term;
   }
 
   #lose(reason: string): void {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
 import type { PostgresSettings } from './options.ts';
 
-/** Appends wait for the `urgent` calls, which therefore go first. */
+/** Appends and leases depend on the `urgent` calls, which therefore go first. */
 export type Priority = 'urgent' | 'usual';
 
 /** Opens and closes a connection beside the pool. Rejects if the server does not answer. */

@@ -49,6 +49,8 @@ export class Database {
   readonly answers: Answers = new Map();
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
+  /** Of the stream that holds the Kafka listener's lease, once it has been looked up. */
+  leaseStreamId: number | undefined;
   readonly #parts: DatabaseParts;
   /** The first query of a transaction. */
   readonly #opening: string;
@@ -77,9 +79,14 @@ export class Database {
     return this.#isWriter;
   }
 
+  /** A lease would expire while its renewal waits behind a burst. */
+  priorityOf(streamId: number): Priority {
+    return streamId === this.leaseStreamId ? 'urgent' : 'usual';
+  }
+
   /** Runs statements that each see one moment of their own. `silence`: see `Session`. */
-  read<Answer>(work: Work<Answer>, silence?: number): Promise<Answer> {
-    return this.#track(() => this.#persist(new Retries(this.#parts, false), 'usual', work, silence));
+  read<Answer>(work: Work<Answer>, silence?: number, priority: Priority = 'usual'): Promise<Answer> {
+    return this.#track(() => this.#persist(new Retries(this.#parts, false), priority, work, silence));
   }
 
   /** A read that may use earlier answers. */

@@ -1,4 +1,5 @@
 /** The stream of a name. */
+import { LEASE_STREAM } from '../../record/lease-stream.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { Database } from './database.ts';
 import { isStorable, type StreamRecord } from './records.ts';
@@ -21,6 +22,7 @@ export async function findStream(database: Database, name: string): Promise<Stre
   );
   database.history.lag?.checkName(name, row?.stream_id);
   if (row !== undefined) database.history.note({ streamId: row.stream_id, name });
+  if (name === LEASE_STREAM) database.leaseStreamId = row?.stream_id;
   return row === undefined ? undefined : descriptionOf(row);
 }
 

@@ -53,6 +53,7 @@ export function renew(database: Database, jobId: number, token: string, leaseMs:
     database,
     (loader) => loader.lockJobs([jobId]),
     (state) => renewJob(state, jobId, token, leaseMs),
+    'urgent',
   );
 }
 

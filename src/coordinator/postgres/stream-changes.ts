@@ -92,6 +92,7 @@ export function configure(
       if (mark !== undefined) await lockObjectsToMark(loader, mark);
     },
     () => decision,
+    database.priorityOf(streamId),
   ).catch((error: unknown) => {
     // Whoever opens the stream with these options again finds them set, and configures nothing.
     if (isMillraceError(error) && error.details['inDoubt'] === true) database.noteDoubt(streamId);

@@ -57,9 +57,11 @@ export async function findRuns(
       walk.*, key, ${lastCommit(database.tables, '$1')}
     FROM stream LEFT JOIN walk ON true LEFT JOIN ${objects} ON number = walk.object_number ORDER BY walk.count`;
   const limits = [bounded(maxRuns, RUNS_MAX), bounded(maxBytes)];
-  const rows = await database.read((session) => {
-    return session.rows<FoundRow>(text, [storableId(streamId), bounded(fromOffset), ...limits]);
-  });
+  const rows = await database.read(
+    (session) => session.rows<FoundRow>(text, [storableId(streamId), bounded(fromOffset), ...limits]),
+    undefined,
+    database.priorityOf(streamId),
+  );
   return foundRunsOf(database, streamId, fromOffset, rows);
 }
 

@@ -7,6 +7,7 @@ import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { ConnectionQueue } from '../../../src/coordinator/postgres/connection-queue.ts';
 import { Session } from '../../../src/coordinator/postgres/session.ts';
 import { open } from '../../../src/index.ts';
+import { serveKafka } from '../../../src/kafka/listener.ts';
 import { postgres, type PostgresOptions } from '../../../src/postgres.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../../src/record/stream-config.ts';
 import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
@@ -122,6 +123,24 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
       (await store.streams()).map(({ config }) => config.retention.maxBytes),
       Array(41).fill(7),
     );
+  });
+
+  test('a Kafka listener renews its lease while other calls fill the queue', async (t) => {
+    const [schema, directory] = [newSchema(), temporaryDirectory()];
+    atEnd(t, () => directory.remove());
+    const patient = { lockTimeout: 600_000, statementTimeout: 600_000 };
+    const coordinator = postgres({ ...server.options, ...patient, schema, maxConnections: 4 });
+    const store = await open({ wal: false, objects: directory.path, coordinator });
+    atEnd(t, () => store.close());
+    await serveKafka(store, { host: '127.0.0.1', port: 0 });
+    const [stream, lease] = [await store.stream('s'), await store.stream('@kafka-lease')];
+    const renewals = (): number => Number(lease.config.metadata?.['renewals']);
+    const holder = await server.connect();
+    await holder.query(`BEGIN; LOCK ${schema}.consumer_offsets`);
+    const stuck = Promise.all(numbered(10).map((name) => stream.queryOffset(name)));
+    const earlier = renewals();
+    await until('two renewals', async () => renewals() >= earlier + 2).finally(() => holder.end());
+    await stuck;
   });
 
   test('no timeout, cancellation, deadlock, termination or constraint puts an inline record into the log', async (t) => {
