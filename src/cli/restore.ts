@@ -46,8 +46,8 @@ export function restoreCommand(): Command {
     .addOption(
       new Option(
         '--at <time>',
-        'restore the last backup, or point of a replica, up to this time: milliseconds, or a date that is local unless it ' +
-          'has a zone',
+        'restore the last backup, or point of a replica, up to this time: milliseconds, or a date that is ' +
+          'local unless it has a zone',
       )
         .argParser(parseTime)
         .conflicts('backup'),

@@ -9,7 +9,7 @@ export interface ReplicaOptions {
   readonly target: string | ObjectStoreComponent;
   /** Milliseconds between two points while the store changes. Default 10,000. */
   readonly interval?: number;
-  /** Milliseconds into the past that a restore can reach, or `Infinity`. The latest point always stays. Default a day. */
+  /** Milliseconds into the past that a restore can reach, or `Infinity`. The latest point stays. Default a day. */
   readonly retain?: number;
   /**
    * If `dir` holds no store, restores the latest point into it and takes the target over. `open` then rejects unless

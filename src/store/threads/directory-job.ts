@@ -9,13 +9,13 @@ import { refuseInside } from '../directory/refuse-inside.ts';
 import { makeParents, openFailure } from '../directory/birth.ts';
 
 export interface DirectoryCalls {
-  prepare(mayCreate: boolean): Promise<{ isMountPoint: boolean }>;
-  write(key: string, parts: readonly Uint8Array[]): Promise<void>;
-  read(key: string, position: number, length: number): Promise<Uint8Array>;
-  size(key: string): Promise<number | undefined>;
-  list(prefix: string | undefined): Promise<ObjectEntry[]>;
-  delete(keys: readonly string[]): Promise<{ gone: string[]; errors: Map<string, ErrorData> }>;
-  removeUnfinished(startedBefore: number, dryRun: boolean | undefined): Promise<number>;
+  readonly prepare: (mayCreate: boolean) => Promise<{ isMountPoint: boolean }>;
+  readonly write: (key: string, parts: readonly Uint8Array[]) => Promise<void>;
+  readonly read: (key: string, position: number, length: number) => Promise<Uint8Array>;
+  readonly size: (key: string) => Promise<number | undefined>;
+  readonly list: (prefix: string | undefined) => Promise<ObjectEntry[]>;
+  readonly delete: (keys: readonly string[]) => Promise<{ gone: string[]; errors: Map<string, ErrorData> }>;
+  readonly removeUnfinished: (startedBefore: number, dryRun: boolean | undefined) => Promise<number>;
 }
 
 /** Plain data: it crosses a thread. */
