@@ -92,7 +92,8 @@ export async function readNotes(
   return reached === to.length ? note : EVERYTHING;
 }
 
-/** An SQL condition, which is null without the table. */
-export function mayUseNotes({ changes }: Tables, ...privileges: readonly string[]): string {
-  return privileges.map((privilege) => `has_table_privilege(to_regclass('${changes}'), '${privilege}')`).join(' AND ');
+/** An SQL condition, which is not true without the table. The sequence tells it from an application's of that name. */
+export function mayUseNotes({ changes, changes_place_seq }: Tables, ...privileges: readonly string[]): string {
+  const granted = privileges.map((privilege) => `has_table_privilege(to_regclass('${changes}'), '${privilege}')`);
+  return [`to_regclass('${changes_place_seq}') IS NOT NULL`, ...granted].join(' AND ');
 }

@@ -40,6 +40,8 @@ export class ConnectionQueue {
   readonly #probe: Probe;
   readonly #closing: AbortController = new AbortController();
   #answeredAt = -Infinity;
+  /** When a probe last had a reply. */
+  #greetedAt: number = -Infinity;
   #isWatching: boolean = false;
 
   constructor(
@@ -78,10 +80,13 @@ export class ConnectionQueue {
     this.#answeredAt = this.#clock.monotonic();
   }
 
-  /** A call has given up on the server. So do those that have waited in silence, or each would take as long again. */
-  lost(error: unknown): void {
+  /**
+   * A call has given up on the server. So do those that have waited in silence, or each would take as long again.
+   * A call that failed on a new connection outweighs the probes, which a pooler answers without its server.
+   */
+  lost(error: unknown, onNewConnection: boolean = false): void {
     const before = this.#clock.monotonic() - this.#patience;
-    if (this.#answeredAt > before) return;
+    if (this.#answeredAt > before || (this.#greetedAt > before && !onNewConnection)) return;
     for (const line of Object.values(this.#waiting)) {
       for (; line.first !== undefined && line.first.since <= before; line.first = line.first.next)
         line.first.reject(error);
@@ -100,12 +105,12 @@ export class ConnectionQueue {
     for (let probedAt = -Infinity; (urgent.first ?? usual.first) !== undefined;) {
       const since = Math.min(urgent.first?.since ?? Infinity, usual.first?.since ?? Infinity);
       const now = this.#clock.monotonic();
-      const rest = Math.max(since, this.#answeredAt, probedAt) + PROBE_AFTER - now;
+      const rest = Math.max(since, this.#answeredAt, this.#greetedAt, probedAt) + PROBE_AFTER - now;
       if (rest > 0) await sleep(rest, undefined, { ref: false });
       else {
         probedAt = now;
         await this.#probe(signal).then(
-          () => this.answered(),
+          () => (this.#greetedAt = this.#clock.monotonic()),
           (error: unknown) => this.lost(error),
         );
       }

@@ -204,7 +204,7 @@ export class Database {
       try {
         await sleep(retries.pauseAfter(result));
       } catch (error) {
-        if (isLost) queue.lost(result.error);
+        if (isLost) queue.lost(result.error, refusal === undefined && !result.isReused);
         throw error;
       }
     }

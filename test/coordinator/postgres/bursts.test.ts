@@ -39,6 +39,19 @@ test('a writer keeps a connection for commits, and a lost one fails only calls t
   await late;
 });
 
+test("a pooler's replies to probes keep calls waiting only until a new connection is silent too", async (t) => {
+  const [time, probe] = [new SimulatedTime(), t.mock.fn(() => Promise.resolve())];
+  const queue = new ConnectionQueue({ maxConnections: 1, connectTimeout: 100 }, true, time, probe);
+  await queue.enter('usual');
+  const waiting = queue.enter('usual');
+  time.advance(1_000);
+  await until('a probe', async () => probe.mock.callCount() > 0);
+  queue.lost(new Error('an old connection'));
+  queue.lost(new Error('a new connection'), true);
+  queue.leave('usual');
+  await assert.rejects(waiting, /a new connection/);
+});
+
 describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && found.missing }, () => {
   let server: PostgresServer;
   before(async () => {

@@ -249,6 +249,25 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.equal(await counted(), 5 * BLOCK);
   });
 
+  test("an application's table named changes is left alone", async (t) => {
+    const schema = newSchema();
+    await admin.query(`CREATE SCHEMA ${schema}; CREATE TABLE ${schema}.changes (id serial, what text)`);
+    const coordinator = await openCoordinator(t, schema);
+    assert.equal((await coordinator.stats()).streams, 0);
+    await makeStream(coordinator, 's');
+    assert.equal((await coordinator.stats()).streams, 1);
+  });
+
+  test('the table of notes belongs to the owner of the others, whoever adds it', async (t) => {
+    const schema = newSchema();
+    await openCoordinator(t, schema);
+    await admin.query(`DROP TABLE ${schema}.changes;
+      CREATE ROLE "The owner"; ALTER TABLE ${schema}.clock OWNER TO "The owner"`);
+    await openCoordinator(t, schema);
+    const text = `SELECT tableowner FROM pg_tables WHERE schemaname = '${schema}' AND tablename = 'changes'`;
+    assert.deepEqual((await admin.query(text)).rows, [{ tableowner: 'The owner' }]);
+  });
+
   test('a note does not skip the change for whose row of the clock it has waited', async (t) => {
     const schema = newSchema();
     const coordinator = await openCoordinator(t, schema);
