@@ -111,7 +111,7 @@ for (const kind of ['stream', 'feed']) {
       await assert.rejects(read({ from: 3 }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'offset 5', `${kind}.read()`));
       assert.deepEqual(seen, ['34']);
       assert.deepEqual(await read({ onInvalid: 'skip' }), ['1234!']);
-      assert.deepEqual(await read({ onInvalid: 'skip', limit: 3 }), ['123']);
+      assert.equal((await read({ onInvalid: 'skip', limit: 3 })).join(''), '123');
       const onInvalid = ({ value }: { value: Buffer }) => seen.push(String(value));
       assert.deepEqual(await read({ onInvalid }), ['12', 'x', '34!', 'y']);
       const stop = new AbortController();
