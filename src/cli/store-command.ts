@@ -1,5 +1,6 @@
 /** Commands whose first argument names a store, and is left out where `--coordinator` does that. */
 import { type Argument, Command, Option, type ParseOptionsResult } from 'commander';
+import { MOVE_ADVICE } from '../errors/advice.ts';
 import { usageError } from './failure.ts';
 import { coordinatorOption, type PlaceOptions, placeOf, SHARED_HELP } from './place.ts';
 
@@ -47,7 +48,7 @@ function surplusError(operands: readonly string[], args: readonly string[]): Err
   if (value !== undefined) return usageError(`unexpected argument '${value}': --inline takes no value`);
   // A URL may hold a password.
   const named = operands.map((text) => (/^[\w./-]+$/.test(text) ? `'${text}'` : '...')).join(', ');
-  return usageError(`too many arguments (${named}): specify either a directory or --coordinator`);
+  return usageError(`too many arguments (${named}): specify either a directory or --coordinator; ${MOVE_ADVICE}`);
 }
 
 export function inlineOption(): Option {

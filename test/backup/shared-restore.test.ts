@@ -1,6 +1,6 @@
 /** Backups of local stores, restored as shared stores in a real PostgreSQL. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { open, restore, type SharedRestoreOptions, type Store } from '../../src/index.ts';
@@ -250,6 +250,9 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
       coded('ERR_MILLRACE_UNSUPPORTED'),
     );
     await assert.rejects(move.restore({ objects: move.target }), OCCUPIED);
+    const { dir } = move.folder;
+    await assert.rejects(move.restore({ objects: join(dir, 'moved') }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE'));
+    await assert.rejects(restore(dir, move.place()), coded('ERR_MILLRACE_BACKUP_NOT_FOUND', 'is a store'));
     assert.deepEqual(await (await move.open()).streams(), []);
     await assert.rejects(move.restore(), HOLDS_STORE);
     assert.deepEqual(listing(move.target), files);
@@ -279,7 +282,9 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     const move = new Move(t);
     const local = await move.fill();
     await move.interrupt({ sameStore: true });
-    for (const objects of [move.target, move.folder.path('objects')]) {
+    const originals = join(move.folder.parent, 'originals');
+    cpSync(move.folder.path('objects'), originals, { recursive: true });
+    for (const objects of [move.target, originals]) {
       await assert.rejects(move.restore({ sameStore: true, objects }), OCCUPIED);
     }
     await local.compact({ force: true });

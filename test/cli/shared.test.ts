@@ -70,7 +70,7 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/unknown option/, `--coordinator=${url}`, 'ls');
   await refused(/<stream>/, 'read', 's', url);
   await refused(/'false': --inline takes no value/, 'ingest', 's', '--inline', 'false', ...place);
-  await refused(/too many arguments \('data', \.\.\.\)/, 'ls', 'data', url, ...place);
+  await refused(/too many arguments \('data', \.\.\.\).*millrace restore/, 'ls', 'data', url, ...place);
   const invalid = place.with(0, `--coordinator=${url}?schema=Bad-x&shema=a&schema=b&sslmode=disable`);
   await refused(
     /^.*shema of --coordinator is ignored\n.*only the first one counts\n.*schema must be/,

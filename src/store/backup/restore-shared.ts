@@ -163,7 +163,7 @@ async function checksumOfCopy(
 export function occupied(key: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_OBJECT_EXISTS',
-    `the object store already holds ${key}: restore into a location without segments`,
+    `the object store already holds ${key}: restore into a location without segments or backups`,
     { details: { objectKey: key } },
   );
 }

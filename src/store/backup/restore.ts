@@ -35,7 +35,8 @@ import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format
 import { listClaims } from '../ownership/claim-objects.ts';
 import { locationOf } from '../ownership/claim-rules.ts';
 import { mayBeRefusal } from '../ownership/ownership.ts';
-import { STORE_FILE, writeIdentity } from '../directory/identity.ts';
+import { hasIdentity, STORE_FILE, writeIdentity } from '../directory/identity.ts';
+import { refuseInside } from '../directory/refuse-inside.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../directory/lock.ts';
 import {
   checkComponent,
@@ -111,6 +112,10 @@ export async function restore(
   const home = homeOf(given);
   await loadChecksum();
   const fileSystem = new NodeFileSystem();
+  if (typeof home !== 'string' && isDirectoryPath(target) && hasIdentity(fileSystem, resolve(target))) {
+    const message = `${target} is a store, not a backup: run "millrace backup" first, and restore its target`;
+    throw new MillraceError('ERR_MILLRACE_BACKUP_NOT_FOUND', message);
+  }
   return withTarget(target, 'read', async (place) => {
     const point = await readPoint(place, choice);
     const { head } = point;
@@ -179,6 +184,8 @@ function homeOf(
   const expected = 'option coordinator of restore must be the result of `postgres(...)` from `millrace/postgres`';
   checkComponent(expected, coordinator);
   if (!canImport(coordinator)) throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', expected);
+  // They would be deleted with the old store.
+  if (typeof objects === 'string') refuseInside(resolve(objects), 'restore the objects');
   return { coordinator, objects: componentOf(objects) };
 }
 
