@@ -78,6 +78,19 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     assert.deepEqual(await valuesOf(await openPlain()), numbers(100));
   });
 
+  test('a batch without records commits, although its object has no bytes', async () => {
+    const store = await openStore();
+    const stream = await store.stream('s');
+    await stream.append('0');
+    await store.batch().append(stream, [], { expectedOffset: 1 }).commit();
+    await store.batch().storeOffset(stream, 'c', 0).commit();
+    const stale = store.batch().append(stream, [], { expectedOffset: 0 });
+    await assert.rejects(stale.commit(), { code: 'ERR_MILLRACE_OFFSET_CONFLICT' });
+    await stream.append('1');
+    const other = await openPlain();
+    assert.deepEqual([await valuesOf(other), await (await other.stream('s')).queryOffset('c')], [numbers(2), 0]);
+  });
+
   test('a follower of a feed misses nothing while two writers compete to move its journal', async () => {
     const writers = [await openStore(), await openStore()];
     await writers[0]!.feed('f', { prefix: 's' });

@@ -8,10 +8,11 @@ import type { ClientBase, Connection, QueryConfig, QueryResult } from 'pg';
 import { required } from '../../base/assert.ts';
 
 const SETTING = 'millrace.attachment';
-const ATTACH = `SELECT WHERE set_config('${SETTING}', $1, true) IS NULL`;
+/** The leading character tells an empty value from a setting that an earlier transaction has left empty. */
+const ATTACH = `SELECT WHERE set_config('${SETTING}', '=' || $1::text, true) IS NULL`;
 
 /** The attached text as an SQL expression. */
-export const ATTACHED: string = `nullif(current_setting('${SETTING}'), '')`;
+export const ATTACHED: string = `substr(nullif(current_setting('${SETTING}'), ''), 2)`;
 
 export interface Attachment {
   /** The statements that begin the transaction. */
