@@ -18,8 +18,8 @@ export async function ensureNotesTable(database: Database): Promise<void> {
 }
 
 /**
- * Whoever may dump the tables must be able to read the sequence too. Their owner gets this table even if an
- * administrator adds it, or it could neither grant on all tables nor restore its dump.
+ * Grants on all tables leave sequences out, so this one is public: whoever may write or dump the tables needs it. Their
+ * owner gets this table even if an administrator adds it, or it could neither grant on all tables nor restore its dump.
  */
 async function addNotesTable(session: Session, { changes, changes_place_seq, clock }: Tables): Promise<void> {
   const needed = `SELECT relowner::regrole::text AS owner FROM pg_catalog.pg_class

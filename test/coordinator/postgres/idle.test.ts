@@ -268,6 +268,36 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.deepEqual((await admin.query(text)).rows, [{ tableowner: 'The owner' }]);
   });
 
+  test('table privileges suffice to write notes, and a role that is denied the sequence still commits', async (t) => {
+    const schema = newSchema();
+    const owner = await openCoordinator(t, schema);
+    await admin.query(`CREATE ROLE ${schema} LOGIN PASSWORD 'word'; GRANT USAGE ON SCHEMA ${schema} TO ${schema};
+      GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${schema}`);
+    const role = await openOn(server, { schema, user: schema, password: 'word', migrate: false });
+    atEnd(t, () => role.close());
+    const create = async (name: string): Promise<unknown[]> => {
+      await makeStream(role, name);
+      const notes = await admin.query(`SELECT FROM ${schema}.changes WHERE created <> '{}'`);
+      return [(await owner.stats()).streams, notes.rowCount];
+    };
+    assert.deepEqual(await create('a'), [1, 1]);
+    await admin.query(`REVOKE ALL ON ALL SEQUENCES IN SCHEMA ${schema} FROM PUBLIC`);
+    assert.deepEqual(await create('b'), [2, 1]);
+  });
+
+  test('a standby that has replayed the creation of the table takes notes once it is promoted', async (t) => {
+    const [schema, standby] = [newSchema(), await server.startStandby()];
+    atEnd(t, () => standby.stop());
+    await openCoordinator(t, schema);
+    const replayed = `SELECT WHERE to_regclass('${schema}.changes') IS NOT NULL`;
+    await until('the replay', async () => (await standby.query(replayed)).length === 1);
+    await standby.promote();
+    const coordinator = await openOn(standby, { schema });
+    atEnd(t, () => coordinator.close());
+    await makeStream(coordinator, 's');
+    assert.equal((await standby.query(`SELECT FROM ${schema}.changes WHERE created <> '{}'`)).length, 1);
+  });
+
   test('a note does not skip the change for whose row of the clock it has waited', async (t) => {
     const schema = newSchema();
     const coordinator = await openCoordinator(t, schema);
