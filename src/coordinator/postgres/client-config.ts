@@ -23,6 +23,8 @@ export interface Destination {
   /** For the pool, whose own configuration must not say where to connect. */
   readonly Client: typeof pg.Client;
   readonly place: Place;
+  readonly host: string;
+  readonly port: number;
 }
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` if the driver cannot use the connection string. */
@@ -70,7 +72,7 @@ export function destinationOf(connection: Connection): Destination {
     secrets: () => [...secrets].filter((secret) => secret !== undefined),
     hasConnected: () => hasConnected,
   };
-  return { Client, place };
+  return { Client, place, host, port };
 }
 
 function clientConfig({ connectionString, ...given }: Connection): pg.ClientConfig {

@@ -1,16 +1,19 @@
 /**
  * Where calls wait for a connection. The driver's own queue has a deadline, which would report a busy process as an
- * unreachable server. Here a call waits for as long as the server answers others. If it answers nobody, a new
- * connection tells whether it is silent or all statements are slow.
+ * unreachable server. Here a call waits for as long as the server answers others, or up to `queueTimeout`. If it
+ * answers nobody, a probe tells whether it is silent or all statements are slow.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
+import { clearTimeout, setTimeout } from '../../base/event-loop.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import type { PostgresSettings } from './options.ts';
 
 /** Appends and leases depend on the `urgent` calls, which therefore go first. */
 export type Priority = 'urgent' | 'usual';
 
-/** Opens and closes a connection beside the pool. Rejects if the server does not answer. */
+/** Rejects if the server does not answer. */
 export type Probe = (signal: AbortSignal) => Promise<void>;
 
 interface Waiter {
@@ -18,6 +21,7 @@ interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
   next?: Waiter;
+  deadline?: NodeJS.Timeout;
 }
 
 /** A linked list: taking the first of a long array or set costs its length. */
@@ -34,6 +38,7 @@ const PROBE_AFTER = 1_000;
 export class ConnectionQueue {
   readonly #clock: Clock;
   readonly #patience: number;
+  readonly #timeout: number | undefined;
   readonly #limits: Readonly<Record<Priority, number>>;
   readonly #waiting: Readonly<Record<Priority, Line>> = { urgent: {}, usual: {} };
   readonly #held: Record<Priority, number> = { urgent: 0, usual: 0 };
@@ -45,7 +50,7 @@ export class ConnectionQueue {
   #isWatching: boolean = false;
 
   constructor(
-    settings: Pick<PostgresSettings, 'maxConnections' | 'connectTimeout'>,
+    settings: Pick<PostgresSettings, 'maxConnections' | 'connectTimeout' | 'queueTimeout'>,
     isWriter: boolean,
     clock: Clock,
     probe: Probe,
@@ -54,6 +59,7 @@ export class ConnectionQueue {
     const reserved = isWriter && maxConnections >= RESERVE_FROM ? 1 : 0;
     this.#limits = { urgent: maxConnections, usual: maxConnections - reserved };
     this.#patience = connectTimeout;
+    this.#timeout = settings.queueTimeout;
     this.#clock = clock;
     this.#probe = probe;
   }
@@ -61,12 +67,15 @@ export class ConnectionQueue {
   /** Resolves when the pool has a connection for the caller, or room for a new one. */
   enter(priority: Priority): Promise<void> {
     return new Promise((resolve, reject) => {
-      const [line, waiter] = [this.#waiting[priority], { since: this.#clock.monotonic(), resolve, reject }];
+      const line = this.#waiting[priority];
+      const waiter: Waiter = { since: this.#clock.monotonic(), resolve, reject };
       if (line.last !== undefined) line.last.next = waiter;
       line.first ??= waiter;
       line.last = waiter;
       this.#admit();
-      if (line.first !== undefined && !this.#isWatching) void this.#watch();
+      if (line.first === undefined) return;
+      if (this.#timeout !== undefined) waiter.deadline = setTimeout(expire, this.#timeout, line, waiter, this.#timeout);
+      if (!this.#isWatching) void this.#watch();
     });
   }
 
@@ -88,8 +97,7 @@ export class ConnectionQueue {
     const before = this.#clock.monotonic() - this.#patience;
     if (this.#answeredAt > before || (this.#greetedAt > before && !onNewConnection)) return;
     for (const line of Object.values(this.#waiting)) {
-      for (; line.first !== undefined && line.first.since <= before; line.first = line.first.next)
-        line.first.reject(error);
+      while (line.first !== undefined && line.first.since <= before) take(line, line.first).reject(error);
     }
   }
 
@@ -121,11 +129,25 @@ export class ConnectionQueue {
   #admit(): void {
     const [held, limits] = [this.#held, this.#limits];
     for (const priority of ['urgent', 'usual'] as const) {
-      for (const line = this.#waiting[priority]; line.first !== undefined; line.first = line.first.next) {
+      const line = this.#waiting[priority];
+      while (line.first !== undefined) {
         if (held[priority] >= limits[priority] || held.urgent + held.usual >= limits.urgent) break;
         held[priority] += 1;
-        line.first.resolve();
+        take(line, line.first).resolve();
       }
     }
   }
+}
+
+function take(line: Line, waiter: Waiter): Waiter {
+  assert(line.first === waiter, 'calls leave a line in order, because all have the same timeout');
+  clearTimeout(waiter.deadline);
+  line.first = waiter.next;
+  return waiter;
+}
+
+function expire(line: Line, waiter: Waiter, timeout: number): void {
+  const message = `no connection to PostgreSQL became free within ${timeout} ms: raise queueTimeout or maxConnections`;
+  const details = { reason: 'no answer' };
+  take(line, waiter).reject(new MillraceError('ERR_MILLRACE_UNAVAILABLE', message, { details }));
 }

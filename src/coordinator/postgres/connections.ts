@@ -2,8 +2,9 @@
 import pg from 'pg';
 import { destinationOf } from './client-config.ts';
 import type { Probe } from './connection-queue.ts';
-import { failureKind, type Place } from './postgres-errors.ts';
+import type { Place } from './postgres-errors.ts';
 import { TIMEOUT_MAX, type PostgresSettings } from './options.ts';
+import { probeOf } from './probe.ts';
 import type { Timeouts } from './session.ts';
 import { getTypeParser } from './type-parsers.ts';
 
@@ -19,7 +20,7 @@ export interface Connections {
 
 export function openConnections(settings: PostgresSettings): Connections {
   const { connection, statementTimeout } = settings;
-  const { Client, place } = destinationOf(connection);
+  const { Client, place, host, port } = destinationOf(connection);
   const pool = new pg.Pool({
     Client,
     max: settings.maxConnections,
@@ -32,23 +33,5 @@ export function openConnections(settings: PostgresSettings): Connections {
   // An idle connection that breaks is replaced by the pool; without a listener it would end the process.
   pool.on('error', () => undefined);
   const timeouts = { statement: statementTimeout, lock: settings.lockTimeout, idle: settings.idleTransactionTimeout };
-  const probe: Probe = async (signal) => {
-    const client = new Client({
-      connectionTimeoutMillis: settings.connectTimeout,
-      application_name: settings.applicationName,
-    });
-    const cut = (): void => void client.connection.stream.destroy();
-    signal.addEventListener('abort', cut);
-    try {
-      await client.connect();
-      void client.end();
-    } catch (error) {
-      // A refusal, for example of one connection too many, is an answer. A pooler's has a code of the kind `lost`.
-      if (!(error instanceof pg.DatabaseError) && failureKind(error) === 'lost') throw error;
-    } finally {
-      signal.removeEventListener('abort', cut);
-      cut();
-    }
-  };
-  return { pool, place, timeouts, probe };
+  return { pool, place, timeouts, probe: probeOf(host, port, settings.connectTimeout) };
 }

@@ -199,7 +199,7 @@ export class Database {
         if (refusal === undefined) queue.leave(priority);
       }
       const isLost = 'error' in result && failureKind(result.error) === 'lost';
-      if (!isLost) queue.answered();
+      if (!isLost && refusal === undefined) queue.answered();
       if ('answer' in result) return result.answer;
       try {
         await sleep(retries.pauseAfter(result));

@@ -31,8 +31,10 @@ export interface PostgresOptions {
   readonly migrate?: boolean;
   /** Connections of this process. Default 10. */
   readonly maxConnections?: number;
-  /** Milliseconds to wait for a new connection. Waiting for a busy one does not count. Default 5,000. */
+  /** Milliseconds to wait for a new connection. Default 5,000. */
   readonly connectTimeout?: number;
+  /** Milliseconds to wait while all connections are busy. Default: `connectTimeout` if that is set, else `Infinity`. */
+  readonly queueTimeout?: number;
   /** Milliseconds that one statement may take. Default 30,000. */
   readonly statementTimeout?: number;
   /** Milliseconds to wait for another writer's lock. Default 10,000. */
@@ -58,6 +60,8 @@ export interface PostgresSettings {
   readonly migrate: boolean;
   readonly maxConnections: number;
   readonly connectTimeout: number;
+  /** Absent without a limit. */
+  readonly queueTimeout?: number | undefined;
   readonly statementTimeout: number;
   readonly lockTimeout: number;
   readonly idleTransactionTimeout: number;
@@ -78,6 +82,7 @@ const OPTION_NAMES = new Set([
   'migrate',
   'maxConnections',
   'connectTimeout',
+  'queueTimeout',
   'statementTimeout',
   'lockTimeout',
   'idleTransactionTimeout',
@@ -88,7 +93,7 @@ const OPTION_NAMES = new Set([
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option, never its value where that may hold a password. */
 export function checkPostgresOptions(options: PostgresOptions): PostgresSettings {
   checkOptionNames(options, OPTION_NAMES, 'postgres');
-  const { connectionString, schema = SCHEMA_DEFAULT, migrate = true } = options;
+  const { connectionString, schema = SCHEMA_DEFAULT, migrate = true, queueTimeout = options.connectTimeout } = options;
   const parameters = connectionString === undefined ? undefined : parseConnectionString(connectionString).searchParams;
   const timeout = (
     name: `${'statement' | 'lock' | 'idleTransaction'}Timeout`,
@@ -112,6 +117,7 @@ export function checkPostgresOptions(options: PostgresOptions): PostgresSettings
     migrate: flag('migrate', migrate),
     maxConnections: whole('maxConnections', options.maxConnections, 10, 1, 1_000),
     connectTimeout: whole('connectTimeout', options.connectTimeout, 5_000, 1, TIMEOUT_MAX),
+    queueTimeout: queueTimeout === Infinity ? undefined : optional('queueTimeout', queueTimeout, 1, TIMEOUT_MAX),
     statementTimeout: timeout('statementTimeout', 'statement_timeout', 30_000),
     lockTimeout: timeout('lockTimeout', 'lock_timeout', 10_000),
     idleTransactionTimeout: timeout('idleTransactionTimeout', 'idle_in_transaction_session_timeout', 4_000),

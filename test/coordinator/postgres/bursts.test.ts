@@ -5,6 +5,8 @@ import { after, before, describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { ConnectionQueue } from '../../../src/coordinator/postgres/connection-queue.ts';
+import { checkPostgresOptions } from '../../../src/coordinator/postgres/options.ts';
+import { probeOf } from '../../../src/coordinator/postgres/probe.ts';
 import { Session } from '../../../src/coordinator/postgres/session.ts';
 import { open } from '../../../src/index.ts';
 import { serveKafka } from '../../../src/kafka/listener.ts';
@@ -21,6 +23,8 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { numbered } from '../../support/test-store.ts';
 
 const found = findPostgres();
+/** As by default, but quicker to notice silence. */
+const QUEUEING = { connectTimeout: 2_000, queueTimeout: Infinity };
 
 test('a writer keeps a connection for commits, and a lost one fails only calls that waited in silence', async () => {
   const time = new SimulatedTime();
@@ -52,6 +56,16 @@ test("a pooler's replies to probes keep calls waiting only until a new connectio
   await assert.rejects(waiting, /a new connection/);
 });
 
+test('queueTimeout follows a connectTimeout that is set, and has no limit otherwise', () => {
+  const given = [{}, { connectTimeout: 7 }, { connectTimeout: 7, queueTimeout: 9 }, QUEUEING];
+  assert.deepEqual(
+    given.map((options) => checkPostgresOptions(options).queueTimeout),
+    [undefined, 7, 9, undefined],
+  );
+  for (const queueTimeout of [0, NaN, 2 ** 31])
+    assert.throws(() => postgres({ queueTimeout }), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /queueTimeout/ });
+});
+
 describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && found.missing }, () => {
   let server: PostgresServer;
   before(async () => {
@@ -66,7 +80,7 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
 
   test('calls wait for a connection beyond connectTimeout, and a commit overtakes them', async (t) => {
     const schema = newSchema();
-    const coordinator = await openWith(t, { schema, connectTimeout: 2_000, lockTimeout: 120_000 });
+    const coordinator = await openWith(t, { schema, ...QUEUEING, lockTimeout: 120_000 });
     const streamId = await makeStream(coordinator, 's');
     const holder = await server.connect();
     await holder.query(`BEGIN; LOCK ${schema}.streams`);
@@ -77,11 +91,28 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
     assert.ok((await reads).filter(({ nextOffset }) => nextOffset === 0).length <= 2);
   });
 
+  test('a connectTimeout that is set bounds the wait for a connection, and a probe is no login', async (t) => {
+    const [schema, password] = [newSchema(), t.mock.fn(() => server.options.password as string)];
+    const coordinator = await openWith(t, { schema, password, connectTimeout: 2_000, lockTimeout: 20_000 });
+    const [holder, logins] = [await server.connect(), password.mock.callCount()];
+    await holder.query(`BEGIN; LOCK ${schema}.streams`);
+    const running = coordinator.findStream('s');
+    const refusal = { code: 'ERR_MILLRACE_UNAVAILABLE', message: /within 2000 ms.*queueTimeout/ };
+    const queued = [coordinator.findStream('a'), makeStream(coordinator, 'b'), coordinator.findStream('c')];
+    await Promise.all(queued.map((call) => assert.rejects(call, refusal))).finally(() => holder.end());
+    assert.deepEqual([await running, await makeStream(coordinator, 'd')], [undefined, 1]);
+    assert.equal(password.mock.callCount(), logins);
+  });
+
+  test('the server answers a probe', async () => {
+    await assert.doesNotReject(probeOf('127.0.0.1', server.options.port, 60_000)(new AbortController().signal));
+  });
+
   test('a silent server fails a long queue after a few attempts', async (t) => {
     const [proxy, schema] = [new PostgresProxy(server.options.port), newSchema()];
     await proxy.listen();
     atEnd(t, () => proxy.close());
-    const coordinator = await openWith(t, { schema, port: proxy.port, connectTimeout: 2_000 });
+    const coordinator = await openWith(t, { schema, port: proxy.port, ...QUEUEING });
     proxy.plan(({ type }) => (type === 'start' ? 'silence' : 'cutBefore'));
     const calls = numbered(2_000).flatMap((name) => [makeStream(coordinator, name), coordinator.findStream(name)]);
     await Promise.all(calls.map((call) => assert.rejects(call, { code: 'ERR_MILLRACE_UNAVAILABLE' })));
@@ -93,7 +124,7 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
   test('calls that queue behind a silent connection fail without waiting for its statementTimeout', async (t) => {
     const proxy = new PostgresProxy(server.options.port);
     await proxy.listen();
-    const coordinator = await openWith(t, { port: proxy.port, connectTimeout: 2_000, statementTimeout: 3_600_000 });
+    const coordinator = await openWith(t, { port: proxy.port, ...QUEUEING, statementTimeout: 3_600_000 });
     proxy.plan(() => 'silence');
     const [running, ...queued] = numbered(20).map((name) =>
       assert.rejects(coordinator.findStream(name), { code: 'ERR_MILLRACE_UNAVAILABLE' }),
