@@ -49,10 +49,8 @@ export function lagSource(
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
         const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
         const nextOffset = context.tail.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
-        yield [
-          name,
-          external.added(streamId, lagsOf({ offsets: tracker.offsets(), firstOffset, nextOffset }), nextOffset),
-        ];
+const tracked = { offsets: tracker.offsets(), firstOffset, nextOffset };
+yield [name, external.added(streamId, lagsOf(tracked), tracked)];
       }
     },
   };
@@ -79,7 +77,7 @@ async function consumersOf(
   stream: StreamDescription,
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
-  return lagToNewestRecord(context, stream, external.added(stream.streamId, lagsOf(tracked), tracked.nextOffset));
+  return lagToNewestRecord(context, stream, external.added(stream.streamId, lagsOf(tracked), tracked));
 }
 
 async function feedConsumersOf(feeds: OpenFeeds, index: StreamDescription): Promise<ConsumerOffset[]> {

@@ -50,13 +50,19 @@ export async function consumerOffsets(
     .sort((left, right) => (left.reference < right.reference ? -1 : 1));
 }
 
+export type LogRange = Pick<TrackedOffsets, 'firstOffset' | 'nextOffset'>;
+
+/** Records below the log start cannot be read any more. An offset may be stored before its record is durable. */
+export function lagOf(offset: number, { firstOffset, nextOffset }: LogRange): number {
+  return Math.max(0, nextOffset - Math.max(offset + 1, firstOffset));
+}
+
 /** Overtaken ones too. */
-export function lagsOf({ offsets, nextOffset }: TrackedOffsets): ConsumerOffset[] {
+export function lagsOf({ offsets, ...range }: TrackedOffsets): ConsumerOffset[] {
   return (
     [...offsets]
       .filter(([reference]) => !isEvictionMarker(reference))
-      // An offset may be stored before its record is durable.
-      .map(([reference, offset]) => ({ reference, offset, lag: Math.max(0, nextOffset - offset - 1) }))
+      .map(([reference, offset]) => ({ reference, offset, lag: lagOf(offset, range) }))
   );
 }
 

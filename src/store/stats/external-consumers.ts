@@ -3,7 +3,7 @@ import { lagToNewestRecord } from '../../stream/consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
-import type { ConsumerOffset } from '../../tracking/consumers.ts';
+import { type ConsumerOffset, lagOf, type LogRange } from '../../tracking/consumers.ts';
 
 export interface ExternalPosition {
   readonly reference: string;
@@ -26,15 +26,15 @@ export class ExternalConsumers {
     this.#context = context;
   }
 
-  /** The `stored` consumers of a stream that ends at `nextOffset`, together with the external ones. */
-  added(streamId: number, stored: ConsumerOffset[], nextOffset: number): ConsumerOffset[] {
+  /** The `stored` consumers of a stream, together with the external ones. */
+  added(streamId: number, stored: ConsumerOffset[], range: LogRange): ConsumerOffset[] {
     const positions = this.source?.positions(streamId) ?? [];
     if (positions.length === 0) return stored;
     const all = new Map(stored.map((consumer) => [consumer.reference, consumer]));
     for (const { reference, offset: position, mirror } of positions) {
       if ((all.get(reference)?.offset ?? mirror) !== mirror) continue;
-      const offset = Math.min(position, nextOffset - 1);
-      all.set(reference, { reference, offset, lag: nextOffset - offset - 1 });
+      const offset = Math.min(position, range.nextOffset - 1);
+      all.set(reference, { reference, offset, lag: lagOf(offset, range) });
     }
     return [...all.values()];
   }
@@ -44,8 +44,8 @@ export class ExternalConsumers {
     const { streamId } = stream;
     const stored = await stream.offsets();
     if (!this.source?.positions(streamId).length) return stored;
-    const { durableOffset } = await rangeOf(stream);
-    const all = await lagToNewestRecord(this.#context, stream, this.added(streamId, stored, durableOffset));
+    const { firstOffset, durableOffset: nextOffset } = await rangeOf(stream);
+    const all = await lagToNewestRecord(this.#context, stream, this.added(streamId, stored, { firstOffset, nextOffset }));
     return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
   }
 }

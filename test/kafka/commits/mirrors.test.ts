@@ -34,9 +34,16 @@ for (const mode of ['local', 'shared']) {
     await Promise.all([subject.commit('start', 3), subject.commit('beyond', 12), subject.commit('none', -1)]);
     await stream.appendMany(numbered(3));
     await subject.restart();
-    await expect({ zero: 13, start: 10, beyond: 1 });
+    await expect({ zero: 10, start: 10, beyond: 1 });
     for (const group of ['start', 'beyond']) await subject.parts.commits.deleteGroup(group);
-    await expect({ zero: 13 });
+    await expect({ zero: 10 });
+    await subject.commit('overtaken', 5);
+    await stream.trim(9);
+    await expect({ zero: 4, overtaken: 4 });
+    await stream.trim(13);
+    await expect({ zero: 0, overtaken: 0 });
+    await stream.append('new');
+    await expect({ zero: 1, overtaken: 1 });
     await subject.store.deleteStream('t');
     await expect({});
   });

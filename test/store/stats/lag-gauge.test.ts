@@ -65,10 +65,9 @@ suite('the lag metric of a store', () => {
       await (await first.stream('emptied')).trim(10);
       await first.close();
       assert.deepEqual(await surveyed(await folder.open(reopening)), [
-        'b/overtaken 8',
-        'emptied/overtaken 5',
+        'b/overtaken 5',
         'a/reader 3',
-        'emptied/done 0',
+        'emptied/done 0', 'emptied/overtaken 0',
       ]);
     });
   }
