@@ -13,7 +13,7 @@ import { asUsage } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
-import { type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
+import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
 import { openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
@@ -93,13 +93,14 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
   // Lost commits emit no event unless a write meets them.
   const watch = setInterval(() => store.failure && stopped(store.failure), WATCH_INTERVAL);
   try {
-    const server = await asUsage(() => serve(store, serveOptions));
+    const server = await asUsage(() => serve(store, httpOptionsOf(options, serveOptions)));
     let broker: KafkaBroker | undefined;
     try {
       broker = kafka && (await listenForKafka(store, kafka, options));
       const served = { url: server.url, dir: dir ?? null, readOnly: options.readOnly === true };
-      const also = broker === undefined ? '' : ` with a Kafka listener at ${broker.address}`;
-      if (json) await printJson({ ...served, kafka: broker?.address });
+      const kafkaExtra = options.kafkaListener && broker?.extraAddresses;
+      const also = broker === undefined ? '' : ` with a Kafka listener at ${[broker.address, ...broker.extraAddresses].join(' and ')}`;
+      if (json) await printJson({ ...served, kafka: broker?.address, kafkaExtra });
       else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
       await untilAborted(signal);
       note(`${String(signal.reason)}: finishing active requests`, json);

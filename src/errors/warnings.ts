@@ -28,6 +28,8 @@ type WarningCode =
   | 'MILLRACE_INLINE_FULL'
   /** The `descriptor.module` of a [custom object store](../guides/custom-backends.md) is not an absolute URL. */
   | 'MILLRACE_INVALID_DESCRIPTOR'
+  /** A [Kafka listener](kafka.md#access-control) has started with `noAuth`, so every client has full access. */
+  | 'MILLRACE_KAFKA_NO_AUTH'
   /** A [read](api.md) with a time in `from` or `to` met timestamps that do not ascend: use `since` and `until`. */
   | 'MILLRACE_LATE_RECORDS'
   /** A [load test](../guides/load-testing.md) in a script has met what the command would warn of. */

@@ -1,3 +1,3 @@
 /** `millrace/kafka`: serves a store to Kafka clients, as `millrace serve --kafka` does. */
 export { type KafkaBroker, serveKafka } from './listener.ts';
-export type { KafkaOptions } from './options.ts';
+export type { KafkaListenerOptions, KafkaOptions } from './options.ts';

@@ -6,6 +6,7 @@ import { systemTimers } from '../base/timers.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 import type { Store } from '../store/store.ts';
 import { Lease, type Term } from './lease.ts';
 import { Acceptor } from './network/acceptor.ts';
@@ -16,6 +17,8 @@ import { type ListenerContext, Service } from './service.ts';
 export interface KafkaBroker extends AsyncDisposable {
   /** Where it listens, such as `127.0.0.1:9092`: the bootstrap server for clients. */
   readonly address: string;
+  /** Where the `extraListeners` listen, in their order. */
+  readonly extraAddresses: readonly string[];
   /** Whether it serves clients. False while it waits for the lease of a shared store, and after `close`. */
   readonly active: boolean;
   /** Answers the requests that have started, for up to `shutdownGrace`, and disconnects. The store stays open. */
@@ -28,8 +31,8 @@ const served = new WeakSet<Store>();
 /**
  * Serves a store to Kafka clients, until the listener or the store is closed. On a shared store that another listener
  * serves, it resolves with a listener that is not `active` yet.
- * `ERR_MILLRACE_INVALID_ARGUMENT`: an option is wrong, or other machines could connect without a token.
- * `ERR_MILLRACE_UNAVAILABLE`: the port is not free. `ERR_MILLRACE_READ_ONLY`: the store is read-only.
+ * `ERR_MILLRACE_INVALID_ARGUMENT`: an option is wrong, or other machines could connect without a token or `noAuth`.
+ * `ERR_MILLRACE_UNAVAILABLE`: a port is not free. `ERR_MILLRACE_READ_ONLY`: the store is read-only.
  * `ERR_MILLRACE_LOCKED`: the store is not shared, and has a listener already.
  */
 export async function serveKafka(store: Store, options: KafkaOptions = {}): Promise<KafkaBroker> {
@@ -54,6 +57,7 @@ export async function serveKafka(store: Store, options: KafkaOptions = {}): Prom
 /** @internal */
 export class Listener implements KafkaBroker {
   address = '';
+  extraAddresses: readonly string[] = [];
   readonly #context: ListenerContext;
   readonly #acceptor: Acceptor;
   readonly #lease: Lease;
@@ -68,8 +72,8 @@ export class Listener implements KafkaBroker {
     this.#context = context;
     this.#lease = new Lease(context);
     // A client that is turned away tries its next bootstrap server.
-    this.#acceptor = new Acceptor(context.settings, (socket) =>
-      this.active ? this.#service?.accept(socket) : socket.destroy(),
+    this.#acceptor = new Acceptor(context.settings, (socket, binding) =>
+      this.active ? this.#service?.accept(socket, binding) : socket.destroy(),
     );
   }
 
@@ -78,15 +82,19 @@ export class Listener implements KafkaBroker {
   }
 
   async start(): Promise<this> {
-    const { store, shared } = this.#context;
+    const { store, shared, settings } = this.#context;
     try {
       // A client that waits for the port must find the listener ready. A lease is taken only with a port to serve on.
       if (!shared) this.#service = await this.#open();
-      this.address = await this.#acceptor.listen();
+      [this.address = '', ...this.extraAddresses] = await this.#acceptor.listen();
       if (shared) this.#service = await this.#open();
     } catch (error) {
       await this.#acceptor.close(this.#service?.close() ?? this.#running);
       throw error;
+    }
+    if (settings.noAuth) {
+      const where = [this.address, ...this.extraAddresses].join(' or ');
+      warn('MILLRACE_KAFKA_NO_AUTH', `Kafka clients are not authenticated: whoever reaches ${where} can read, write and delete every topic`);
     }
     store.once('close', this.#onStoreClose);
     this.#running = this.#run();

@@ -7,18 +7,32 @@ import { GIB, KIB, MIB } from '../limits/limits.ts';
 import { checkHost, checkToken } from '../server/options.ts';
 import { checkTls } from './network/tls-check.ts';
 
+/** One more port of the same broker, for clients that reach it by another address. */
+export interface KafkaListenerOptions {
+  /** 0 picks a free one. */
+  readonly port: number;
+  /** Name or address to listen on. Default: the broker's `host`. */
+  readonly host?: string | undefined;
+  /** `host` or `host:port` that this port's clients are told to connect to. Default: the address that each reached. */
+  readonly advertisedAddress?: string | undefined;
+}
+
 /** How a store is served over the Kafka protocol. Times are in milliseconds. */
 export interface KafkaOptions {
   /** 0 picks a free one. Default 9092. */
   readonly port?: number;
-  /** Name or address to listen on. Default 127.0.0.1. Any but a loopback address needs a `token`. */
+  /** Name or address to listen on. Default 127.0.0.1. Any but a loopback address needs a `token` or `noAuth`. */
   readonly host?: string;
   /** The SASL/PLAIN password, for any user name. At least 16 characters. Default: no authentication. */
   readonly token?: string;
+  /** Allows any `host` without a `token`, and warns: whoever can connect has full access. Default false. */
+  readonly noAuth?: boolean;
   /** Serves TLS, with these options of `tls.createServer`: at least `key` and `cert`. Default: plain TCP. */
   readonly tls?: TlsOptions;
   /** `host` or `host:port` that clients are told to connect to. Default: the address that each has reached. */
   readonly advertisedAddress?: string;
+  /** More ports, each with its own advertised address. They share `token`, `noAuth` and `tls`. Default none. */
+  readonly extraListeners?: readonly KafkaListenerOptions[];
   /** Whether a topic is created when a client first asks for it. Default true. */
   readonly autoCreateTopics?: boolean;
   /** Partitions of a topic that is created without a count. Default 1. */
@@ -37,7 +51,7 @@ export interface KafkaOptions {
   readonly maxDecompressedBytes?: number;
   /** Bytes of records that all fetches together keep in memory. Default 256 MiB. */
   readonly maxBufferedFetchBytes?: number;
-  /** Connections open at once. Default 4,096. */
+  /** Connections open at once on each port. Default 4,096. */
   readonly maxConnections?: number;
   /** Members of all groups together. Default 10,000. */
   readonly maxMembers?: number;
@@ -56,7 +70,7 @@ export interface KafkaOptions {
 const TIMEOUT_MAX: number = 2 ** 31 - 1;
 const PORT_MAX = 65_535;
 
-type Optional = 'token' | 'tls' | 'advertisedAddress';
+type Optional = 'token' | 'tls' | 'advertisedAddress' | 'extraListeners';
 type NumberName = {
   [Name in keyof KafkaOptions]-?: KafkaOptions[Name] extends number | undefined ? Name : never;
 }[keyof KafkaOptions];
@@ -64,6 +78,13 @@ type NumberName = {
 export interface KafkaSettings extends Required<Omit<KafkaOptions, Optional>> {
   readonly token: string | undefined;
   readonly tls: TlsOptions | undefined;
+  /** The main port, then the extra ones. */
+  readonly bindings: readonly Binding[];
+}
+
+export interface Binding {
+  readonly host: string;
+  readonly port: number;
   readonly advertised: { readonly host?: string; readonly port?: number };
 }
 
@@ -84,16 +105,20 @@ const NUMBERS: Record<NumberName, readonly [fallback: number, least: number, mos
   leaseDuration: [10_000, 1_000, TIMEOUT_MAX],
 };
 
-const OTHERS = ['host', 'token', 'tls', 'advertisedAddress', 'autoCreateTopics', 'onActive', 'onError'] as const;
+const OTHERS = ['host', 'token', 'noAuth', 'tls', 'advertisedAddress', 'extraListeners', 'autoCreateTopics', 'onActive', 'onError'] as const;
 const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS]);
+const LISTENER_NAMES: ReadonlySet<string> = new Set(['port', 'host', 'advertisedAddress']);
 const ADDRESS = /^(?:\[([\da-f:.]+)\]|([\w.-]{1,253}))(?::(\d+))?$/i;
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT`, naming the option. */
 export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   checkOptionNames(options, NAMES, 'serveKafka');
-  const { host = '127.0.0.1', token, tls, autoCreateTopics = true } = options;
+  const { host = '127.0.0.1', token, tls, autoCreateTopics = true, extraListeners = [] } = options;
   checkHost(host);
   checkToken(token);
+  const noAuth = flag('noAuth', options.noAuth);
+  if (noAuth && token !== undefined) throw invalid('option noAuth must not be set together with a token');
+  if (!Array.isArray(extraListeners)) throw invalid('option extraListeners must be an array');
   if (tls !== undefined) checkTls(tls);
   const numbers = (Object.keys(NUMBERS) as NumberName[]).map((name) => [
     name,
@@ -104,19 +129,39 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     host,
     token,
     tls,
-    advertised: advertisedOf(options.advertisedAddress),
+    noAuth,
+    bindings: [
+      bindingOf(options, host, ''),
+      ...Array.from(extraListeners, (extra: KafkaListenerOptions, index) => extraBindingOf(extra, host, `extraListeners[${index}].`)),
+    ],
     autoCreateTopics: flag('autoCreateTopics', autoCreateTopics),
     onActive: callback('onActive', options.onActive),
     onError: callback('onError', options.onError),
   };
 }
 
-function advertisedOf(address: string | undefined): KafkaSettings['advertised'] {
+function extraBindingOf(options: Partial<KafkaListenerOptions>, mainHost: string, prefix: string): Binding {
+  checkOptionNames(options, LISTENER_NAMES, 'serveKafka', prefix);
+  const { port, host = mainHost } = options;
+  if (port === undefined) throw invalid(`option ${prefix}port must be given`);
+  checkHost(host, `${prefix}host`);
+  return bindingOf(options, host, prefix);
+}
+
+function bindingOf({ port, advertisedAddress }: Partial<KafkaListenerOptions>, host: string, prefix: string): Binding {
+  return {
+    host,
+    port: whole(`${prefix}port`, port, ...NUMBERS.port),
+    advertised: advertisedOf(`${prefix}advertisedAddress`, advertisedAddress),
+  };
+}
+
+function advertisedOf(name: string, address: string | undefined): Binding['advertised'] {
   if (address === undefined) return {};
   const [, bracketed, plain, port] = (typeof address === 'string' && ADDRESS.exec(address)) || [];
   const host = bracketed ?? plain;
   if (host === undefined || /^(?:0\.0\.0\.0|::|\d+)$/.test(host) || Number(port) < 1 || Number(port) > PORT_MAX) {
-    throw invalid(`option advertisedAddress must be a host or host:port that clients can reach, got ${shown(address)}`);
+    throw invalid(`option ${name} must be a host or host:port that clients can reach, got ${shown(address)}`);
   }
   return port === undefined ? { host } : { host, port: Number(port) };
 }

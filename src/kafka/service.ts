@@ -7,6 +7,7 @@ import type { BrokerContext } from './api.ts';
 import { type Broker, openBroker } from './broker.ts';
 import type { Term } from './lease.ts';
 import { Connection } from './network/connection.ts';
+import type { Binding } from './options.ts';
 
 const REQUEST_MEMORY_BYTES: number = 256 * MIB;
 /** For closing the broker, and for releasing the lease. Either may meet an outage. */
@@ -35,8 +36,8 @@ export class Service {
     }
   }
 
-  accept(socket: Socket): void {
-    const connection = new Connection(socket, this.#broker, this.#memory);
+  accept(socket: Socket, binding: Binding): void {
+    const connection = new Connection(socket, binding, this.#broker, this.#memory);
     this.#connections.add(connection);
     void connection.finished.then(() => this.#connections.delete(connection));
   }

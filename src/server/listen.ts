@@ -1,4 +1,4 @@
-/** Binds the HTTP server and the Kafka listener. Neither is reachable from other machines without a token. */
+/** Binds the HTTP server and the Kafka listener. By default, other machines reach neither without a token. */
 import { lookup } from 'node:dns/promises';
 import type { AddressInfo, Server } from 'node:net';
 import { messageOf } from '../base/any-error.ts';
@@ -6,15 +6,19 @@ import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { isLoopback } from './access.ts';
 
+export async function resolveHost(host: string): Promise<{ address: string; loopback: boolean }> {
+  const { address, family } = await lookup(host).catch((error: unknown) => {
+    throw cannotListen(host, error);
+  });
+  return { address, loopback: isLoopback(address, family === 6 ? 6 : 4) };
+}
+
 export async function listeningAddress(settings: {
   readonly host: string;
   readonly token: string | undefined;
 }): Promise<{ address: string; loopback: boolean }> {
-  const { address, family } = await lookup(settings.host).catch((error: unknown) => {
-    throw cannotListen(settings.host, error);
-  });
-  const loopback = isLoopback(address, family === 6 ? 6 : 4);
-  if (loopback || settings.token !== undefined) return { address, loopback };
+  const resolved = await resolveHost(settings.host);
+  if (resolved.loopback || settings.token !== undefined) return resolved;
   throw invalid(`${settings.host} is reachable from other machines: set a token to authenticate requests`);
 }
 

@@ -87,9 +87,9 @@ export function serverSettings(options: ServeOptions): ServerSettings {
   };
 }
 
-export function checkHost(host: string): void {
+export function checkHost(host: string, name: string = 'host'): void {
   if (typeof host !== 'string' || host === '') {
-    throw invalid(`option host must be a host name or an address, got ${shown(host)}`);
+    throw invalid(`option ${name} must be a host name or an address, got ${shown(host)}`);
   }
 }
 

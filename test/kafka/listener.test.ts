@@ -6,10 +6,17 @@ import { rawClient, startKafka } from '../support/kafka.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 
 suite('serveKafka', () => {
-  test('refuses wrong options, and an open address without a token', async (t) => {
+  test('refuses wrong options', async (t) => {
     const store = await openStore(t);
     const wrong: [unknown, string][] = [
-      [{ host: '0.0.0.0' }, 'set a token'],
+[{ noAuth: 'false' }, 'noAuth'],
+[{ noAuth: true, token: 'x'.repeat(16) }, 'together'],
+[{ extraListeners: { port: 0 } }, 'array'],
+[{ extraListeners: [null] }, 'options object'],
+[{ extraListeners: [{}] }, 'port must be given'],
+[{ extraListeners: [{ port: -1 }] }, 'extraListeners'],
+[{ extraListeners: [{ port: 0, noAuth: true }] }, 'has no option'],
+[{ extraListeners: [{ port: 0, advertisedAddress: '1' }] }, 'extraListeners'],
       [{ token: 'short' }, 'token'],
       [{ port: '9092' }, 'port'],
       [{ prot: 1 }, 'prot'],

@@ -8,6 +8,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { Call, Peer } from '../api.ts';
 import type { Broker } from '../broker.ts';
+import type { Binding } from '../options.ts';
 import { ProtocolViolation } from '../wire/reader.ts';
 import { type ConnectionParts, readRequest, type Request, writeResponse } from './messages.ts';
 import { Login } from './sasl.ts';
@@ -41,8 +42,8 @@ export class Connection {
   readonly #pipeline = { key: -1, requests: 0, bytes: 0 };
   #isWaitingForMemory = false;
 
-  constructor(socket: Socket, broker: Broker, memory: Semaphore) {
-    const { token, advertised, idleTimeout } = broker.context.settings;
+  constructor(socket: Socket, { advertised }: Binding, broker: Broker, memory: Semaphore) {
+    const { token, idleTimeout } = broker.context.settings;
     this.#socket = socket;
     this.#input = new SocketInput(socket);
     this.#parts = { ...broker, login: new Login(token) };
