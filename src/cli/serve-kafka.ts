@@ -43,7 +43,10 @@ export function withKafkaFlags(command: Command): Command {
     .option('--kafka <port>', 'also listen for Kafka clients; 0 picks a free port', parsePort)
     .option('--kafka-advertise <address>', 'host or host:port that Kafka clients are told to connect to')
     .option('--kafka-listener <spec>', 'one more Kafka port, as [host:]port[=advertised]; can be repeated', addListener)
-    .option('--kafka-no-auth', 'let Kafka clients in without a token on any --host; HTTP without one stays on 127.0.0.1')
+    .option(
+      '--kafka-no-auth',
+      'let Kafka clients in without a token on any --host; HTTP without one stays on 127.0.0.1',
+    )
     .option('--kafka-partitions <n>', 'partitions of a topic that is created without a count (default: 1)', parseLimit)
     .option('--no-kafka-auto-create', 'do not create topics on first use')
     .option('--kafka-max-message <size>', 'maximum size of a record batch (default: about 1 MiB)', parseBytes)
@@ -53,7 +56,8 @@ export function withKafkaFlags(command: Command): Command {
 
 function addListener(text: string, earlier: readonly KafkaListenerOptions[] = []): KafkaListenerOptions[] {
   const [, bracketed, plain, port, advertisedAddress] = LISTENER.exec(text) ?? [];
-  if (port === undefined) throw new InvalidArgumentError('Use [host:]port[=advertised], such as 29092=localhost:29092.');
+  if (port === undefined)
+    throw new InvalidArgumentError('Use [host:]port[=advertised], such as 29092=localhost:29092.');
   return [...earlier, { host: bracketed ?? plain, port: parsePort(port), advertisedAddress }];
 }
 

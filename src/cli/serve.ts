@@ -99,7 +99,10 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
       broker = kafka && (await listenForKafka(store, kafka, options));
       const served = { url: server.url, dir: dir ?? null, readOnly: options.readOnly === true };
       const kafkaExtra = options.kafkaListener && broker?.extraAddresses;
-      const also = broker === undefined ? '' : ` with a Kafka listener at ${[broker.address, ...broker.extraAddresses].join(' and ')}`;
+      const also =
+        broker === undefined
+          ? ''
+          : ` with a Kafka listener at ${[broker.address, ...broker.extraAddresses].join(' and ')}`;
       if (json) await printJson({ ...served, kafka: broker?.address, kafkaExtra });
       else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
       await untilAborted(signal);

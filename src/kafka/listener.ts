@@ -94,7 +94,10 @@ export class Listener implements KafkaBroker {
     }
     if (settings.noAuth) {
       const where = [this.address, ...this.extraAddresses].join(' or ');
-      warn('MILLRACE_KAFKA_NO_AUTH', `Kafka clients are not authenticated: whoever reaches ${where} can read, write and delete every topic`);
+      warn(
+        'MILLRACE_KAFKA_NO_AUTH',
+        `Kafka clients are not authenticated: whoever reaches ${where} can read, write and delete every topic`,
+      );
     }
     store.once('close', this.#onStoreClose);
     this.#running = this.#run();

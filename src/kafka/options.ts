@@ -105,7 +105,17 @@ const NUMBERS: Record<NumberName, readonly [fallback: number, least: number, mos
   leaseDuration: [10_000, 1_000, TIMEOUT_MAX],
 };
 
-const OTHERS = ['host', 'token', 'noAuth', 'tls', 'advertisedAddress', 'extraListeners', 'autoCreateTopics', 'onActive', 'onError'] as const;
+const OTHERS = [
+  'host',
+  'token',
+  'noAuth',
+  'tls',
+  'advertisedAddress',
+  'extraListeners',
+  'autoCreateTopics',
+  'onActive',
+  'onError',
+] as const;
 const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS]);
 const LISTENER_NAMES: ReadonlySet<string> = new Set(['port', 'host', 'advertisedAddress']);
 const ADDRESS = /^(?:\[([\da-f:.]+)\]|([\w.-]{1,253}))(?::(\d+))?$/i;
@@ -132,7 +142,9 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     noAuth,
     bindings: [
       bindingOf(options, host, ''),
-      ...Array.from(extraListeners, (extra: KafkaListenerOptions, index) => extraBindingOf(extra, host, `extraListeners[${index}].`)),
+      ...Array.from(extraListeners, (extra: KafkaListenerOptions, index) =>
+        extraBindingOf(extra, host, `extraListeners[${index}].`),
+      ),
     ],
     autoCreateTopics: flag('autoCreateTopics', autoCreateTopics),
     onActive: callback('onActive', options.onActive),

@@ -49,8 +49,8 @@ export function lagSource(
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
         const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
         const nextOffset = context.tail.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
-const tracked = { offsets: tracker.offsets(), firstOffset, nextOffset };
-yield [name, external.added(streamId, lagsOf(tracked), tracked)];
+        const tracked = { offsets: tracker.offsets(), firstOffset, nextOffset };
+        yield [name, external.added(streamId, lagsOf(tracked), tracked)];
       }
     },
   };

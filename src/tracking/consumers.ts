@@ -59,11 +59,9 @@ export function lagOf(offset: number, { firstOffset, nextOffset }: LogRange): nu
 
 /** Overtaken ones too. */
 export function lagsOf({ offsets, ...range }: TrackedOffsets): ConsumerOffset[] {
-  return (
-    [...offsets]
-      .filter(([reference]) => !isEvictionMarker(reference))
-      .map(([reference, offset]) => ({ reference, offset, lag: lagOf(offset, range) }))
-  );
+  return [...offsets]
+    .filter(([reference]) => !isEvictionMarker(reference))
+    .map(([reference, offset]) => ({ reference, offset, lag: lagOf(offset, range) }));
 }
 
 /** `references` is absent in a read-only store, and for a stream that is not open. */

@@ -9,14 +9,14 @@ suite('serveKafka', () => {
   test('refuses wrong options', async (t) => {
     const store = await openStore(t);
     const wrong: [unknown, string][] = [
-[{ noAuth: 'false' }, 'noAuth'],
-[{ noAuth: true, token: 'x'.repeat(16) }, 'together'],
-[{ extraListeners: { port: 0 } }, 'array'],
-[{ extraListeners: [null] }, 'options object'],
-[{ extraListeners: [{}] }, 'port must be given'],
-[{ extraListeners: [{ port: -1 }] }, 'extraListeners'],
-[{ extraListeners: [{ port: 0, noAuth: true }] }, 'has no option'],
-[{ extraListeners: [{ port: 0, advertisedAddress: '1' }] }, 'extraListeners'],
+      [{ noAuth: 'false' }, 'noAuth'],
+      [{ noAuth: true, token: 'x'.repeat(16) }, 'together'],
+      [{ extraListeners: { port: 0 } }, 'array'],
+      [{ extraListeners: [null] }, 'options object'],
+      [{ extraListeners: [{}] }, 'port must be given'],
+      [{ extraListeners: [{ port: -1 }] }, 'extraListeners'],
+      [{ extraListeners: [{ port: 0, noAuth: true }] }, 'has no option'],
+      [{ extraListeners: [{ port: 0, advertisedAddress: '1' }] }, 'extraListeners'],
       [{ token: 'short' }, 'token'],
       [{ port: '9092' }, 'port'],
       [{ prot: 1 }, 'prot'],

@@ -45,7 +45,11 @@ export class ExternalConsumers {
     const stored = await stream.offsets();
     if (!this.source?.positions(streamId).length) return stored;
     const { firstOffset, durableOffset: nextOffset } = await rangeOf(stream);
-    const all = await lagToNewestRecord(this.#context, stream, this.added(streamId, stored, { firstOffset, nextOffset }));
+    const all = await lagToNewestRecord(
+      this.#context,
+      stream,
+      this.added(streamId, stored, { firstOffset, nextOffset }),
+    );
     return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
   }
 }

@@ -10,7 +10,8 @@ const token = 'x'.repeat(16);
 
 test('only a token or noAuth allows an address that other machines reach', async () => {
   // It binds nothing.
-  const hostsOf = async (options: KafkaOptions) => (await allowedBindings(kafkaSettings(options))).map(({ host }) => host);
+  const hostsOf = async (options: KafkaOptions) =>
+    (await allowedBindings(kafkaSettings(options))).map(({ host }) => host);
   const refused = coded('ERR_MILLRACE_INVALID_ARGUMENT', 'set a token');
   for (const host of ['0.0.0.0', '::']) {
     await assert.rejects(hostsOf({ host }), refused);
@@ -28,7 +29,10 @@ test('each port advertises its own address, and noAuth warns once', async (t) =>
   const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
   const extraListeners = [{ port: 0, advertisedAddress: 'localhost:2' }, { port: 0 }];
   const { broker } = await startKafka(t, { noAuth: true, advertisedAddress: 'localhost:1', extraListeners }, store);
-  assert.deepEqual(mock.calls.map((call) => call.arguments[1]), [{ code: 'MILLRACE_KAFKA_NO_AUTH' }]);
+  assert.deepEqual(
+    mock.calls.map((call) => call.arguments[1]),
+    [{ code: 'MILLRACE_KAFKA_NO_AUTH' }],
+  );
   const expected = ['localhost:1', 'localhost:2', broker.extraAddresses[1]];
   const clients = await Promise.all([broker.address, ...broker.extraAddresses].map((address) => rawClient(t, address)));
   assert.equal(clients.length, 3);
@@ -57,6 +61,9 @@ test('an extra port that is taken leaves no other bound, and the store free', as
   const { mock } = t.mock.method(Server.prototype, 'listen');
   const extraListeners = [{ port: 0 }, { port: Number(address.split(':')[1]) }];
   await assert.rejects(startKafka(t, { extraListeners }, store), coded('ERR_MILLRACE_UNAVAILABLE', address));
-  assert.deepEqual(mock.calls.map((call) => (call.this as Server).listening), [false, false, false]);
+  assert.deepEqual(
+    mock.calls.map((call) => (call.this as Server).listening),
+    [false, false, false],
+  );
   assert.equal((await startKafka(t, {}, store)).broker.active, true);
 });

@@ -67,7 +67,8 @@ suite('the lag metric of a store', () => {
       assert.deepEqual(await surveyed(await folder.open(reopening)), [
         'b/overtaken 5',
         'a/reader 3',
-        'emptied/done 0', 'emptied/overtaken 0',
+        'emptied/done 0',
+        'emptied/overtaken 0',
       ]);
     });
   }
