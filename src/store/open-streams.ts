@@ -3,6 +3,7 @@ import { finishesWithin } from '../base/bounded-wait.ts';
 import type { CompactionSettings } from '../compaction/common/settings.ts';
 import { revisionsOf } from '../coordinator/complete/change-queries.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
+import { eachStreamSize } from '../coordinator/complete/stream-sizes.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { assert, required } from '../base/assert.ts';
@@ -157,6 +158,18 @@ export class OpenStreams {
     this.#context.check();
     if (typeof key === 'string') return coordinator.findStream(key);
     return (await selectStreams(coordinator, { streamIds: [key] }))[0];
+  }
+
+  /** By name, without opening them: bytes in segments, and user bytes of the records that are only in the WAL. */
+  async sizes(streams: readonly StreamDescription[]): Promise<Map<string, number>> {
+    this.#context.check();
+    const bytes = new Map<number, number>();
+    const streamIds = streams.map(({ streamId }) => streamId);
+    await eachStreamSize(this.#parts.coordinator, streamIds, (size) => {
+      const { userBytes } = this.#context.tail.unflushedTotals(size.streamId, size);
+      bytes.set(size.streamId, size.storedBytes + size.heldBytes + userBytes);
+    });
+    return new Map(streams.map(({ name, streamId }) => [name, bytes.get(streamId) ?? 0]));
   }
 
   /** Creates a stream without opening it. `undefined` if the name is taken, whose stream stays as it is. */

@@ -36,6 +36,7 @@ import {
   type Truncation,
 } from '../coordinator.ts';
 import type { CutStamp, Revisions } from '../complete/change-queries.ts';
+import type { StreamSize } from '../complete/stream-sizes.ts';
 import type { ConfigTable } from '../complete/config-table.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from '../feeds.ts';
 import type { InlineCoordinator, InlineEntry, InlineTotals } from '../inline-objects.ts';
@@ -87,6 +88,7 @@ import {
   findTrackingRuns,
   flushedSlots,
   listOffsets,
+  streamSizes,
   streamTotals,
 } from './stream-queries.ts';
 import { tablesOf } from './tables.ts';
@@ -283,6 +285,10 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
 
   listOffsets(streamId: number, timestamp: number): Promise<number | undefined> {
     return listOffsets(this.#database, streamId, timestamp);
+  }
+
+  streamSizes(streamIds: readonly number[]): Promise<StreamSize[]> {
+    return streamSizes(this.#database, streamIds);
   }
 
   streamTotals(streamId: number): Promise<StreamTotals> {

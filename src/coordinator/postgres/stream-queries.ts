@@ -2,6 +2,7 @@
 import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
+import type { StreamSize } from '../complete/stream-sizes.ts';
 import type { FindLimits, FlushedSlot, FoundRun, FoundRuns, StreamTotals } from '../coordinator.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
@@ -179,6 +180,14 @@ export async function streamTotals(database: Database, streamId: number): Promis
     lastTimestamp: row.greatest_timestamp ?? undefined,
     heldBytes: row.held_bytes,
   };
+}
+
+export function streamSizes(database: Database, streamIds: readonly number[]): Promise<StreamSize[]> {
+  const text = `
+    SELECT stream_id AS "streamId", first_offset AS "firstOffset", next_offset AS "nextOffset", epoch,
+      stored_bytes AS "storedBytes", held_bytes AS "heldBytes"
+    FROM ${database.tables.streams} WHERE stream_id = ANY ($1::bigint[])`;
+  return database.read((session) => session.rows<StreamSize>(text, [streamIds]));
 }
 
 export function toFoundRun(run: KeyedRun): FoundRun {

@@ -169,6 +169,21 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
     );
   });
 
+  test('the sizes of many streams take one query', async (t) => {
+    const directory = temporaryDirectory();
+    atEnd(t, () => directory.remove());
+    const coordinator = postgres({ ...server.options, schema: newSchema() });
+    const store = await open({ wal: false, compaction: false, objects: directory.path, coordinator });
+    atEnd(t, () => store.close());
+    const [stream] = await Promise.all([store.stream('s'), store.stream('idle'), store.stream('gone')]);
+    await stream.append('a record');
+    const [{ storedBytes }, streams] = [await stream.info(), await store.streams()];
+    await store.deleteStream('gone');
+    const { mock } = t.mock.method(Session.prototype, 'rows');
+    assert.deepEqual(Object.fromEntries(await store.catalogue.sizes(streams)), { s: storedBytes, idle: 0, gone: 0 });
+    assert.equal(mock.calls.filter((call) => call.arguments[0].includes('"heldBytes"')).length, 1);
+  });
+
   test('a Kafka listener renews its lease while other calls fill the queue', async (t) => {
     const [schema, directory] = [newSchema(), temporaryDirectory()];
     atEnd(t, () => directory.remove());
