@@ -49,6 +49,8 @@ const topicAnswer = struct({
 type TopicAnswer = Draft<ValueOf<typeof topicAnswer>>;
 
 const REPLICAS = [NODE_ID];
+/** Tools read Kafka's own state from these. An empty topic would tell them that there is none. */
+const INTERNAL_TOPICS: readonly string[] = ['__consumer_offsets', '__transaction_state', '__share_group_state'];
 
 export const METADATA: Api<TopicParts> = defineApi({
   key: 3,
@@ -112,6 +114,7 @@ async function autoCreate(
   budget: PartitionBudget,
   { context, topics }: TopicParts,
 ): Promise<Topic | undefined> {
+  if (INTERNAL_TOPICS.includes(name)) return undefined;
   // Clients ask again after this error, and their next request creates more.
   budget.spend(context.settings.defaultPartitions, 'LEADER_NOT_AVAILABLE');
   try {
