@@ -12,7 +12,7 @@ import { readBatch, stampOf } from '../records/batch-reader.ts';
 import { readRecords } from '../records/record-reader.ts';
 import type { Topic } from '../topics/topic.ts';
 import { baseOffsetOf, type Queued } from './appended.ts';
-import { IdempotentProducers } from './idempotent-producers.ts';
+import { IdempotentProducers, type ProducerState } from './idempotent-producers.ts';
 
 /** Bounds the memory of all batches from their decoding until they are durable. */
 const BUDGET_BYTES: number = 128 * MIB;
@@ -76,6 +76,10 @@ export class BatchAppender {
   expectRetry(topicName: string, index: number, bytes: Buffer): void {
     const stamp = topicName.length > STREAM_NAME_BYTES_MAX ? undefined : stampOf(bytes);
     if (stamp !== undefined) this.#producers.expectRetry(`${topicName} ${index}`, stamp);
+  }
+
+  producersByStream(): Map<number, ProducerState[]> {
+    return this.#producers.byStream();
   }
 
   /** Counts memory against the bound until the promise settles. */

@@ -1,6 +1,6 @@
 /**
  * Stores each batch of an idempotent producer once and in order. The truth is the last id of the producer's publisher.
- * What is kept here only improves the answers to retries, and may be lost at any time.
+ * What is kept here only improves the answers to retries and to consoles, and may be lost at any time.
  */
 import { lru } from '../../base/lru.ts';
 import type { PackedRecords } from '../../record/packed-records.ts';
@@ -10,7 +10,7 @@ import type { Publisher } from '../../tracking/publisher.ts';
 import { KafkaError } from '../errors.ts';
 import type { ProducerStamp } from '../records/batch-reader.ts';
 import { type Appended, baseOffsetOf, type Queued } from './appended.ts';
-import { beganMidway, epochOf, firstIdOf, outOfOrder } from './publishing-ids.ts';
+import { beganMidway, epochOf, firstIdOf, outOfOrder, sequenceOf } from './publishing-ids.ts';
 import { checkOriginal, type Retry } from './stored-original.ts';
 
 /** As many as a client may have in flight. */
@@ -25,6 +25,15 @@ export interface StampedBatch {
   readonly stamp: ProducerStamp;
   readonly records: PackedRecords;
   readonly logAppendTime: number;
+}
+
+/** A producer's last stored record in a stream. */
+export interface ProducerState {
+  readonly streamId: number;
+  readonly producerId: bigint;
+  readonly producerEpoch: number;
+  readonly lastSequence: number;
+  readonly lastTimestamp: number;
 }
 
 interface RecentBatch extends Queued {
@@ -59,6 +68,17 @@ export class IdempotentProducers {
     if (stamp.sequence === 0) this.#historyOf(partition, stamp).openingId = firstIdOf(stamp, 1, undefined);
   }
 
+  byStream(): Map<number, ProducerState[]> {
+    const byStream = new Map<number, ProducerState[]>();
+    for (const { state } of this.#histories.values()) {
+      if (state === undefined) continue;
+      const states = byStream.get(state.streamId) ?? [];
+      states.push(state);
+      byStream.set(state.streamId, states);
+    }
+    return byStream;
+  }
+
   #historyOf(partition: string, { id }: ProducerStamp): History {
     const key = `${partition} ${id}`;
     const history = this.#histories.get(key) ?? new History();
@@ -72,6 +92,7 @@ class History {
   #recent: RecentBatch[] = [];
   /** The id that an unknown producer began with, until a batch is stored. Later ones must not pass it. */
   openingId: number | undefined;
+  state: ProducerState | undefined;
 
   append(stream: Stream, publisher: Publisher, batch: StampedBatch, last: number | undefined): Queued {
     const { stamp, records } = batch;
@@ -112,6 +133,15 @@ class History {
     return publisher.appendPacked(retry.firstId, records).then(
       async ({ duplicates, firstOffset, splits }) => {
         this.openingId = undefined;
+        if (duplicates < records.length) {
+          this.state = {
+            streamId: retry.stream.streamId,
+            producerId: stamp.id,
+            producerEpoch: stamp.epoch,
+            lastSequence: sequenceOf(retry.firstId + records.length - 1),
+            lastTimestamp: records.timestamp(records.length - 1, logAppendTime),
+          };
+        }
         if (duplicates === 0) return { baseOffset: baseOffsetOf(firstOffset, splits), logAppendTime };
         // This throws if the ids were not stored but passed, by a newer epoch on another listener.
         firstIdOf(stamp, records.length, await publisher.lastPublishingId());

@@ -25,6 +25,10 @@ export function epochOf(publishingId: number): number {
   return Math.floor(publishingId / EPOCH);
 }
 
+export function sequenceOf(publishingId: number): number {
+  return publishingId % SEQUENCES;
+}
+
 export function beganMidway(publishingId: number): boolean {
   return publishingId % EPOCH >= MIDWAY;
 }

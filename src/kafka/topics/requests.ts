@@ -52,6 +52,19 @@ export function answerDistinct<Item, Answer, Refusal>(
   return answerEach(context, [...distinct.values()], answerOnce, refusal);
 }
 
+/** By topic. Repeating a partition must not multiply the work or the response. */
+export function distinctPartitions(
+  topics: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[],
+): Map<string, Set<number>> {
+  const distinct = new Map<string, Set<number>>();
+  for (const { name, partitionIndexes } of topics) {
+    const indexes = distinct.get(name) ?? new Set<number>();
+    for (const index of partitionIndexes) indexes.add(index);
+    distinct.set(name, indexes);
+  }
+  return distinct;
+}
+
 /** Counts the partitions that one request creates. */
 export class PartitionBudget {
   #left: number = PARTITIONS_MAX;
