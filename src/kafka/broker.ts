@@ -48,7 +48,7 @@ export async function openBroker(context: BrokerContext): Promise<Broker> {
     context,
     topics,
     appender: new BatchAppender(context),
-    fetcher: new Fetcher(context),
+    fetcher: new Fetcher(context, topics),
     groups,
     commits,
     close: async () => {

@@ -14,7 +14,10 @@ export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Rem
     clockTrust,
     hasTruncations: (streamId) => writer.lane.memtable.hasTruncations(streamId),
     trimmed: async (streamId, firstOffset, moved) => {
-      if (moved) removals.happened(streamId);
+      if (moved) {
+        removals.happened(streamId);
+        parts.followers.wake(streamId);
+      }
       if (moved && !shared) parts.compaction?.nudge();
       await writer.trackers.trimmed(streamId, firstOffset);
       if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);

@@ -38,7 +38,7 @@ export async function rangeOf(stream: Stream, position: number = 0): Promise<Str
   }
 }
 
-/** Calls `changed` when a stream has grown, was truncated or can no longer be read, whoever caused it. */
+/** Calls `changed` when a stream has grown, was trimmed or truncated, or can no longer be read, whoever caused it. */
 export class RangeWatch extends Follower implements Watched {
   readonly streamId: number;
   seen: Sighting | undefined;
@@ -47,7 +47,6 @@ export class RangeWatch extends Follower implements Watched {
   readonly #changed: () => void;
   readonly #unfollow: () => void;
   readonly #forgetClosing: () => void;
-  #removalsSeen = 0;
 
   /** `changed` runs in the middle of the engine's work, so it must only take note. */
   constructor(stream: Stream, changed: () => void) {
@@ -61,16 +60,16 @@ export class RangeWatch extends Follower implements Watched {
     this.#context.watcher?.add(this);
   }
 
-  /** Whether this process may have removed records of the stream since `range` was last called. */
-  get mayHaveShrunk(): boolean {
-    return this.#removals() !== this.#removalsSeen;
+  /** Rises whenever this process may have removed records of the stream. */
+  get removals(): number {
+    const { removals, tail } = this.#context;
+    return removals.own + tail.unflushed.truncations(this.streamId, Infinity).count;
   }
 
   /** As `rangeOf`. The changes of other processes are noticed from the first answer on. */
   async range(position: number): Promise<StreamRange> {
     const { watcher, removals } = this.#context;
     const { own } = removals;
-    this.#removalsSeen = this.#removals();
     const range = await rangeOf(this.#stream, position);
     this.seen = watcher && sightingOf({ streamId: this.streamId, fromOffset: position }, range.stored, own);
     return range;
@@ -93,10 +92,5 @@ export class RangeWatch extends Follower implements Watched {
     this.#unfollow();
     this.#forgetClosing();
     this.#context.watcher?.leave(this);
-  }
-
-  #removals(): number {
-    const { removals, tail } = this.#context;
-    return removals.own + tail.unflushed.truncations(this.streamId, Infinity).count;
   }
 }

@@ -28,6 +28,10 @@ class Inventor extends WireReader {
     return Buffer.alloc(count, 'aaab@'[this.#random.below(5)]);
   }
 
+  override text(count: number): string {
+    return this.view(count).toString();
+  }
+
   override length(): number {
     return this.#random.below(30) === 0 ? -1 : ([0, 1, 1, 1, 1, 2][this.#random.below(6)] ?? 0);
   }

@@ -18,7 +18,23 @@ export interface CursorPlace {
   readonly offset: number;
   /** What one fetch takes at most. */
   readonly maxBytes: number;
+  /** Whether other consumers fetch the partition too. */
+  readonly hasOthers: boolean;
 }
+
+interface Sizes {
+  readonly readBytes: number;
+  readonly prefetchBytes: number;
+}
+
+interface FirstRead {
+  readonly offset: number;
+  /** `undefined` if the read found nothing, failed or was halted. */
+  readonly records: Promise<RecordBatch | undefined>;
+}
+
+/** Reads under way. Consumers that one append has woken have the same range, and share the read of its first batch. */
+const firstReads = new WeakMap<StreamRange, FirstRead>();
 
 export class Cursor {
   readonly epoch: number;
@@ -34,30 +50,21 @@ export class Cursor {
   usedAt: number = 0;
   /** Not a promise, on which every fetch that passes a hanging read would leave a reaction. */
   onLoaded: (() => void) | undefined;
-  readonly #batches: AsyncGenerator<RecordBatch>;
-  readonly #halt = new Halt();
+  readonly #place: CursorPlace;
+  readonly #sizes: Sizes;
+  #read: { readonly batches: AsyncGenerator<RecordBatch>; readonly halt: Halt } | undefined;
+  #isClosed = false;
   readonly #memory: FetchMemory;
   readonly #clock: Clock;
-  readonly #bufferBytes: number;
   #chargedBytes = 0;
 
   constructor(place: CursorPlace, memory: FetchMemory, clock: Clock) {
-    const { stream, range, offset } = place;
-    this.epoch = range.epoch;
-    this.offset = offset;
+    this.epoch = place.range.epoch;
+    this.offset = place.offset;
+    this.#place = place;
     this.#memory = memory;
     this.#clock = clock;
-    const isFrugal = !Cursor.fits(place, memory);
-    const { readBytes, prefetchBytes } = isFrugal ? { readBytes: FRAME_BYTES_TARGET, prefetchBytes: 0 } : sizes(place);
-    this.#bufferBytes = 2 * readBytes + prefetchBytes;
-    const target = { streamId: stream.streamId, name: stream.name, readBytes };
-    const { context } = stream.readParts();
-    // A consumer that keeps up then needs no query for each partition.
-    const found = context.shared && range.stored.runs[0]?.endOffset === range.durableOffset ? range.stored : undefined;
-    const start = { offset, epoch: range.epoch, firstOffset: range.firstOffset, exact: true, found };
-    // At this level, the limit only bounds what is prefetched.
-    const options = { reuse: true, limit: prefetchBytes === 0 ? 0 : Infinity };
-    this.#batches = readBatchesFrom(context, target, start, options, this.#halt);
+    this.#sizes = Cursor.fits(place, memory) ? sizes(place) : { readBytes: FRAME_BYTES_TARGET, prefetchBytes: 0 };
     this.#charge(FRAME_BYTES_TARGET);
   }
 
@@ -84,18 +91,22 @@ export class Cursor {
 
   close(): void {
     this.onLoaded = undefined;
-    this.#halt.set();
+    this.#isClosed = true;
+    this.#read?.halt.set();
     this.#memory.cursorBytes -= this.#chargedBytes;
     this.#chargedBytes = 0;
-    this.#batches.return(undefined).catch(() => undefined);
+    this.#read?.batches.return(undefined).catch(() => undefined);
   }
 
   async #load(end: number): Promise<void> {
     try {
-      const next = await this.#batches.next();
-      if (next.done === true) this.gapEnd = end;
-      else this.records = next.value;
-      if (!this.#halt.isSet) this.#charge(this.records?.frameBytes ?? 0);
+      const { range, offset, hasOthers } = this.#place;
+      const mayShare = hasOthers && this.offset === offset && this.#sizes.prefetchBytes === 0;
+      const shared = mayShare ? firstReads.get(range) : undefined;
+      if (shared?.offset === offset) this.records = await shared.records;
+      this.records ??= await (mayShare ? this.#share() : this.#next(true));
+      if (this.records === undefined) this.gapEnd = end;
+      if (!this.#isClosed) this.#charge(this.records?.frameBytes ?? 0);
     } catch (error) {
       this.failure = { error };
     }
@@ -103,16 +114,46 @@ export class Cursor {
     this.onLoaded?.();
   }
 
+  #share(): Promise<RecordBatch | undefined> {
+    const { range, offset } = this.#place;
+    const records = this.#next(false).finally(() => firstReads.delete(range));
+    firstReads.set(range, { offset, records: records.catch(() => undefined) });
+    return records;
+  }
+
+  /** `reuse`, in the first call: whether a batch may overwrite the one before it. */
+  async #next(reuse: boolean): Promise<RecordBatch | undefined> {
+    if (this.#isClosed) return undefined;
+    if (this.#read === undefined) {
+      const { stream, range, offset } = this.#place;
+      const { readBytes, prefetchBytes } = this.#sizes;
+      const target = { streamId: stream.streamId, name: stream.name, readBytes };
+      const { context } = stream.readParts();
+      // A consumer that keeps up then needs no query for each partition.
+      const isFound =
+        context.shared && this.offset === offset && range.stored.runs[0]?.endOffset === range.durableOffset;
+      const found = isFound ? range.stored : undefined;
+      const start = { offset: this.offset, epoch: range.epoch, firstOffset: range.firstOffset, exact: true, found };
+      // At this level, the limit only bounds what is prefetched.
+      const options = { reuse, limit: prefetchBytes === 0 ? 0 : Infinity };
+      const halt = new Halt();
+      this.#read = { batches: readBatchesFrom(context, target, start, options, halt), halt };
+    }
+    const next = await this.#read.batches.next();
+    return next.done === true ? undefined : next.value;
+  }
+
   /** The memory of the largest batch is used again, so the charge never falls. */
   #charge(batchBytes: number): void {
-    const more = Math.max(0, this.#bufferBytes + BATCH_COPIES * batchBytes - this.#chargedBytes);
+    const { readBytes, prefetchBytes } = this.#sizes;
+    const more = Math.max(0, 2 * readBytes + prefetchBytes + BATCH_COPIES * batchBytes - this.#chargedBytes);
     this.#chargedBytes += more;
     this.#memory.cursorBytes += more;
   }
 }
 
 /** A consumer near the end needs neither large reads nor a prefetch. */
-function sizes({ stream, range, maxBytes }: CursorPlace): { readBytes: number; prefetchBytes: number } {
+function sizes({ stream, range, maxBytes }: CursorPlace): Sizes {
   const { runs, nextOffset } = range.stored;
   const isFar = runs[0] !== undefined && runs[0].endOffset < nextOffset;
   const wanted = Math.min(MIB, maxBytes, isFar ? Infinity : (runs[0]?.byteLength ?? MIB / 4));

@@ -14,6 +14,11 @@ export interface LedPartition {
 
 export type OpenPartition = (index: number, currentLeaderEpoch: number) => Promise<LedPartition>;
 
+export function checkLeaderEpoch(epoch: number): void {
+  if (epoch > LEADER_EPOCH) throw new KafkaError('UNKNOWN_LEADER_EPOCH');
+  if (epoch < NO_EPOCH) throw new KafkaError('FENCED_LEADER_EPOCH');
+}
+
 /** Looks the topic up once, when its first partition is asked for. */
 export function partitionsOf(topics: TopicLookup, nameOrId: string, isId: boolean = false): OpenPartition {
   let found: Promise<Topic | undefined> | undefined;
@@ -21,8 +26,7 @@ export function partitionsOf(topics: TopicLookup, nameOrId: string, isId: boolea
     const topic = await (found ??= isId ? topics.findById(nameOrId) : topics.find(nameOrId));
     if (topic === undefined) throw new KafkaError(isId ? 'UNKNOWN_TOPIC_ID' : 'UNKNOWN_TOPIC_OR_PARTITION');
     const stream = await topics.partition(topic, index);
-    if (epoch > LEADER_EPOCH) throw new KafkaError('UNKNOWN_LEADER_EPOCH');
-    if (epoch < NO_EPOCH) throw new KafkaError('FENCED_LEADER_EPOCH');
+    checkLeaderEpoch(epoch);
     return { topic, stream };
   };
 }

@@ -1,55 +1,61 @@
 /**
  * Gathers one response. Partitions are looked up together, and encoded one after the other while the next few are
- * read. After the first round only those that have changed are visited, so a wake costs the same with any number.
+ * read. Quiet partitions are not visited, so a fetch costs the same with any number of them.
  */
 import { onAbort } from '../../base/abort-listeners.ts';
 import { Signal } from '../../base/signal.ts';
 import type { Timers } from '../../base/timers.ts';
-import { type FetchParts, PartitionFetch, SLOW_AFTER, STALLED_AFTER, type WantedPartition } from './partition-fetch.ts';
+import type { Interest, Interests } from './interests.ts';
+import { type FetchParts, PartitionFetch, SLOW_AFTER, STALLED_AFTER } from './partition-fetch.ts';
 
 /** Partitions whose first read starts before their turn. */
 const PRIMED_MAX = 8;
 
-interface PollParts extends Omit<FetchParts, 'progressed' | 'changed'> {
+interface PollParts extends FetchParts {
   readonly timers: Timers;
   readonly ending: AbortSignal;
 }
 
 export class LongPoll {
-  readonly partitions: readonly PartitionFetch[];
+  /** Those that were visited. */
+  readonly partitions: Map<Interest, PartitionFetch> = new Map();
+  readonly #interests: Interests;
   readonly #parts: PollParts;
   readonly #signal = new Signal();
+  readonly #progressed = (): void => this.#signal.notify();
   /** Those that this round has yet to finish, in order, and slow ones of earlier rounds. */
   readonly #round = new Set<PartitionFetch>();
-  readonly #changed: Set<PartitionFetch>;
+  readonly #changed = new Set<Interest>();
   #roundBegunAt = 0;
   #primedAfter: PartitionFetch | undefined;
   #hasFailure = false;
   #alarm: { readonly at: number; readonly cancel: () => void } | undefined;
 
-  constructor(wanted: readonly WantedPartition[], parts: PollParts) {
+  constructor(interests: Interests, parts: PollParts) {
+    this.#interests = interests;
     this.#parts = parts;
-    const progressed = (): void => this.#signal.notify();
-    const changed = (partition: PartitionFetch): void => {
-      this.#changed.add(partition);
-      progressed();
-    };
-    const shared = { ...parts, progressed, changed };
-    this.partitions = wanted.map((each) => new PartitionFetch(each, shared));
-    this.#changed = new Set(this.partitions);
   }
 
-  /** Resolves when it is time to answer. */
-  async run(maxWait: number): Promise<void> {
+  /** Resolves when it is time to answer. The partition with the key `first` is served first. */
+  async run(maxWait: number, first: string | undefined): Promise<void> {
     const { clock, ending } = this.#parts;
-    const forget = onAbort(ending, () => this.#signal.notify());
+    const unsettled = this.#interests.unsettled();
+    const start = unsettled.findIndex(({ watched }) => watched.key === first);
+    if (start > 0) for (const interest of unsettled.slice(start)) this.#changed.add(interest);
+    for (const interest of unsettled) this.#changed.add(interest);
+    this.#interests.onChanged = (interest) => {
+      this.#changed.add(interest);
+      this.#progressed();
+    };
+    const forget = onAbort(ending, this.#progressed);
     try {
-      await this.#gather(this.partitions.length === 0 ? -Infinity : clock.monotonic() + maxWait);
+      await this.#gather(this.#interests.size === 0 ? -Infinity : clock.monotonic() + maxWait);
       // What was removed while the fetch waited must not be sent.
       this.#changed.clear();
-      for (const partition of this.partitions) if (partition.isInDoubt) this.#changed.add(partition);
+      for (const { isInDoubt, wanted } of this.partitions.values()) if (isInDoubt) this.#changed.add(wanted);
       if (this.#changed.size > 0) await this.#gather(-Infinity);
     } finally {
+      this.#interests.onChanged = undefined;
       forget();
       this.#alarm?.cancel();
     }
@@ -78,9 +84,11 @@ export class LongPoll {
   /** Returns whether there was anything to look at. */
   #beginRound(): boolean {
     const { size } = this.#changed;
-    for (const partition of this.#changed) {
+    for (const interest of this.#changed) {
+      const partition = this.partitions.get(interest) ?? new PartitionFetch(interest, this.#parts, this.#progressed);
+      this.partitions.set(interest, partition);
       if (!partition.look()) continue;
-      this.#changed.delete(partition);
+      this.#changed.delete(interest);
       this.#round.add(partition);
     }
     this.#roundBegunAt = this.#parts.clock.monotonic();

@@ -9,8 +9,12 @@ const KEPT_SHARE = 0.75;
 const PAGE_BYTES: number = 64 * KIB;
 /** Milliseconds after which spare pages are given up. */
 const PAGE_LIFETIME = 10_000;
+/** Partitions that all connections together keep between their fetches. */
+const INTERESTS_MAX = 100_000;
 
 export class FetchMemory {
+  /** How many more partitions may be kept. */
+  interestRoom: number = INTERESTS_MAX;
   /** Of responses that are being gathered, or wait for the socket. */
   responseBytes: number = 0;
   cursorBytes: number = 0;

@@ -3,27 +3,20 @@ import { required } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
-import { RangeWatch, type StreamRange } from '../../stream/stream-range.ts';
 import { KafkaError } from '../errors.ts';
 import { writeBatch, writeGap } from '../records/batch-writer.ts';
 import { Cursor, type CursorPlace } from './cursor.ts';
+import type { Interest } from './interests.ts';
 import type { KeptCursors } from './kept-cursors.ts';
-import type { LedPartition } from './leader.ts';
+import { checkLeaderEpoch } from './leader.ts';
 import type { FetchMemory } from './memory.ts';
 import type { ResponseBuffer } from './response-buffer.ts';
+import type { FoundPartition } from './watched-partitions.ts';
 
 /** Milliseconds after which a fetch goes on without a partition whose storage has not answered. */
 export const SLOW_AFTER = 500;
 /** Milliseconds after which that partition is answered with an error. */
 export const STALLED_AFTER = 10_000;
-
-export interface WantedPartition {
-  /** Names the partition, the same in each request. */
-  readonly key: string;
-  readonly offset: number;
-  readonly maxBytes: number;
-  open(): Promise<LedPartition>;
-}
 
 export type PartitionOutcome =
   | { readonly error: unknown }
@@ -34,19 +27,15 @@ export interface FetchParts {
   readonly memory: FetchMemory;
   readonly cursors: KeptCursors;
   readonly response: ResponseBuffer;
-  /** A lookup or a read has ended. */
-  readonly progressed: () => void;
-  /** The partition needs another `look`. */
-  readonly changed: (partition: PartitionFetch) => void;
 }
 
 export class PartitionFetch {
-  readonly wanted: WantedPartition;
+  readonly wanted: Interest;
   failure: { readonly error: unknown } | undefined;
   readonly #parts: FetchParts;
-  #partition: LedPartition | undefined;
-  #watch: RangeWatch | undefined;
-  #range: StreamRange | undefined;
+  /** A lookup or a read has ended. */
+  readonly #progressed: () => void;
+  #partition: FoundPartition | undefined;
   #cursor: Cursor | undefined;
   #lookingSince: number | undefined;
   #batches: Uint8Array[] = [];
@@ -58,7 +47,8 @@ export class PartitionFetch {
   #isFull = false;
   #isClosed = false;
 
-  constructor(wanted: WantedPartition, parts: FetchParts) {
+  constructor(wanted: Interest, parts: FetchParts, progressed: () => void) {
+    this.#progressed = progressed;
     this.wanted = wanted;
     this.#parts = parts;
     this.#offset = wanted.offset;
@@ -71,7 +61,7 @@ export class PartitionFetch {
 
   /** Whether records that it has gathered may have been removed since. */
   get isInDoubt(): boolean {
-    return this.#bytes > 0 && this.#watch?.mayHaveShrunk === true;
+    return this.#bytes > 0 && this.wanted.watched.removals !== this.#partition?.removals;
   }
 
   /** Whether it has records to give, has given none yet, and is not slow. */
@@ -118,10 +108,10 @@ export class PartitionFetch {
   outcome(): PartitionOutcome {
     if (this.#bytes === 0 && this.failure !== undefined) return this.failure;
     if (this.#bytes === 0 && this.#hasWaited(STALLED_AFTER)) {
-      const message = `partition ${this.wanted.key}: its storage has not answered a read in time`;
+      const message = `partition ${this.wanted.watched.key}: its storage has not answered a read in time`;
       return { error: new MillraceError('ERR_MILLRACE_UNAVAILABLE', message) };
     }
-    const range = this.#range;
+    const range = this.#partition?.range;
     if (range === undefined) return { logStartOffset: -1, highWatermark: -1, records: [] };
     if (this.#gapEnd > this.#offset && this.#lookingSince === undefined && this.failure === undefined) {
       const { response } = this.#parts;
@@ -134,7 +124,6 @@ export class PartitionFetch {
 
   close(): void {
     this.#isClosed = true;
-    this.#watch?.close();
     this.#releaseCursor();
   }
 
@@ -148,40 +137,43 @@ export class PartitionFetch {
 
   async #look(): Promise<void> {
     try {
-      this.#partition ??= await this.wanted.open();
+      const found = await this.wanted.watched.find(Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0);
       if (this.#isClosed) return;
-      this.#watch ??= new RangeWatch(this.#partition.stream, () => this.#parts.changed(this));
-      this.#adopt(await this.#watch.range(Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0));
+      this.#adopt(found);
     } catch (error) {
       this.#discard();
       this.#fail(error);
     }
     this.#lookingSince = undefined;
-    this.#parts.progressed();
+    this.#progressed();
   }
 
-  #adopt(range: StreamRange): void {
-    const { offset } = this.wanted;
+  #adopt(found: FoundPartition): void {
+    const { range } = found;
+    const { offset, leaderEpoch } = this.wanted;
+    const { stream, range: before } = this.#partition ?? found;
+    checkLeaderEpoch(leaderEpoch);
+    if (stream.streamId !== found.stream.streamId) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION');
     if (offset < range.firstOffset || offset > range.nextOffset) throw new KafkaError('OFFSET_OUT_OF_RANGE');
-    const before = this.#range ?? range;
     if (range.epoch !== before.epoch || range.durableOffset < before.durableOffset) this.#discard();
-    this.#range = range;
+    this.#partition = found;
   }
 
   /** Where to read; `undefined` when there is nothing to read, or that is not known now. */
   #unread(): CursorPlace | undefined {
-    const range = this.#range;
+    const range = this.#partition?.range;
     if (range === undefined || this.#lookingSince !== undefined || this.failure !== undefined) return undefined;
     const offset = Math.max(this.#offset, this.#gapEnd);
     if (offset >= range.durableOffset) return undefined;
     const { stream } = required(this.#partition, 'a partition with a range is open');
-    return { stream, range, offset, maxBytes: this.wanted.maxBytes };
+    const { maxBytes, watched } = this.wanted;
+    return { stream, range, offset, maxBytes, hasOthers: watched.subscribers.size > 1 };
   }
 
   #load(place: CursorPlace): Cursor {
-    const { cursors, memory, clock, progressed } = this.#parts;
+    const { cursors, memory, clock } = this.#parts;
     const cursor = (this.#cursor ??= cursors.take(place) ?? new Cursor(place, memory, clock));
-    cursor.onLoaded = progressed;
+    cursor.onLoaded = this.#progressed;
     cursor.load(place.range.durableOffset);
     return cursor;
   }

@@ -1,4 +1,5 @@
 /** Reads the primitive types of the Kafka protocol. Every length is checked before it is used. */
+import { viewOf } from '../../base/bytes.ts';
 
 /** Of all arrays in one message together: an element of one byte takes dozens once it is decoded. */
 export const ELEMENTS_MAX = 250_000;
@@ -12,11 +13,13 @@ export class WireReader {
   /** Whether lengths are varints, and structures end with tagged fields. */
   flexible = false;
   readonly bytes: Buffer;
+  readonly #numbers: DataView;
   #at = 0;
   #elements = 0;
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
+    this.#numbers = viewOf(bytes);
   }
 
   /** Skips `count` bytes, and returns the position of the first. */
@@ -32,11 +35,28 @@ export class WireReader {
     return this.bytes.subarray(at, at + count);
   }
 
+  text(count: number): string {
+    const at = this.take(count);
+    return this.bytes.toString('utf8', at, at + count);
+  }
+
+  int32(): number {
+    return this.#numbers.getInt32(this.take(4));
+  }
+
+  /** Rounded beyond 2^53. */
+  int64(): number {
+    const at = this.take(8);
+    const high = this.#numbers.getInt32(at);
+    const low = this.#numbers.getUint32(at + 4);
+    return high === 0 ? low : high * 2 ** 32 + low;
+  }
+
   varint(): number {
     let value = 0;
-    for (let shift = 0; shift < 35; shift += 7) {
+    for (let width = 0, scale = 1; width < 5; width += 1, scale *= 128) {
       const byte = this.bytes.readUInt8(this.take(1));
-      value += (byte & 0x7f) * 2 ** shift;
+      value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
     }
     throw new ProtocolViolation('a varint is longer than five bytes');

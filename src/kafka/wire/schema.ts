@@ -48,7 +48,7 @@ export const bigInt64: Type<bigint> = {
 
 /** Rounded beyond 2^53. A value that must come back unchanged needs `bigInt64`. */
 export const int64: Type<number> = {
-  read: (reader) => Number(bigInt64.read(reader)),
+  read: (reader) => reader.int64(),
   write: (writer, value) => writer.bigInteger(value > INT64_MAX ? INT64_MAX : BigInt(value)),
   fallback: 0,
 };
@@ -92,16 +92,17 @@ export const string: Sized<string> = sized(
   2,
   '',
   (reader, length) => {
-    const text = length > STRING_BYTES_MAX ? undefined : reader.view(length).toString();
+    const text = length > STRING_BYTES_MAX ? undefined : reader.text(length);
     // Bytes that are not UTF-8 grow when they are replaced, and many strings are sent back.
-    if (text !== undefined && Buffer.byteLength(text) <= STRING_BYTES_MAX) return text;
+    if (text !== undefined && (3 * length <= STRING_BYTES_MAX || Buffer.byteLength(text) <= STRING_BYTES_MAX))
+      return text;
     throw new ProtocolViolation(`a string is longer than ${STRING_BYTES_MAX} bytes`);
   },
   (writer, value) => {
     // Only an error message that quotes a request can be longer.
-    const encoded = Buffer.from(value).subarray(0, STRING_BYTES_MAX);
-    writer.length(encoded.length, 2);
-    writer.raw(encoded);
+    const length = Math.min(Buffer.byteLength(value), STRING_BYTES_MAX);
+    writer.length(length, 2);
+    writer.text(value, length);
   },
 );
 

@@ -1,4 +1,6 @@
 /** Writes the primitive types of the Kafka protocol into a list of chunks. Large byte fields are not copied. */
+import { viewOf } from '../../base/bytes.ts';
+
 const FIRST_PAGE_BYTES = 256;
 const PAGE_BYTES = 16_384;
 
@@ -9,9 +11,29 @@ export class WireWriter {
   readonly #chunks: Uint8Array[] = [];
   #page: Buffer = Buffer.allocUnsafe(FIRST_PAGE_BYTES);
   readonly #head: Buffer = this.#page;
+  #view: DataView | undefined;
   #start = 0;
   /** The size of the frame comes first. */
   #at = 4;
+
+  /** Of the page in which `reserve` last made room. */
+  get view(): DataView {
+    return (this.#view ??= viewOf(this.#page));
+  }
+
+  /** Returns the position in `view` of a few bytes, all of which the caller must set. */
+  reserve(bytes: number): number {
+    this.#room(bytes);
+    this.#at += bytes;
+    return this.#at - bytes;
+  }
+
+  /** A string of `bytes` bytes, or its start if it is very long. */
+  text(value: string, bytes: number): void {
+    if (bytes > PAGE_BYTES / 4) return this.raw(Buffer.from(value).subarray(0, bytes));
+    const at = this.reserve(bytes);
+    this.#page.write(value, at, bytes);
+  }
 
   integer(value: number, width: 1 | 2 | 4): void {
     this.#at = this.#room(width).writeIntBE(value, this.#at, width);
@@ -59,6 +81,7 @@ export class WireWriter {
     if (this.#at + bytes <= this.#page.length) return this.#page;
     this.#cut();
     this.#page = Buffer.allocUnsafe(PAGE_BYTES);
+    this.#view = undefined;
     this.#start = 0;
     this.#at = 0;
     return this.#page;

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CODES } from '../../../src/kafka/errors.ts';
-import { FETCH } from '../../../src/kafka/fetch/fetch.ts';
 import { until } from '../../support/child-processes.ts';
 import { collect } from '../../support/test-store.ts';
 import { batchesIn } from './decode.ts';
@@ -21,7 +20,7 @@ test('every version reads from the middle of a segment on into memory', async (t
   }
 });
 
-test('refusals are answered at once, and sessions are declined', async (t) => {
+test('refusals are answered at once', async (t) => {
   const world = await openWorld(t);
   const { client } = world;
   await (await world.filled('a', 4)).trim(2);
@@ -35,12 +34,6 @@ test('refusals are answered at once, and sessions are declined', async (t) => {
   assert.equal(await codeOf(2, { topicId: 'f'.repeat(32) }, 13), CODES.UNKNOWN_TOPIC_ID);
   const { a, b } = await client.fetch({ b: 0, a: 2 }, LONG);
   assert.deepEqual([a.offsets, b.errorCode, b.highWatermark], [[2, 3], CODES.UNKNOWN_TOPIC_OR_PARTITION, -1]);
-  const opening = await client.call(FETCH, 11, { ...LONG, sessionEpoch: 0 });
-  assert.deepEqual([opening.errorCode, opening.sessionId], [0, 0]);
-  assert.equal(
-    (await client.call(FETCH, 11, { sessionId: 7, sessionEpoch: 1 })).errorCode,
-    CODES.FETCH_SESSION_ID_NOT_FOUND,
-  );
   assert.deepEqual(world.errors, []);
 });
 

@@ -22,17 +22,27 @@ test('a fetch waits for minBytes, or until maxWait', async (t) => {
   assert.deepEqual((await patient).a.offsets, [0, 1, 2]);
 });
 
-test('a wake looks at one partition of many, and nothing is left behind', async (t) => {
+test('fetches look only at the partition that changed, in any order, and leave nothing behind', async (t) => {
   const { store, client, time, fetcher } = await openWorld(t);
   const streams = await Promise.all(numbered(200, 's').map((name) => store.stream(name)));
   const lookups = t.mock.method(RangeWatch.prototype, 'range').mock;
   const added = t.mock.method(Followers.prototype, 'add').mock;
-  const fetching = client.fetch(Object.fromEntries(streams.map(({ name }) => [name, 0])), LONG);
-  assert.ok(await isWaiting(fetching));
-  time.advance(4_000);
-  await streams[150]!.append('x');
-  assert.deepEqual((await fetching).s150.values, ['x']);
-  assert.equal(lookups.callCount(), 201);
+  const busy = streams[150]!;
+  for (let s150 = 0; s150 < 3; s150 += 1) {
+    const fetching = client.fetch(
+      { ...Object.fromEntries(streams.reverse().map(({ name }) => [name, 0])), s150 },
+      LONG,
+    );
+    assert.ok(await isWaiting(fetching));
+    time.advance(4_000);
+    await busy.append('x');
+    const answers = await fetching;
+    assert.deepEqual([answers.s150.offsets, answers.s7.highWatermark], [[s150], 0]);
+    assert.deepEqual([lookups.callCount(), added.callCount()], [201 + s150, 200]);
+  }
+  await client.fetch({ s1: 0, s2: 0 });
+  assert.equal((added.calls[0]!.this as Followers).size, 2);
+  client.ending.abort();
   assert.equal((added.calls[0]!.this as Followers).size, 0);
   assert.deepEqual([time.next(), fetcher.memory.cursorBytes, fetcher.memory.responseBytes], [false, 0, 0]);
 });

@@ -42,7 +42,7 @@ export class World {
     this.bucket = bucket;
     this.context = brokerContext(store, { ...options, onError }, { clock: this.time, timers: this.time, shared });
     this.topics = new Topics(this.context);
-    this.fetcher = new Fetcher(this.context);
+    this.fetcher = new Fetcher(this.context, this.topics);
   }
 
   async filled(name: string, count: number, bytes: number = 100): Promise<Stream> {
