@@ -8,6 +8,7 @@ import { Client, TOPIC } from './client.ts';
 export type BrokerKind = 'listener' | 'mock';
 
 export interface Broker {
+  readonly address: string;
   readonly client: Client;
   /** Listener only: appends records in process, flushes, and returns the CPU nanoseconds of all threads so far. */
   readonly cpuAfter: (count?: number, bytes?: number) => Promise<number>;
@@ -33,8 +34,10 @@ export async function withBroker<T>(
     return line.value;
   };
   try {
+    const address = await answer();
     return await use({
-      client: new Client(dir, await answer()),
+      address,
+      client: new Client(dir, address),
       cpuAfter: async (count = 0, bytes = 0) => {
         child.stdin.write(`${count} ${bytes}\n`);
         return Number(await answer());

@@ -6,6 +6,7 @@ import { makeScratch } from '../scratch.ts';
 import { spreadOf } from '../statistics.ts';
 import { type BrokerKind, withBroker } from './brokers.ts';
 import { buildTools, CLIENT_SOURCE } from './client.ts';
+import { type Audience, deliveryCost } from './delivery.ts';
 
 const HELP = `usage: npm run bench:kafka -- [options]
 
@@ -16,7 +17,10 @@ Producing: idempotent, acks=all, linger.ms=5, timed from the first acknowledgeme
 Consuming: the mock keeps 5 MiB of a partition, so both brokers are filled with 48 partitions of 4 MB. One consumer
 reads them all, timed from the first record. The store is flushed first, and its files are in the page cache.
 CPU: all threads of the store's process, with the flush. appendMany gets ready-made batches of 1 MB, five at a time.
+Delivering: the CPU time to take one record from kafkajs and hand it to every group, before the next is sent. Each group
+is a kcat process, which uses no fetch session.
 
+  --only <part>     produce, consume or deliver
   --partitions <n>  partitions to produce to (default 1); the client keeps about one batch of each in flight
   --runs <n>        runs of each measurement, of which the median counts (default 3)
   --quick           one small run, which only shows that the benchmark works
@@ -32,12 +36,18 @@ const PARTITION_BYTES = 4_000_000;
 const WARM_UP_COUNT = 300_000;
 const RATE_TARGET = 0.6;
 const CPU_TARGET = 1.5;
+const DELIVERIES = [
+  { name: '1,000 quiet partitions', own: { quiet: 1_000, groups: 1 }, baseline: { quiet: 1, groups: 1 }, target: 2.5 },
+  { name: '20 groups', own: { quiet: 0, groups: 20 }, baseline: { quiet: 0, groups: 1 }, target: 5 },
+];
+const PARTS = { produce: measureProducing, consume: measureConsuming, deliver: measureDelivering };
 
 const { values } = parseArgs({
   options: {
     runs: { type: 'string', default: '3' },
     partitions: { type: 'string', default: '1' },
     quick: { type: 'boolean', default: false },
+    only: { type: 'string' },
     dir: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
@@ -45,6 +55,8 @@ const { values } = parseArgs({
 const runs = values.quick ? 1 : parseCount('runs', values.runs);
 const producedPartitions = parseCount('partitions', values.partitions);
 const divisor = values.quick ? 4 : 1;
+const parts = Object.entries(PARTS).filter(([name]) => name === (values.only ?? name));
+if (parts.length === 0) throw new Error(`--only must be one of ${Object.keys(PARTS).join(', ')}`);
 if (values.help) process.stdout.write(HELP);
 else if (!existsSync(CLIENT_SOURCE))
   process.stdout.write(`skipped: ${CLIENT_SOURCE} is missing (scripts/install-services)\n`);
@@ -53,11 +65,29 @@ else await measure(makeScratch(workingDirectory(values.dir), 'kafka-'));
 async function measure(dir: string): Promise<void> {
   await buildTools(dir);
   print('', 'listener', 'baseline', 'ratio', 'range', 'target', '');
+  for (const [, part] of parts) await part(dir);
+}
+
+async function measureDelivering(dir: string): Promise<void> {
+  const cost = (audience: Audience): Promise<number> => deliveryCost(dir, audience, values.quick ? 100 : 2_000);
+  for (const { name, own, baseline, target } of DELIVERIES) {
+    const rounds = await repeat(async () => [await cost(own), await cost(baseline)] as const);
+    const column = (index: 0 | 1): number[] => rounds.map((round) => round[index]);
+    compare(`${name}, CPU ns/record, against one`, column(0), column(1), '<=', target);
+  }
+}
+
+async function measureProducing(dir: string): Promise<void> {
   for (const { name, bytes, count } of SIZES) {
     const rounds = await repeat(() => produce(dir, count / divisor, bytes));
     const column = (key: keyof Round): number[] => rounds.map((round) => round[key]);
     compare(`produce ${name}, records/s, against the mock`, column('rate'), column('mockRate'), '>=', RATE_TARGET);
     compare(`produce ${name}, CPU ns/record, against appendMany`, column('cpu'), column('appendCpu'), '<=', CPU_TARGET);
+  }
+}
+
+async function measureConsuming(dir: string): Promise<void> {
+  for (const { name, bytes } of SIZES) {
     const rates = await consume('listener', dir, bytes);
     compare(
       `consume ${name}, records/s, against the mock`,
