@@ -11,6 +11,7 @@ import { OFFSET_FOR_LEADER_EPOCH } from './fetch/offset-for-leader-epoch.ts';
 import { GROUP_APIS } from './groups/apis.ts';
 import { GroupCoordinator } from './groups/coordinator.ts';
 import { BatchAppender } from './produce/batch-appender.ts';
+import { DESCRIBE_PRODUCERS } from './produce/describe-producers.ts';
 import { INIT_PRODUCER_ID } from './produce/init-producer-id.ts';
 import { PRODUCE } from './produce/produce.ts';
 import { TOPIC_APIS } from './topics/apis.ts';
@@ -31,6 +32,7 @@ export const BROKER_APIS: readonly Api<Broker>[] = [
   ...TOPIC_APIS,
   PRODUCE,
   INIT_PRODUCER_ID,
+  DESCRIBE_PRODUCERS,
   FETCH,
   LIST_OFFSETS,
   OFFSET_FOR_LEADER_EPOCH,

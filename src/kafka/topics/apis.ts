@@ -1,5 +1,6 @@
 /** The requests about topics, their configs and the cluster. */
 import type { Api } from '../api.ts';
+import { DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS } from './access-rules.ts';
 import { ALTER_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './alter-configs.ts';
 import { DESCRIBE_CLUSTER, LIST_PARTITION_REASSIGNMENTS } from './cluster.ts';
 import { CREATE_PARTITIONS } from './create-partitions.ts';
@@ -7,6 +8,7 @@ import { CREATE_TOPICS } from './create-topics.ts';
 import { DELETE_RECORDS } from './delete-records.ts';
 import { DELETE_TOPICS } from './delete-topics.ts';
 import { DESCRIBE_CONFIGS } from './describe-configs.ts';
+import { DESCRIBE_LOG_DIRS } from './describe-log-dirs.ts';
 import { METADATA } from './metadata.ts';
 import type { TopicParts } from './requests.ts';
 
@@ -21,4 +23,7 @@ export const TOPIC_APIS: readonly Api<TopicParts>[] = [
   INCREMENTAL_ALTER_CONFIGS,
   DESCRIBE_CLUSTER,
   LIST_PARTITION_REASSIGNMENTS,
+  DESCRIBE_LOG_DIRS,
+  DESCRIBE_ACLS,
+  DESCRIBE_CLIENT_QUOTAS,
 ];
