@@ -50,6 +50,7 @@ export type { JsonBatch, JsonReadOptions, JsonStream } from './stream/json-strea
 export type { RecordHeader } from './record/header-format.ts';
 export type { AppendOptions, HeaderInput, RecordInput, RecordValue } from './record/record-input.ts';
 export type { RecordBatch, StreamRecord } from './record/record-batch.ts';
+export type { KeyCompaction } from './record/key-compaction.ts';
 export type { Cleanup, Compression, Retention, StreamConfig, StreamDescription } from './record/stream-config.ts';
 export type { StreamMetadata } from './record/stream-metadata.ts';
 export type { RecoveryReport } from './wal/recovery.ts';

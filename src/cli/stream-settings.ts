@@ -1,6 +1,7 @@
 /** The settings of a stream as options of a command, and as lines for people. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { printable } from '../errors/quote.ts';
+import { KEY_TIMES, type KeyCompaction } from '../record/key-compaction.ts';
 import type { Cleanup, Compression, Retention, StreamConfig } from '../record/stream-config.ts';
 import type { StreamMetadata } from '../record/stream-metadata.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
@@ -20,6 +21,9 @@ export interface StreamSettings {
   readonly compression?: Compression;
   readonly cleanup?: Cleanup;
   readonly deletionDeadline?: Limit;
+  readonly minCompactionLag?: Limit;
+  readonly maxCompactionLag?: Limit;
+  readonly tombstoneRetention?: Limit;
   readonly metadata?: StreamMetadata;
   /** No setting itself: the others may delete records without a question. */
   readonly yes?: true;
@@ -27,11 +31,25 @@ export interface StreamSettings {
   readonly unitless?: readonly string[];
 }
 
+const TIME_FLAGS = {
+  minLag: 'minCompactionLag',
+  maxLag: 'maxCompactionLag',
+  tombstoneRetention: 'tombstoneRetention',
+} as const;
+const TIME_LABELS = {
+  minLag: 'min compaction lag',
+  maxLag: 'max compaction lag',
+  tombstoneRetention: 'tombstone retention',
+};
+
 export function withStreamSettings(command: Command): Command {
   const judges = {
     'max-bytes': bareSizeWarning,
     'max-age': bareDurationWarning,
     'deletion-deadline': bareDurationWarning,
+    'min-compaction-lag': bareDurationWarning,
+    'max-compaction-lag': bareDurationWarning,
+    'tombstone-retention': bareDurationWarning,
   };
   return warnOfBareNumbers(command, judges)
     .option('--max-bytes <size>', 'retention: key, header and value bytes to keep, such as 10GiB, or none', parseSize)
@@ -44,6 +62,9 @@ export function withStreamSettings(command: Command): Command {
     .option('--no-delete-when-empty', 'keep the stream when it is empty (default)')
     .option('--compression <codec>', 'lz4 (default) or none; applies to new data', parseCompression)
     .option('--cleanup <policy>', 'delete, or compact to keep the latest record of each key', parseCleanup)
+    .option('--min-compaction-lag <duration>', 'compact: leave younger records alone, or none', parseAge)
+    .option('--max-compaction-lag <duration>', 'compact: start once a record has waited so long, or none', parseAge)
+    .option('--tombstone-retention <duration>', 'compact: how long tombstones stay, or none for the default', parseAge)
     .option(
       '--deletion-deadline <duration>',
       'deadline for erasing the bytes of removed records, such as 24h, or none',
@@ -53,7 +74,7 @@ export function withStreamSettings(command: Command): Command {
     .option('-y, --yes', 'do not ask on a terminal before a limit without a unit deletes records');
 }
 
-/** What the settings change in a stream that has `config`: a retention limit that is not named stays. */
+/** What the settings change in a stream that has `config`: a limit or time that is not named stays. */
 export function streamOptionsOf(settings: StreamSettings, config: StreamConfig | undefined): StreamOptions {
   const { maxBytes, maxAge, deleteWhenEmpty, compression, cleanup, deletionDeadline, metadata } = settings;
   const retention = retentionOf(config?.retention ?? {}, settings);
@@ -61,6 +82,7 @@ export function streamOptionsOf(settings: StreamSettings, config: StreamConfig |
     ...((maxBytes ?? maxAge ?? deleteWhenEmpty) === undefined ? {} : { retention }),
     ...(compression === undefined ? {} : { compression }),
     ...(cleanup === undefined ? {} : { cleanup }),
+    ...keyTimesOf(config?.keyCompaction ?? {}, settings),
     ...(metadata === undefined ? {} : { metadata }),
     ...(deletionDeadline === undefined
       ? {}
@@ -78,6 +100,10 @@ export function describeConfig(config: StreamConfig): readonly (readonly [string
   return [
     ['compression', config.compression],
     ['cleanup', config.cleanup],
+    ...KEY_TIMES.flatMap((name) => {
+      const time = config.keyCompaction?.[name];
+      return time === undefined ? [] : [[TIME_LABELS[name], duration(time)] as const];
+    }),
     ['retention', limits.length === 0 ? 'unlimited' : limits.join(', ')],
     ['deletion deadline', config.deletionDeadline === undefined ? 'off' : duration(config.deletionDeadline)],
     ...(config.metadata === undefined ? [] : [['metadata', printable(JSON.stringify(config.metadata))] as const]),
@@ -93,6 +119,12 @@ function retentionOf(before: Retention, { maxBytes, maxAge, deleteWhenEmpty }: S
     ...(typeof kept.maxAge === 'number' ? { maxAge: kept.maxAge } : {}),
     ...(expires && (deleteWhenEmpty ?? before.deleteWhenEmpty) === true ? { deleteWhenEmpty: true } : {}),
   };
+}
+
+function keyTimesOf(before: KeyCompaction, settings: StreamSettings): StreamOptions {
+  if (KEY_TIMES.every((name) => settings[TIME_FLAGS[name]] === undefined)) return {};
+  const times = KEY_TIMES.map((name) => [name, settings[TIME_FLAGS[name]] ?? before[name]] as const);
+  return { keyCompaction: Object.fromEntries(times.filter(([, time]) => typeof time === 'number')) };
 }
 
 function parseAge(text: string): Limit {

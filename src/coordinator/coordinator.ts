@@ -327,6 +327,11 @@ export interface Coordinator extends SteppedJobs {
    * leave it out. Optional: without it, the store refuses metadata with `ERR_MILLRACE_UNSUPPORTED`.
    */
   readonly storesMetadata?: boolean;
+  /**
+   * Says that `config.keyCompaction` is stored, and counts as a setting wherever configs are returned or compared.
+   * Optional: without it, the store refuses that option with `ERR_MILLRACE_UNSUPPORTED`.
+   */
+  readonly storesKeyCompaction?: boolean;
 
   /**
    * Creates the stream, or returns the existing one of that name with its own config unchanged.

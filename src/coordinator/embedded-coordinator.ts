@@ -156,6 +156,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
 export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
+  readonly storesKeyCompaction: boolean = true;
   readonly takesStreamRanges: boolean = true;
   readonly #ledger: Ledger;
   readonly #random: Random;

@@ -1,6 +1,11 @@
 /** What a `StreamFilter` means, for any coordinator. */
 import { inSlices, type Sliced, sorted, visit } from '../base/slices.ts';
-import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
+import {
+  haveSameSettings,
+  STREAM_CONFIG_DEFAULT,
+  type StreamConfig,
+  type StreamDescription,
+} from '../record/stream-config.ts';
 import type { Coordinator, StreamFilter } from './coordinator.ts';
 
 const PAGE_STREAMS: number = 4096;
@@ -61,7 +66,6 @@ export function isByName({ prefix, after, limit }: StreamFilter): boolean {
 }
 
 /** Whether any setting differs from its default. */
-export function isConfigured({ compression, cleanup, retention, deletionDeadline }: StreamConfig): boolean {
-  if (compression !== STREAM_CONFIG_DEFAULT.compression || cleanup !== STREAM_CONFIG_DEFAULT.cleanup) return true;
-  return retention.maxAge !== undefined || retention.maxBytes !== undefined || deletionDeadline !== undefined;
+export function isConfigured(config: StreamConfig): boolean {
+  return !haveSameSettings(config, STREAM_CONFIG_DEFAULT);
 }

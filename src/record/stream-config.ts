@@ -1,5 +1,6 @@
 /** What may be set per stream. */
 import { flag, invalid } from '../errors/argument-checks.ts';
+import { haveSameTimes, type KeyCompaction } from './key-compaction.ts';
 import { metadataText, parseMetadata, type StreamMetadata } from './stream-metadata.ts';
 
 /** Codec of chunks in segments. */
@@ -32,6 +33,8 @@ export interface StreamConfig {
   readonly cleanup: Cleanup;
   /** Milliseconds from logical deletion until the bytes are gone from every file. Off when absent. */
   readonly deletionDeadline?: number;
+  /** The stream's own times for `cleanup: 'compact'`. Absent when it has none. */
+  readonly keyCompaction?: KeyCompaction;
   /** What the user keeps with the stream: frozen, and parsed at each access. Absent when there is none. */
   readonly metadata?: StreamMetadata;
 }
@@ -98,6 +101,7 @@ export function plainRetention({ maxBytes, maxAge, deleteWhenEmpty }: RetentionI
 /** Whether the engine treats both alike. It never looks at metadata. */
 export function haveSameSettings(left: StreamConfig, right: StreamConfig): boolean {
   if (left.compression !== right.compression || left.cleanup !== right.cleanup) return false;
+  if (!haveSameTimes(left.keyCompaction, right.keyCompaction)) return false;
   if (left.retention.maxAge !== right.retention.maxAge) return false;
   if (left.retention.deleteWhenEmpty !== right.retention.deleteWhenEmpty) return false;
   return left.retention.maxBytes === right.retention.maxBytes && left.deletionDeadline === right.deletionDeadline;

@@ -2,6 +2,7 @@
 import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
+import { KEY_TIMES } from '../record/key-compaction.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit, readDuration, readSize } from '../units/quantities.ts';
 
@@ -35,6 +36,11 @@ export function settingsOf(body: Readonly<Record<string, unknown>>): Settings {
       maxBytes: limit('retention.maxBytes', body.retention.maxBytes, SIZE),
       maxAge: limit('retention.maxAge', body.retention.maxAge, DURATION),
     };
+  }
+  if (isObject(body.keyCompaction)) {
+    const times = { ...body.keyCompaction };
+    for (const name of KEY_TIMES) times[name] = limit(`keyCompaction.${name}`, times[name], DURATION);
+    options.keyCompaction = times;
   }
   options.deletionDeadline = limit('deletionDeadline', body.deletionDeadline, DURATION, null);
   return { options, warnings };

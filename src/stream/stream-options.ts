@@ -4,6 +4,7 @@ import type { CompleteCoordinator } from '../coordinator/complete/complete-coord
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { warnIgnored } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { checkKeyCompaction, type KeyCompaction } from '../record/key-compaction.ts';
 import {
   metadataTextOf,
   plainRetention,
@@ -16,9 +17,14 @@ import {
 import { metadataText } from '../record/stream-metadata.ts';
 
 /** Every option may be left out: a new stream takes the default, an existing one keeps what it has. */
-export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'metadata'>> & {
+export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'keyCompaction' | 'metadata'>> & {
   /** As in `StreamConfig`; `null` switches it off. */
   readonly deletionDeadline?: number | null;
+  /**
+   * Replaces the previous times whole; `null` or `{}` clears them. `ERR_MILLRACE_UNSUPPORTED` with a coordinator that
+   * lacks `storesKeyCompaction`.
+   */
+  readonly keyCompaction?: KeyCompaction | null;
   /**
    * A JSON object to keep with the stream, which `info()` returns. It is copied, and replaces the previous one whole;
    * `null` or `{}` clears it. Only what the Kafka listener has put under `@kafka` stays, unless that key is given.
@@ -30,7 +36,7 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'met
 /** Tells the listener's mark from an application's own value under `TOPIC_MARK_KEY`. */
 export const TOPIC_MARK_FORMAT = 'millrace-kafka-topic-1';
 
-const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'metadata']);
+const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'keyCompaction', 'metadata']);
 const RETENTION_NAMES = new Set(['maxBytes', 'maxAge', 'deleteWhenEmpty']);
 
 /** `base` with the options given; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming option and range. */
@@ -43,8 +49,16 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
   const retention = options.retention === undefined ? base.retention : retentionOf(options.retention);
   const wanted = options.deletionDeadline === undefined ? base.deletionDeadline : options.deletionDeadline;
   const deletionDeadline = limit('deletionDeadline', wanted ?? undefined);
+  const times = options.keyCompaction === undefined ? base.keyCompaction : options.keyCompaction;
+  const keyCompaction = checkKeyCompaction(times, deletionDeadline);
   return withMetadata(
-    { compression, cleanup, retention, ...(deletionDeadline === undefined ? {} : { deletionDeadline }) },
+    {
+      compression,
+      cleanup,
+      retention,
+      ...(deletionDeadline === undefined ? {} : { deletionDeadline }),
+      ...(keyCompaction && { keyCompaction }),
+    },
     options.metadata === undefined ? metadataTextOf(base) : replacing(base, options.metadata),
   );
 }
@@ -73,7 +87,11 @@ export function warnOfUnapplied(options: StreamOptions, inForce: StreamOptions, 
 }
 
 /** A coordinator that does not know an option may drop it without a word. */
-export function checkOptionSupport(coordinator: CompleteCoordinator, { metadata, retention }: StreamOptions): void {
+export function checkOptionSupport(
+  coordinator: CompleteCoordinator,
+  { metadata, retention, keyCompaction }: StreamOptions,
+): void {
+  if (checkKeyCompaction(keyCompaction, undefined) !== undefined) coordinator.checkSupport('keyCompaction');
   if (retention?.deleteWhenEmpty === true) coordinator.checkSupport('deleteWhenEmpty');
   if (metadata !== undefined && metadata !== null) coordinator.checkSupport('metadata');
 }

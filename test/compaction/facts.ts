@@ -40,7 +40,7 @@ export function partsOf(parts: readonly Partial<StreamPart>[]): StreamParts {
   const packed = new StreamParts();
   for (const { bytes = 1, deletionDeadline, ...part } of parts) {
     const run = { streamId: 1, firstOffset: 0, endOffset: 1, records: 1, firstTimestamp: START, byteLength: bytes };
-    packed.add({ ...run, ...part }, deletionDeadline);
+    packed.add({ ...run, lastTimestamp: START, ...part }, deletionDeadline);
   }
   return packed;
 }

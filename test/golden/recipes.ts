@@ -18,6 +18,7 @@ import {
   makeRefusedBatch,
 } from './event-recipes.ts';
 import { makeEnding, makeEndingBackup } from './ending-recipes.ts';
+import { makeTimed, makeTimedBackup } from './timed-recipes.ts';
 import { makeFeeds, makeJournalBackup, makeJournals, makeKilledFeeds } from './feed-recipes.ts';
 import { makeGrowing } from './growing-recipe.ts';
 import { makeStepped } from './stepped-recipe.ts';
@@ -245,6 +246,8 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'backup', version: 8, holds: 'a backup with indexes and journals of feeds', make: makeJournalBackup },
   { name: 'ending', version: 9, holds: 'streams with deleteWhenEmpty', make: makeEnding },
   { name: 'backup', version: 9, holds: 'a backup with deleteWhenEmpty and an emptied stream', make: makeEndingBackup },
+  { name: 'timed', version: 10, holds: 'streams with keyCompaction', make: makeTimed },
+  { name: 'backup', version: 10, holds: 'a backup with keyCompaction', make: makeTimedBackup },
 ];
 
 /** A location that is named is claimed, even in the store's directory, where the fixture keeps it. */

@@ -16,6 +16,8 @@ export type Needs = Readonly<{
   separatesIdle?: boolean;
   /** In a sweep, no older record of the inputs' keys lies below this offset. */
   sweptTo?: number;
+  /** In a sweep, an earlier step found the records from this offset on too young, so they have replaced nothing. */
+  heldFrom?: number;
 }>;
 
 export function needsOf({ hints }: Pick<JobPlan, 'hints'>): Needs {

@@ -3,6 +3,7 @@
  * a reason of its own (a deadline, keys) should not drag other streams along.
  */
 import { KIB, MIB } from '../../limits/limits.ts';
+import type { KeyCompaction } from '../../record/key-compaction.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
 /** Data that expires. `bucket` numbers intervals of `expiryBucket` since the epoch. */
@@ -16,7 +17,7 @@ const HOUR = 3_600_000;
  */
 export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucket: number): string {
   const { retention, cleanup, deletionDeadline } = config;
-  if (cleanup === 'compact') return paceOf(deletionDeadline);
+  if (cleanup === 'compact') return paceOf(deletionDeadline) + timesOf(config.keyCompaction);
   if (deletionDeadline !== undefined) return 'deadline';
   if (retention.maxBytes !== undefined) return 'size';
   if (retention.maxAge === undefined) return 'infinite';
@@ -28,6 +29,13 @@ function paceOf(deletionDeadline: number = Infinity): string {
   if (deletionDeadline <= HOUR) return 'deadline:minutes';
   if (deletionDeadline < 24 * HOUR) return 'deadline:hours';
   return deletionDeadline < Infinity ? 'deadline' : 'keys';
+}
+
+/** An object is rewritten by the shortest time of its streams, so these differ by less than a factor of two. */
+function timesOf({ maxLag, tombstoneRetention }: KeyCompaction = {}): string {
+  const division = (name: string, time: number | undefined): string =>
+    time === undefined ? '' : `:${name} ${Math.ceil(Math.log2(time + 1))}`;
+  return division('lag', maxLag) + division('tombstones', tombstoneRetention);
 }
 
 /** So little keyed data is cheap to copy for the sake of any stream. */

@@ -52,6 +52,7 @@ export interface JobReport {
   readonly runsRemoved: number;
   /** For a sweep: as in the layout, and the outputs that are not key-compacted. */
   readonly completeTo: number;
+  readonly heldFrom?: number | undefined;
   readonly uncompactedKeys: readonly string[];
 }
 
@@ -94,8 +95,10 @@ class JobRun {
       if (signal.aborted) cancel();
       const inputRuns = this.#job.inputs.reduce((sum, { runs }) => sum + runs.length, 0);
       await this.#saveDates();
-      const { layout, dropped, completeTo } = await this.#layOut();
-      const result = await this.#rewrite(layout);
+      const now = await this.#now();
+      const retentions = ownRetentions(this.#job, this.#environment.settings);
+      const { layout, dropped, completeTo, heldFrom } = await this.#layOut(now);
+      const result = await this.#rewrite(layout, now, retentions);
       this.#throwIfLost();
       const { jobId, token } = this.#job;
       const outputs = result.outputs.map((output) => jobOutput(layout, this.#keys.indexOf(output.key), output));
@@ -109,6 +112,7 @@ class JobRun {
         result: { counters: result.counters },
         runsRemoved: outputs.reduce((left, { runs }) => left - runs.length, inputRuns),
         completeTo,
+        heldFrom,
         uncompactedKeys: outputs.filter((output) => !isCompacted(output)).map(({ key }) => key),
       };
     } catch (error) {
@@ -142,11 +146,16 @@ class JobRun {
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
-  async #layOut(): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
+  async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
     const needed = await this.#neededTracking();
-    const layout = await inSlices(planLayout(this.#job, needed, this.#environment.settings), this.#slicer);
+    const layout = await inSlices(planLayout(this.#job, needed, this.#environment.settings, now), this.#slicer);
     this.#job = { ...this.#job, streams: [], inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
-    return { layout: packLayout(layout), dropped: layout.dropped, completeTo: layout.completeTo };
+    return {
+      layout: packLayout(layout),
+      dropped: layout.dropped,
+      completeTo: layout.completeTo,
+      heldFrom: layout.heldFrom,
+    };
   }
 
   /**
@@ -176,12 +185,16 @@ class JobRun {
     return needed;
   }
 
-  async #rewrite(layout: PackedLayout): Promise<RewriteResult> {
+  async #now(): Promise<number> {
+    const { coordinator, settings } = this.#environment;
+    // Inline objects are merged several times a second, and the totals cost a scan of the tables.
+    return this.#plan.inputKeys.some(isInlineKey) ? this.#job.leaseUntil - settings.lease : nowOf(coordinator);
+  }
+
+  async #rewrite(layout: PackedLayout, now: number, streamRetentions: Map<number, number>): Promise<RewriteResult> {
     const { coordinator, runner, objects, storeId, settings, spillDirectory } = this.#environment;
     const { inputKeys } = this.#plan;
     const isInline = inputKeys.some(isInlineKey);
-    // Inline objects are merged several times a second, and the totals cost a scan of the tables.
-    const now = isInline ? this.#job.leaseUntil - settings.lease : await nowOf(coordinator);
     if (layout.outputs.length > 0) {
       this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
     }
@@ -197,6 +210,7 @@ class JobRun {
       keys: this.#keys,
       deadEntries: this.#environment.deadEntries,
       tombstoneRetention: settings.tombstoneRetention,
+      streamRetentions,
       compactedAt: await this.#compactedAt(),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
@@ -271,6 +285,16 @@ class JobRun {
       // Reservation and lease end by themselves; the error that led here is the one to report.
     }
   }
+}
+
+/** None applies while the store's is endless, which says that the clock is not trusted. */
+function ownRetentions({ streams }: Job, { tombstoneRetention }: CompactionSettings): Map<number, number> {
+  const retentions = new Map<number, number>();
+  for (const { stream } of tombstoneRetention === Infinity ? [] : streams) {
+    const own = stream.config.keyCompaction?.tombstoneRetention;
+    if (own !== undefined) retentions.set(stream.streamId, own);
+  }
+  return retentions;
 }
 
 function leaseLost({ jobId }: Job, cause: unknown): MillraceError {

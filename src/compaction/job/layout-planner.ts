@@ -6,6 +6,7 @@ import type { Job, JobStream } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
+import { periodEnd, ripeAt, trustedTime } from '../common/key-lag.ts';
 import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
@@ -15,7 +16,10 @@ import { compactedGeneration, isCompacted, jointGeneration, keepsTombstones, mer
 import { classOf, compactedClass, keyedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
-type LayoutSettings = Pick<CompactionSettings, 'targetBytes' | 'maxBytes' | 'expiryBucket' | 'dirtyRatio'>;
+type LayoutSettings = Pick<
+  CompactionSettings,
+  'targetBytes' | 'maxBytes' | 'expiryBucket' | 'dirtyRatio' | 'tombstoneRetention'
+>;
 type NeededRuns = ReadonlyMap<number, readonly FoundRun[]>;
 
 /** Parents that become one run. */
@@ -25,8 +29,8 @@ interface Group {
 }
 
 /** `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs. */
-export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettings): Sliced<Layout> {
-  const streams = yield* parentsByStream(job, settings);
+export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettings, now: number): Sliced<Layout> {
+  const streams = yield* parentsByStream(job, settings, now);
   const assigner = new OutputAssigner(streams, settings);
   const runs: LayoutRun[][] = [];
   const generations: number[] = [];
@@ -55,15 +59,16 @@ export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettin
     return contents === undefined ? [] : [{ generation: generations[index] ?? 0, runs: contents }];
   });
   const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
-  return { outputs, dropped, completeTo };
+  const heldFrom = streams[0]?.parents.find(({ period }) => period !== undefined)?.run.firstOffset;
+  return { outputs, dropped, completeTo, heldFrom };
 }
 
 /** As `planLayout`, in one piece. */
-export function layOut(job: Job, needed: NeededRuns, settings: LayoutSettings): Layout {
-  return atOnce(planLayout(job, needed, settings));
+export function layOut(job: Job, needed: NeededRuns, settings: LayoutSettings, now = 0): Layout {
+  return atOnce(planLayout(job, needed, settings, now));
 }
 
-function* parentsByStream(job: Job, settings: LayoutSettings): Sliced<StreamParents[]> {
+function* parentsByStream(job: Job, settings: LayoutSettings, now: number): Sliced<StreamParents[]> {
   const found = new Map<number, Mutable<PlacedParent>[]>();
   for (const { stream } of job.streams) found.set(stream.streamId, []);
   for (const { runs, generation } of job.inputs) {
@@ -73,10 +78,35 @@ function* parentsByStream(job: Job, settings: LayoutSettings): Sliced<StreamPare
   const streams: StreamParents[] = [];
   for (const stream of job.streams) {
     const parents = ordered(found.get(stream.stream.streamId) ?? [], stream);
+    holdBack(job, stream, parents, settings, now);
     streams.push(classify(job, stream, parents, settings));
     yield 1 + parents.length / 2;
   }
   return streams;
+}
+
+/** Gives a period to the stream's first unripe run, and to all uncompacted ones behind it. */
+function holdBack(
+  job: Job,
+  { stream: { config } }: JobStream,
+  parents: readonly Mutable<PlacedParent>[],
+  settings: LayoutSettings,
+  now: number,
+): void {
+  const minLag = config.cleanup === 'compact' ? config.keyCompaction?.minLag : undefined;
+  const { heldFrom = Infinity } = needsOf(job);
+  let period: number | undefined;
+  for (const parent of parents) {
+    const { run } = parent;
+    if (isCompacted(parent)) continue;
+    if (run.firstOffset >= heldFrom) period ??= 0;
+    if (minLag !== undefined && ripeAt(run, minLag) > trustedTime(now, settings)) {
+      // Stray timestamps must not make for more periods.
+      const time = Math.max(now - minLag, Math.min(run.lastTimestamp, now + minLag / 2));
+      period = Math.max(period ?? 0, periodEnd(time, minLag));
+    }
+    if (period !== undefined) parent.period = period;
+  }
 }
 
 function classify(
@@ -106,12 +136,13 @@ function classify(
   let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
     const { run } = parent;
+    const takesPart = compacts && parent.period === undefined;
     // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
-    const isUnbroken = compacts && run.firstOffset <= beginning;
+    const isUnbroken = takesPart && run.firstOffset <= beginning;
     beginning = isUnbroken ? Math.max(beginning, run.endOffset) : -1;
     const complete = isUnbroken || (compacted && isCompacted(parent));
     parent.className = isCompacted(parent) || complete ? compactedClass(className) : className;
-    if (compacts || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
+    if (takesPart || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
   return { streamId, compression: config.compression, firstOffset, parents };
 }
@@ -148,6 +179,7 @@ function groupsOf({ parents }: StreamParents, assigner: OutputAssigner, join: bo
       last?.output === output &&
       before.run.endOffset === parent.run.firstOffset &&
       before.stretch === parent.stretch &&
+      before.period === parent.period &&
       before.keys === parent.keys;
     if (join && follows) last?.parents.push(parent);
     else groups.push({ output, parents: [parent] });

@@ -22,6 +22,7 @@ export class SteppedJob {
   /** Of a sweep: where its new records lie now, and up to which offset they have replaced older ones. */
   #window: readonly string[];
   #sweptTo = 0;
+  #heldFrom = Infinity;
 
   constructor(plan: Plan, inputs: readonly ObjectFacts[], coordinator: CompleteCoordinator, limits: StepLimits) {
     this.plan = plan;
@@ -62,13 +63,18 @@ export class SteppedJob {
     if (this.plan.sweep !== undefined) {
       this.#window = report.uncompactedKeys;
       this.#sweptTo = Math.max(this.#sweptTo, report.completeTo);
+      this.#heldFrom = Math.min(this.#heldFrom, report.heldFrom ?? Infinity);
     }
     this.#steps = steps;
     return report;
   }
 
   #withWindow(step: JobPlan): JobPlan {
-    const hints = { ...step.hints, sweptTo: this.#sweptTo };
+    const hints = {
+      ...step.hints,
+      sweptTo: this.#sweptTo,
+      ...(this.#heldFrom < Infinity && { heldFrom: this.#heldFrom }),
+    };
     return { ...step, inputKeys: [...step.inputKeys, ...this.#window], hints };
   }
 

@@ -2,12 +2,13 @@
  * Key compaction: of each key in a stream only the latest record is kept. A job takes a stream from its log start on,
  * so that its output is known to hold nothing superseded; such outputs carry a generation of their own. What was
  * written since is the stream's dirty part, and a job is due when that is large enough against the whole, or has
- * waited for `tombstoneRetention`.
+ * waited for the store's `tombstoneRetention` or the stream's `maxLag`. Under `minLag`, only its ripe runs count.
  */
 import type { Sliced } from '../../base/slices.ts';
 import { deadlineOf, deadlineStart, keyDeadlineStart } from '../view/deadlines.ts';
 import { KeyJobs } from './key-jobs.ts';
 import { isCompacted, keepsTombstones } from '../common/generation.ts';
+import { periodEnd, trustedTime } from '../common/key-lag.ts';
 import { bytesOf, fittingPrefix, type PlacedPart, prefixOf, visitStreams } from './keyed-streams.ts';
 import { hasWaited, type Plan, type PlanContext } from './plan-groups.ts';
 import type { ObjectFacts } from '../view/view.ts';
@@ -21,10 +22,13 @@ export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
   const usable = new Set(settled);
   const jobs = new KeyJobs(limits);
   const dirty = settled.filter((object) => !isCompacted(object));
+  const now = trustedTime(view.now, settings);
   const dueness = (prefix: readonly PlacedPart[], since: number): 'no' | 'by bytes' | 'urgent' => {
-    const dirtyBytes = bytesOf(prefix.filter(({ object }) => !isCompacted(object)));
-    if (dirtyBytes === 0) return 'no';
+    const dirtyParts = prefix.filter(({ object }) => !isCompacted(object));
+    if (bytesOf(dirtyParts) === 0) return 'no';
     if (force || since < horizon) return 'urgent';
+    const unripe = dirtyParts.findIndex(({ part }) => (part.times?.allRipeAt ?? now) > now);
+    const dirtyBytes = bytesOf(unripe < 0 ? dirtyParts : dirtyParts.slice(0, unripe));
     if (dirtyBytes < bytesOf(prefix) * settings.dirtyRatio) return 'no';
     // Replaced records count towards the limit, so that waiting would have retention remove live keys.
     return prefix.some(({ part }) => part.hasMaxBytes) ? 'urgent' : 'by bytes';
@@ -34,7 +38,8 @@ export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
     if (only !== undefined && streamId !== only) return;
     const prefix = usablePrefix(parts, usable, context);
     const since = waitingSince(prefix);
-    earliest = Math.min(earliest, since);
+    const ripening = nextRipening(parts, now);
+    earliest = Math.min(earliest, since, ripening < Infinity ? ripening - settings.tombstoneRetention : Infinity);
     const due = dueness(prefix, since);
     if (due !== 'no') jobs.add(streamId, parts, prefix, due === 'urgent');
   });
@@ -50,7 +55,7 @@ export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
   return plans;
 }
 
-/** Streams with a deletion deadline, in which a record may have replaced a value that is due to go. */
+/** Streams with a deletion deadline or a `maxLag`, in which a record may have replaced a value that is due to go. */
 export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
   const { available, settings, view, limits, streamId: only } = context;
   const suspects = available.filter((object) => mayBeDue(object, context));
@@ -62,17 +67,59 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
   yield* visitStreams(view, suspects, (parts, streamId) => {
     if (only !== undefined && streamId !== only) return;
     const compactedAt = compactedAtOf(parts);
-    const starts = parts.map(({ object, part }) => keyDeadlineStart(object, part, compactedAt, settings));
+    const notBefore = ripeStart(parts);
+    const starts = parts.map((placed) => {
+      const forLag = Math.max(notBefore, lagStart(placed, compactedAt));
+      return Math.min(forLag, keyDeadlineStart(placed.object, placed.part, compactedAt, settings));
+    });
     for (const start of starts) earliest = Math.min(earliest, start);
     const firstDue = starts.findIndex((start) => view.now >= start);
     if (firstDue < 0) return;
     const prefix = usablePrefix(parts, usable, context);
     const objects = prefix.map(({ object }) => object);
     const hasJustRun = objects.some(isCompacted) && !objects.some(({ committedAt }) => hasWaited(committedAt, context));
-    if (firstDue < prefix.length && !hasJustRun) jobs.add(streamId, parts, prefix, true);
+    const isLagging = prefix.some((placed) => view.now >= lagStart(placed, compactedAt));
+    if (firstDue < prefix.length && (isLagging || !hasJustRun)) jobs.add(streamId, parts, prefix, true);
+  });
+  // Otherwise the partitions of a topic would each have their shared object copied when their own time comes.
+  const shared = jobs.compactedInputs().filter(({ keyedParts }) => keyedParts.shortestLag < Infinity);
+  yield* visitStreams(view, only === undefined ? shared : [], (parts) => {
+    const prefix = usablePrefix(parts, usable, context);
+    if (prefix.some(hasNewRecords)) jobs.takeAlong(parts, prefix);
   });
   quiet?.remember(suspects, view.now, earliest);
   return jobs.plans(context.force);
+}
+
+function hasNewRecords({ object, part }: PlacedPart): boolean {
+  return !isCompacted(object) && part.records > 0;
+}
+
+/**
+ * When a part has waited for `maxLag`. A flushed object counts from its commit, or each flush of old timestamps would
+ * have the stream copied. Merges renew that time, so their outputs count from timestamps.
+ */
+function lagStart(placed: PlacedPart, compactedAt: number): number {
+  const { object, part } = placed;
+  if (part.times?.maxLag === undefined || !hasNewRecords(placed)) return Infinity;
+  const stamped = part.firstTimestamp <= object.committedAt ? part.firstTimestamp : compactedAt;
+  return (object.generation === 0 ? object.committedAt : stamped) + part.times.maxLag;
+}
+
+/** Under `minLag`, a job for `maxLag` waits for a whole period to ripen, or each run would have the stream copied. */
+function ripeStart(parts: readonly PlacedPart[]): number {
+  const part = parts.find(hasNewRecords)?.part;
+  if (part?.times?.minLag === undefined) return -Infinity;
+  const { minLag, firstRipeAt } = part.times;
+  return Math.max(firstRipeAt, periodEnd(part.firstTimestamp, minLag) + minLag);
+}
+
+/** When more of the stream can next be compacted by the passing of time alone. */
+function nextRipening(parts: readonly PlacedPart[], now: number): number {
+  const times = parts.find((placed) => hasNewRecords(placed) && (placed.part.times?.allRipeAt ?? now) > now)?.part
+    .times;
+  if (times === undefined) return Infinity;
+  return times.firstRipeAt > now ? times.firstRipeAt : times.allRipeAt;
 }
 
 /** Few streams are simply looked at in every round. */
@@ -83,7 +130,10 @@ function quietOf({ quietKeys, streamId, view, limits }: PlanContext): PlanContex
 
 /** A flushed object without timestamps in the future tells by itself when it is due. */
 function mayBeDue(object: ObjectFacts, { view, settings }: PlanContext): boolean {
-  if (isCompacted(object) || object.keyedParts.shortestDeadline === Infinity) return false;
+  if (isCompacted(object)) return false;
+  const { shortestLag, shortestDeadline } = object.keyedParts;
+  if (shortestLag < Infinity && (object.generation > 0 || view.now >= object.committedAt + shortestLag)) return true;
+  if (shortestDeadline === Infinity) return false;
   const isDated = object.generation === 0 && object.lastTimestamp <= object.committedAt;
   return !isDated || view.now >= deadlineStart(deadlineOf(object), settings);
 }
@@ -103,25 +153,31 @@ function compactedAtOf([first]: readonly PlacedPart[]): number {
  * count too, back to the last key compaction. Tombstones of that one expire in the same job, which saves a rewrite.
  */
 function waitingSince(parts: readonly PlacedPart[]): number {
-  if (parts.every(({ object, part }) => isCompacted(object) || part.records === 0)) return Infinity;
+  const first = parts.find(hasNewRecords)?.part;
+  if (first === undefined) return Infinity;
   const compactedAt = compactedAtOf(parts);
-  return parts.reduce((since, { object, part }) => {
+  const written = parts.reduce((since, { object, part }) => {
     if (isCompacted(object)) return keepsTombstones(object) ? Math.min(since, object.committedAt) : since;
     if (part.records === 0) return since;
     const stamped = Math.max(compactedAt, part.firstTimestamp <= object.committedAt ? part.firstTimestamp : 0);
     return Math.min(since, object.committedAt, object.generation === 0 ? Infinity : stamped);
   }, Infinity);
+  const minLag = first.times?.minLag;
+  return minLag === undefined ? written : Math.max(written, first.firstTimestamp + minLag);
 }
 
 function usablePrefix(
   parts: readonly PlacedPart[],
   usable: ReadonlySet<ObjectFacts>,
-  { limits }: PlanContext,
+  { limits, view, settings }: PlanContext,
 ): readonly PlacedPart[] {
   const isUsable = ({ object }: PlacedPart): boolean => usable.has(object);
   const refused = parts.findIndex((part) => !isUsable(part));
   // Where inline and uploaded objects alternate, parts may overlap up to the present. The job then ends inside them.
   const endsInside = limits.sweeps && parts[refused]?.object.generation === 0;
   const prefix = endsInside ? parts.slice(0, refused) : prefixOf(parts, isUsable);
-  return limits.sweeps ? prefix : fittingPrefix(prefix, limits, 1);
+  const now = trustedTime(view.now, settings);
+  const unripe = prefix.findIndex((placed) => hasNewRecords(placed) && (placed.part.times?.firstRipeAt ?? now) > now);
+  const ripe = unripe < 0 ? prefix : prefix.slice(0, unripe);
+  return limits.sweeps ? ripe : fittingPrefix(ripe, limits, 1);
 }

@@ -1,6 +1,7 @@
 /** Tombstones expire in any job that rewrites them. An object that no job takes is rewritten for their sake. */
 import type { Sliced } from '../../base/slices.ts';
 import { isCompacted, keepsTombstones } from '../common/generation.ts';
+import { trustedTime } from '../common/key-lag.ts';
 import type { Needs } from '../common/needs.ts';
 import type { CompactionView, ObjectFacts } from '../view/view.ts';
 import { visitStreams } from './keyed-streams.ts';
@@ -10,10 +11,11 @@ const EXPIRES: Needs = { compacted: true };
 
 /** A compacted object has no older record of its keys anywhere, so the job needs no other. */
 export function* planTombstones({ available, view, settings }: PlanContext): Sliced<Plan[]> {
+  const now = trustedTime(view.now, settings);
   const due = available
     .filter(keepsTombstones)
     .filter(
-      ({ keyedParts, committedAt }) => keyedParts.length > 0 && view.now > committedAt + settings.tombstoneRetention,
+      ({ keyedParts, committedAt }) => now > committedAt + keyedParts.tombstoneRetention(settings.tombstoneRetention),
     );
   const refused = yield* behindDirt(view, due);
   return due

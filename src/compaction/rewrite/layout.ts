@@ -53,6 +53,8 @@ export interface Layout extends LayoutOutputs {
   readonly dropped: readonly RunReference[];
   /** For a job on one stream: where the unbroken beginning ends whose keys it compacts, or 0. */
   readonly completeTo: number;
+  /** For a job on one stream: where the records begin that it leaves alone for their `minLag`. */
+  readonly heldFrom: number | undefined;
 }
 
 /** The outputs of a layout as `layout-message.ts` makes them: plain data that survives `postMessage`. */
@@ -82,6 +84,8 @@ export interface PlacedParent {
   readonly keys: LayoutRun['keys'];
   /** Parents with different numbers have a run between them that is not in the job. */
   readonly stretch: number;
+  /** Set if `minLag` holds it back from key compaction. Parents of different periods are not joined. */
+  readonly period?: number;
 }
 
 /** One stream's input runs. */

@@ -29,6 +29,8 @@ export interface RewriteJob {
   /** What to leave out of a feed's index. Default nothing. */
   readonly deadEntries?: DeadEntries | undefined;
   readonly tombstoneRetention: number;
+  /** By stream id, what takes its place. */
+  readonly streamRetentions?: ReadonlyMap<number, number>;
   /** By key, the commit times of the inputs that keep tombstones. */
   readonly compactedAt: ReadonlyMap<string, number>;
   /** Input bytes per second. */

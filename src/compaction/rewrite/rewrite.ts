@@ -151,7 +151,8 @@ class Rewrite {
   async #select(streamId: number, runs: readonly LayoutRun[]): Promise<StreamSelection | undefined> {
     if (runs.length === 0) return undefined;
     const { random, fileSystem, keyIndexLimits, keyHash } = this.#environment;
-    const { spillDirectory: directory = tmpdir(), tombstoneRetention, compactedAt, createdAt: now } = this.#job;
+    const { spillDirectory: directory = tmpdir(), compactedAt, createdAt: now } = this.#job;
+    const tombstoneRetention = this.#job.streamRetentions?.get(streamId) ?? this.#job.tombstoneRetention;
     // A seed of its own: nobody can prepare keys that share hashes.
     const seed = BigInt(random.uint32());
     const hash = keyHash ?? ((key: Uint8Array): number => Number(xxh64(key, seed) & 0xffff_ffffn));

@@ -7,6 +7,7 @@ import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
 import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
 import { selectStreams } from '../../coordinator/select-streams.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { haveSameTimes } from '../../record/key-compaction.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import { findSorted } from './number-rows.ts';
 import { evidentFacts, type RunFacts, RunSums } from './run-facts.ts';
@@ -108,7 +109,8 @@ function mayHold({ streamIds }: RunFacts, streamId: number): boolean {
 function isKeyedAs({ keyedParts }: RunFacts, streamId: number, config: StreamConfig): boolean {
   const index = findSorted(keyedParts.length, (at) => keyedParts.streamIdAt(at), streamId);
   if (index === undefined) return config.cleanup !== 'compact';
-  const { deletionDeadline, hasMaxBytes } = keyedParts.at(index);
+  const { deletionDeadline, hasMaxBytes, times } = keyedParts.at(index);
+  if (!haveSameTimes(times, config.keyCompaction)) return false;
   if (hasMaxBytes !== (config.retention.maxBytes !== undefined)) return false;
   return config.cleanup === 'compact' && deletionDeadline === config.deletionDeadline;
 }

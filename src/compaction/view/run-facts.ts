@@ -44,7 +44,7 @@ export class RunSums {
         this.#count(className, run.byteLength);
         continue;
       }
-      this.#keyedParts.add(run, config.deletionDeadline, config.retention.maxBytes !== undefined);
+      this.#keyedParts.add(run, config.deletionDeadline, config.retention.maxBytes !== undefined, config.keyCompaction);
       if (this.#keyed?.streamId !== run.streamId) this.#countKeyed();
       (this.#keyed ??= { streamId: run.streamId, className, bytes: 0 }).bytes += run.byteLength;
     }

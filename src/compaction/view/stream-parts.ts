@@ -1,6 +1,9 @@
 /** What one object holds of each stream. The parts are rows of numbers outside the heap, for a store has millions. */
 import type { FoundRun } from '../../coordinator/coordinator.ts';
-import { small } from '../../record/run-columns.ts';
+import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
+import { type Mutable, small } from '../../record/run-columns.ts';
+import { ripeAt } from '../common/key-lag.ts';
+import { NumberRows } from './number-rows.ts';
 
 /** The live runs of one stream in one object. */
 export interface StreamPart {
@@ -15,9 +18,20 @@ export interface StreamPart {
   /** Of its stream. */
   readonly deletionDeadline: number | undefined;
   readonly hasMaxBytes: boolean;
+  /** If its stream has `keyCompaction`. */
+  readonly times: PartTimes | undefined;
 }
 
-type PartRun = Pick<FoundRun, 'streamId' | 'firstOffset' | 'endOffset' | 'byteLength' | 'records' | 'firstTimestamp'>;
+interface PartTimes extends KeyCompaction {
+  /** When its first run with records is ripe, and when all are. */
+  readonly firstRipeAt: number;
+  readonly allRipeAt: number;
+}
+
+type PartRun = Pick<
+  FoundRun,
+  'streamId' | 'firstOffset' | 'endOffset' | 'byteLength' | 'records' | 'firstTimestamp' | 'lastTimestamp'
+>;
 
 const COLUMN = {
   streamId: 0,
@@ -30,6 +44,7 @@ const COLUMN = {
   hasMaxBytes: 7,
 };
 const COLUMNS = 8;
+const TIME = { index: 0, minLag: 1, maxLag: 2, tombstoneRetention: 3, firstRipeAt: 4, allRipeAt: 5 };
 const NO_ROWS = new Float64Array(0);
 
 /** By ascending stream id. Filled once, before any planner sees it. */
@@ -40,10 +55,16 @@ export class StreamParts {
   /** Among the parts with records: the shortest deletion deadline, and the earliest first timestamp plus deadline. */
   shortestDeadline: number = Infinity;
   earliestDue: number = Infinity;
+  /** The shortest `maxLag` among the parts with records. */
+  shortestLag: number = Infinity;
   #rows: Float64Array = NO_ROWS;
+  /** Only of the parts that have times, so that the others take no memory for them. `Infinity` stands for unset. */
+  readonly #times = new NumberRows();
+  #shortestRetention = Infinity;
+  #usesStoreRetention = false;
 
   /** Runs come in the order of their segment. */
-  add(run: PartRun, deletionDeadline: number = Infinity, hasMaxBytes: boolean = false): void {
+  add(run: PartRun, deletionDeadline: number = Infinity, hasMaxBytes: boolean = false, times?: KeyCompaction): void {
     const isNew = this.length === 0 || this.streamIdAt(this.length - 1) !== run.streamId;
     if (isNew) this.#begin(run, deletionDeadline);
     const index = this.length - 1;
@@ -53,10 +74,17 @@ export class StreamParts {
     this.#rows[at + COLUMN.records] = this.#get(index, COLUMN.records) + run.records;
     this.#rows[at + COLUMN.hasMaxBytes] = Number(hasMaxBytes);
     this.bytes += run.byteLength;
+    this.#usesStoreRetention ||= times?.tombstoneRetention === undefined;
+    if (times !== undefined) this.#addTimes(run, times, isNew);
     if (run.records === 0) return;
     this.#rows[at + COLUMN.firstTimestamp] = Math.min(this.#get(index, COLUMN.firstTimestamp), run.firstTimestamp);
     this.shortestDeadline = Math.min(this.shortestDeadline, deletionDeadline);
     this.earliestDue = Math.min(this.earliestDue, run.firstTimestamp + deletionDeadline);
+  }
+
+  /** The shortest among its streams; `Infinity` without any. */
+  tombstoneRetention(ofStore: number): number {
+    return Math.min(this.#shortestRetention, this.#usesStoreRetention ? ofStore : Infinity);
   }
 
   streamIdAt(index: number): number {
@@ -74,7 +102,34 @@ export class StreamParts {
       firstTimestamp: this.#get(index, COLUMN.firstTimestamp),
       deletionDeadline: deadline === Infinity ? undefined : deadline,
       hasMaxBytes: this.#get(index, COLUMN.hasMaxBytes) === 1,
+      times: this.#timesAt(index),
     };
+  }
+
+  #addTimes(run: PartRun, times: KeyCompaction, isNew: boolean): void {
+    const { minLag = Infinity, maxLag = Infinity, tombstoneRetention = Infinity } = times;
+    const rows = this.#times;
+    if (isNew) rows.add(this.length - 1, minLag, maxLag, tombstoneRetention, -Infinity, -Infinity);
+    this.#shortestRetention = Math.min(this.#shortestRetention, tombstoneRetention);
+    // The stream may have got its times between two pages of runs. The next view then reads the object again.
+    const row = rows.find(TIME.index, this.length - 1);
+    if (row === undefined || run.records === 0) return;
+    const at = ripeAt(run, times.minLag);
+    if (rows.get(row, TIME.firstRipeAt) === -Infinity) rows.set(row, TIME.firstRipeAt, at);
+    rows.set(row, TIME.allRipeAt, Math.max(rows.get(row, TIME.allRipeAt), at));
+    this.shortestLag = Math.min(this.shortestLag, maxLag);
+  }
+
+  #timesAt(index: number): PartTimes | undefined {
+    const rows = this.#times;
+    const row = rows.length === 0 ? undefined : rows.find(TIME.index, index);
+    if (row === undefined) return undefined;
+    const times: Mutable<PartTimes> = {
+      firstRipeAt: rows.get(row, TIME.firstRipeAt),
+      allRipeAt: rows.get(row, TIME.allRipeAt),
+    };
+    for (const name of KEY_TIMES) if (rows.get(row, TIME[name]) < Infinity) times[name] = rows.get(row, TIME[name]);
+    return times;
   }
 
   #get(index: number, column: number): number {

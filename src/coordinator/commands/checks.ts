@@ -3,6 +3,7 @@ import { type Sliced, visit } from '../../base/slices.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OBJECT_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { checkKeyCompaction } from '../../record/key-compaction.ts';
 import { plainRetention, type StreamConfig } from '../../record/stream-config.ts';
 import type { CommitRun } from '../coordinator.ts';
 
@@ -64,11 +65,13 @@ export function checkConfig(config: StreamConfig): StreamConfig {
   if (maxBytes !== undefined) checkInteger(maxBytes, 'retention.maxBytes');
   if (maxAge !== undefined) checkInteger(maxAge, 'retention.maxAge');
   if (deletionDeadline !== undefined) checkInteger(deletionDeadline, 'deletionDeadline', 1);
+  const keyCompaction = checkKeyCompaction(config.keyCompaction, deletionDeadline);
   return {
     compression,
     retention: plainRetention(retention),
     cleanup,
     ...(deletionDeadline === undefined ? {} : { deletionDeadline }),
+    ...(keyCompaction && { keyCompaction }),
   };
 }
 

@@ -73,6 +73,7 @@ type Completion = {
 const REFUSALS = {
   batches: "conditional appends and batches need a coordinator with commitBatches, and this store's has none",
   metadata: 'the coordinator does not support stream metadata: it must store it and set storesMetadata',
+  keyCompaction: 'the coordinator does not support option keyCompaction: it must store it and set storesKeyCompaction',
   feeds: 'feeds need the embedded or the PostgreSQL coordinator',
   inline: 'inline objects need the coordinator of millrace/postgres',
   deleteWhenEmpty: 'retention.deleteWhenEmpty needs the embedded or the PostgreSQL coordinator',
@@ -98,8 +99,10 @@ export function completeCoordinator<Inner extends Coordinator>(inner: Inner): In
 function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
   const unsupported = (feature: Feature): Error => new MillraceError('ERR_MILLRACE_UNSUPPORTED', REFUSALS[feature]);
   const refuse = (feature: Feature): Promise<never> => Promise.reject(unsupported(feature));
-  const supports = (feature: Feature): boolean =>
-    feature === 'metadata' ? inner.storesMetadata === true : inner[METHODS[feature]] !== undefined;
+  const supports = (feature: Feature): boolean => {
+    if (feature === 'keyCompaction') return inner.storesKeyCompaction === true;
+    return feature === 'metadata' ? inner.storesMetadata === true : inner[METHODS[feature]] !== undefined;
+  };
   const findManyRuns: Completion['findManyRuns'] = (questions, limits) =>
     inner.findManyRuns?.(questions, limits) ?? findEachAlone(inner, questions, limits);
   const watchConfigs: Completion['watchConfigs'] = () => {
@@ -109,6 +112,9 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
   return {
     get storesMetadata() {
       return inner.storesMetadata === true;
+    },
+    get storesKeyCompaction() {
+      return supports('keyCompaction');
     },
     get takesStreamRanges() {
       return inner.takesStreamRanges === true;

@@ -21,7 +21,7 @@ import { alignUp } from '../../base/bytes.ts';
 export const BLOCK_MAGIC = 0x424d524d;
 /** A block has the lowest version that knows all of its events or rows. */
 export const BLOCK_VERSION_MIN = 1;
-export const BLOCK_VERSION_MAX = 9;
+export const BLOCK_VERSION_MAX = 10;
 /** A store reaches these two without using a new feature, and a snapshot of it at rest needs neither. */
 export const PENDING_TRIMS_VERSION = 2;
 export const STEPS_VERSION = 7;

@@ -1,6 +1,7 @@
 /** What events and snapshot rows have in common. */
 import { METADATA_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
+import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import type { Retention, StreamConfig } from '../../record/stream-config.ts';
 import { isMetadataText } from '../../record/stream-metadata.ts';
@@ -21,7 +22,8 @@ export const ordinal: Codec<number> = between(1, Number.MAX_SAFE_INTEGER);
 export const nonce: Codec<number> = between(0, NONCE_LIMIT - 1);
 
 const compression = choice(['lz4', 'none']);
-const cleanup = choice(['delete', 'compact']);
+/** From version 10, this byte also says whether the times of `keyCompaction` end the config. */
+const cleanup = choice(['delete', 'compact', 'timed delete', 'timed compact']);
 const optionalUnsigned = optional(unsigned);
 /** Before version 9, this byte said only whether `maxAge` follows. */
 const ageRule = choice(['none', 'expire', 'delete']);
@@ -29,18 +31,22 @@ const ageRule = choice(['none', 'expire', 'delete']);
 export const streamConfig: Codec<StreamConfig> = {
   write: (writer, config) => {
     compression.write(writer, config.compression);
-    cleanup.write(writer, config.cleanup);
+    const { keyCompaction } = config;
+    cleanup.write(writer, keyCompaction === undefined ? config.cleanup : `timed ${config.cleanup}`);
     optionalUnsigned.write(writer, config.retention.maxBytes);
     const { maxAge, deleteWhenEmpty } = config.retention;
     ageRule.write(writer, maxAge === undefined ? 'none' : deleteWhenEmpty === true ? 'delete' : 'expire');
     if (maxAge !== undefined) writer.unsigned(maxAge);
     optionalUnsigned.write(writer, config.deletionDeadline);
+    if (keyCompaction !== undefined) for (const name of KEY_TIMES) optionalUnsigned.write(writer, keyCompaction[name]);
   },
   read: (reader) => {
     const retention: Mutable<Retention> = {};
+    const codec = compression.read(reader);
+    const policy = cleanup.read(reader);
     const config: Mutable<StreamConfig> = {
-      compression: compression.read(reader),
-      cleanup: cleanup.read(reader),
+      compression: codec,
+      cleanup: policy === 'compact' || policy === 'timed compact' ? 'compact' : 'delete',
       retention,
     };
     if (boolean.read(reader)) retention.maxBytes = reader.unsigned();
@@ -48,7 +54,10 @@ export const streamConfig: Codec<StreamConfig> = {
     if (rule !== 'none') retention.maxAge = reader.unsigned();
     if (rule === 'delete') retention.deleteWhenEmpty = true;
     if (boolean.read(reader)) config.deletionDeadline = reader.unsigned();
-    return config;
+    if (policy === config.cleanup) return config;
+    const keyCompaction: Mutable<KeyCompaction> = {};
+    for (const name of KEY_TIMES) if (boolean.read(reader)) keyCompaction[name] = reader.unsigned();
+    return { ...config, keyCompaction };
   },
 };
 
@@ -128,5 +137,6 @@ export function versionOfStream(stream: { readonly name: string; readonly config
 }
 
 export function versionOfConfig({ config }: { readonly config: StreamConfig }): number {
+  if (config.keyCompaction !== undefined) return 10;
   return config.retention.deleteWhenEmpty === true ? 9 : BLOCK_VERSION_MIN;
 }

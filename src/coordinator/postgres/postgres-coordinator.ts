@@ -145,6 +145,7 @@ export async function openPostgresCoordinator(
 export class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
+  readonly storesKeyCompaction: boolean = true;
   readonly takesStreamRanges: boolean = true;
   readonly #database: Database;
   readonly #trims: TrimBatches;

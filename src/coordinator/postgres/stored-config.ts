@@ -19,6 +19,8 @@ export interface StoredConfig extends Omit<StreamConfig, 'compression' | 'metada
 const METADATA_MARK = ' in format version 6';
 /** Takes its place under `deleteWhenEmpty`, for the same reason. */
 const DELETION_MARK = ' in format version 9';
+/** Takes the place of both under `keyCompaction`. */
+const KEY_TIMES_MARK = ' in format version 10';
 
 export function storedConfig(
   settings: StreamConfig,
@@ -28,10 +30,11 @@ export function storedConfig(
 ): StoredConfig {
   const { metadata: _, ...stored } = settings;
   const deletes = settings.retention.deleteWhenEmpty === true;
-  if (!deletes && metadata === undefined) return stored;
+  const isTimed = settings.keyCompaction !== undefined;
+  if (!deletes && !isTimed && metadata === undefined) return stored;
   return {
     ...stored,
-    compression: stored.compression + (deletes ? DELETION_MARK : METADATA_MARK),
+    compression: stored.compression + (isTimed ? KEY_TIMES_MARK : deletes ? DELETION_MARK : METADATA_MARK),
     ...(metadata === undefined ? {} : { metadata }),
     ...(lastRecordAt === undefined ? {} : { lastRecordAt }),
     ...(deleteAfter === Infinity ? {} : { deleteAfter }),
@@ -40,6 +43,9 @@ export function storedConfig(
 
 /** The config without its metadata. */
 export function settingsOf({ metadata: _, ...stored }: StoredConfig): StreamConfig {
-  const compression = stored.compression.replace(METADATA_MARK, '').replace(DELETION_MARK, '') as Compression;
+  const compression = stored.compression
+    .replace(METADATA_MARK, '')
+    .replace(DELETION_MARK, '')
+    .replace(KEY_TIMES_MARK, '') as Compression;
   return checkConfig({ ...stored, compression });
 }

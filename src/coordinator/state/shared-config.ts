@@ -23,7 +23,9 @@ export class SharedConfigs {
 }
 
 export function copyConfig(config: StreamConfig): StreamConfig {
-  return { ...config, retention: { ...config.retention } };
+  const copy = { ...config, retention: { ...config.retention } };
+  if (config.keyCompaction !== undefined) copy.keyCompaction = { ...config.keyCompaction };
+  return copy;
 }
 
 /** Key order shows in JSON, so it counts: only a decoded config has `cleanup` second. */

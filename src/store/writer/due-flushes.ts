@@ -77,6 +77,7 @@ export class DueFlushes {
     const { maxAge = Infinity, maxBytes } = retention;
     const isKeyed = cleanup === 'compact';
     if (Math.min(maxAge, deletionDeadline) <= SOON || (isKeyed && this.#compactsSoon)) return true;
+    if (isKeyed && (stream.config.keyCompaction?.maxLag ?? Infinity) <= SOON) return true;
     // Both count from timestamps, which the caller may have given.
     const life = Math.min(maxAge, isKeyed ? deletionDeadline : Infinity);
     if (life < Infinity && oldestTimestamp(lane, stream, isKeyed && deletionDeadline < Infinity) + life <= now + SOON)

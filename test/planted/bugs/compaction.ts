@@ -6,6 +6,14 @@ const SELECTION = 'src/compaction/rewrite/key-selection.ts';
 
 export const COMPACTION_BUGS: readonly PlantedBug[] = [
   {
+    name: 'records that ripen during a sweep taken for compacted',
+    file: 'src/compaction/job/layout-planner.ts',
+    source: `if (run.firstOffset >= heldFrom) period ??= 0;`,
+    replacement: ``,
+    breaks: 'a deleted key never comes back',
+    caughtBy: test('compaction/key-times', 'a tombstone that ripens during a sweep brings no key back'),
+  },
+  {
     name: 'live run left out by a merge',
     file: REWRITER,
     source: `for (const parent of run.parents) {`,

@@ -87,6 +87,12 @@ suite('the automatic flush interval', () => {
     assert.equal(new Set(visit.mock.calls.map((call) => call.arguments[0])).size, 1_100, 'idle streams cost nothing');
   });
 
+  test('gives way to a short maxLag', async (t) => {
+    const { round, pass } = await fleet(t, { cleanup: 'compact', keyCompaction: { maxLag: 60_000 } });
+    await round();
+    assert.equal(await pass(10), NAMES.length);
+  });
+
   test('gives way to a number, whatever the streams and their retention', async (t) => {
     const { round, pass } = await fleet(
       t,
