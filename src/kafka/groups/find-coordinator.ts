@@ -1,5 +1,6 @@
-import { type Api, defineApi, type Endpoint, NODE_ID } from '../api.ts';
+import { type Api, type BrokerContext, defineApi, type Endpoint, NODE_ID } from '../api.ts';
 import { CODES, type Failure } from '../errors.ts';
+import { noteTransactions } from '../notices.ts';
 import { array, between, int16, int32, int8, since, string, struct } from '../wire/schema.ts';
 
 const GROUP = 0;
@@ -31,14 +32,15 @@ const RESPONSE = struct({
   coordinators: since(4, array(COORDINATOR)),
 });
 
-export const FIND_COORDINATOR: Api<unknown> = defineApi({
+export const FIND_COORDINATOR: Api<{ readonly context: BrokerContext }> = defineApi({
   key: 10,
   name: 'FindCoordinator',
   versions: [0, 6],
   flexibleFrom: 3,
   request: REQUEST,
   response: RESPONSE,
-  handle: ({ keyType, coordinatorKeys }, { peer }) => {
+  handle: ({ keyType, coordinatorKeys }, { peer, clientId }, { context }) => {
+    if (keyType === TRANSACTION) noteTransactions(context.settings, clientId);
     const found = coordinatorOf(keyType, peer.advertised);
     return { ...found, coordinators: coordinatorKeys.map((key) => ({ key, ...found })) };
   },

@@ -1,6 +1,7 @@
 /** InitProducerId. Ids are random, so none has to be stored or agreed on between listeners. */
 import { type Api, type BrokerContext, defineApi } from '../api.ts';
 import { CODES } from '../errors.ts';
+import { noteTransactions } from '../notices.ts';
 import { int16, int32, int64, since, string, struct } from '../wire/schema.ts';
 
 const request = struct({
@@ -21,11 +22,14 @@ export const INIT_PRODUCER_ID: Api<{ readonly context: BrokerContext }> = define
   flexibleFrom: 2,
   request,
   response,
-  handle({ transactionalId, producerId, producerEpoch }, _call, { context: { random } }) {
+  handle({ transactionalId, producerId, producerEpoch }, { clientId }, { context: { random, settings } }) {
     if (transactionalId === '' || (producerId === -1) !== (producerEpoch === -1)) {
       return { errorCode: CODES.INVALID_REQUEST, ...NO_PRODUCER };
     }
-    if (transactionalId !== null) return { errorCode: CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, ...NO_PRODUCER };
+    if (transactionalId !== null) {
+      noteTransactions(settings, clientId);
+      return { errorCode: CODES.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, ...NO_PRODUCER };
+    }
     // 53 bits, which a client in JavaScript can keep in a number.
     return { producerId: random.below(2 ** 21) * 2 ** 32 + random.uint32(), producerEpoch: 0 };
   },

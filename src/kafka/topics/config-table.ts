@@ -1,8 +1,7 @@
 /** Kafka's topic configs: their types, their defaults here, and the values that the engine cannot honour. */
-import type { CompactionSettings } from '../../compaction/common/settings.ts';
 import type { BrokerContext } from '../api.ts';
 import { KafkaError } from '../errors.ts';
-import { type Configs, listOf, settingsOf } from './stream-settings.ts';
+import { type Configs, listOf, policiesOf } from './stream-settings.ts';
 
 export const CONFIG_TYPES = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const;
 export const CONFIG_SOURCES = { topic: 1, broker: 2, cluster: 3, staticBroker: 4, default: 5 } as const;
@@ -60,13 +59,6 @@ const OFF = matching('boolean', 'false', /^(true|false)$/i, 'true or false');
 const REPLICAS = matching('list', '', /^(\d+:\d+|\*)$/, 'a list of partition:broker, or *');
 const TIMESTAMP_BOUNDS = ['difference', 'before', 'after'].map((kind) => `message.timestamp.${kind}.max.ms`);
 
-/** What an option of the store decides for a compacted topic, and whether a higher value is honoured too. */
-const SCHEDULE = [
-  ['delete.retention.ms', 'tombstoneRetention', false],
-  ['min.cleanable.dirty.ratio', 'dirtyRatio', false],
-  ['segment.ms', 'maxFirstGenerationAge', true],
-] as const;
-
 /** These tune files, replication and tiers that do not exist here, or ask for less than the engine does anyway. */
 const WITHOUT_EFFECT: Record<string, ConfigDefinition> = {
   'compression.gzip.level': matching('int', '-1', /^(-1|[1-9])$/, '-1, or from 1 to 9'),
@@ -92,11 +84,9 @@ const WITHOUT_EFFECT: Record<string, ConfigDefinition> = {
 
 export class ConfigTable {
   readonly #definitions: ReadonlyMap<string, ConfigDefinition>;
-  readonly #compaction: CompactionSettings;
 
   constructor({ store, settings }: Pick<BrokerContext, 'store' | 'settings'>) {
-    this.#compaction = store.catalogue.compaction;
-    const { tombstoneRetention, dirtyRatio, maxFirstGenerationAge } = this.#compaction;
+    const { tombstoneRetention, dirtyRatio, maxFirstGenerationAge } = store.catalogue.compaction;
     const definitions: Record<string, ConfigDefinition> = {
       'cleanup.policy': matching('list', 'delete', /^(compact|delete)$/, 'compact, delete or both'),
       'compression.type': oneOf('producer', 'uncompressed', 'lz4', 'gzip', 'snappy', 'zstd'),
@@ -115,7 +105,8 @@ export class ConfigTable {
         accepts: (value) => /^[\d.e+-]+$/i.test(value) && Number(value) >= 0 && Number(value) <= 1,
       },
       'message.format.version': matching('string', '3.0-IV1', /^(0\.11|[1-4]\.\d)[\d.]*(-IV\d)?$/, '0.11.0 or later'),
-      'min.insync.replicas': { ...int(1, 1, 1), expected: '1, because there is one broker' },
+      // Kafka caps it at the number of replicas, so one broker satisfies any value.
+      'min.insync.replicas': int(1, 1),
       'remote.storage.enable': matching('boolean', 'false', /^false$/i, 'false, because the store places its segments'),
       ...Object.fromEntries(TIMESTAMP_BOUNDS.map((name) => [name, long(LONG_MAX, 0)])),
       ...WITHOUT_EFFECT,
@@ -133,33 +124,15 @@ export class ConfigTable {
   checked(given: Iterable<readonly [name: string, value: string | null]>): Configs {
     const configs: Record<string, string> = {};
     for (const [name, value] of given) configs[name] = checkedValue(name, value, this.definition(name));
-    if (settingsOf(configs).cleanup === 'compact') this.#checkCompaction(configs);
+    const { 'min.compaction.lag.ms': minLag = 0, 'max.compaction.lag.ms': maxLag = LONG_MAX } = configs;
+    if (policiesOf(configs).includes('compact') && BigInt(minLag) > BigInt(maxLag)) {
+      throw invalidConfig(`min.compaction.lag.ms (${minLag}) must be at most max.compaction.lag.ms (${maxLag})`);
+    }
     const bound = TIMESTAMP_BOUNDS.find((name) => Number.isSafeInteger(Number(configs[name])));
     if (bound !== undefined && configs['message.timestamp.type'] !== 'LogAppendTime') {
       throw invalidConfig(`${bound} is not supported: records are accepted whatever their timestamps`);
     }
     return configs;
-  }
-
-  /** Key compaction has one schedule for the whole store, so a topic can be promised no more than that keeps. */
-  #checkCompaction(configs: Configs): void {
-    for (const [name, option, isLeast] of SCHEDULE) {
-      const [given, inForce] = [Number(configs[name]), this.#compaction[option]];
-      if (given < inForce || (given > inForce && !isLeast)) {
-        const expected = `${isLeast ? 'at least ' : ''}${inForce}`;
-        throw invalidConfig(
-          `${name} must be ${expected} in a compacted topic: the store's compaction.${option} decides`,
-        );
-      }
-    }
-    if (Number(configs['min.compaction.lag.ms']) > 0) {
-      throw invalidConfig('min.compaction.lag.ms must be 0 in a compacted topic: records of any age may be compacted');
-    }
-    if (Number.isSafeInteger(Number(configs['max.compaction.lag.ms']))) {
-      throw invalidConfig(
-        'max.compaction.lag.ms is not supported in a compacted topic: key compaction has no deadline',
-      );
-    }
   }
 
   /** Every config of a topic, with the defaults. */

@@ -86,7 +86,7 @@ export class Directory {
       logAppendTime: mark.configs['message.timestamp.type'] === 'LogAppendTime',
       head,
       mark,
-      configs: configsInForce(mark.configs, head.config),
+      configs: configsInForce(mark.configs, head.config, this.#context.store.catalogue.compaction.tombstoneRetention),
     };
   }
 

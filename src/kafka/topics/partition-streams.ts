@@ -53,7 +53,7 @@ export class PartitionStreams {
   async settle(topic: StoredTopic): Promise<void> {
     const { unsettled, ...settled } = topic.mark;
     if (unsettled === undefined || topic.partitionCount === 1) return;
-    const settings = Object.fromEntries(unsettled.map((setting) => [setting, topic.head.config[setting]]));
+    const settings = Object.fromEntries(unsettled.map((setting) => [setting, topic.head.config[setting] ?? null]));
     await this.provide(topic, 1, topic.partitionCount, settings);
     await this.#mark(topic.head, settled);
   }

@@ -1,16 +1,24 @@
 /** Translates between Kafka's topic configs and the settings of a stream. */
+import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
 /** The configs that are set for a topic, by Kafka's names. */
 export type Configs = Readonly<Record<string, string>>;
 
-export const SETTINGS = ['compression', 'cleanup', 'retention'] as const;
+export const SETTINGS = ['compression', 'cleanup', 'retention', 'keyCompaction'] as const;
 export type Setting = (typeof SETTINGS)[number];
+
+const TIME_CONFIGS = {
+  minLag: 'min.compaction.lag.ms',
+  maxLag: 'max.compaction.lag.ms',
+  tombstoneRetention: 'delete.retention.ms',
+} as const;
 
 const SOURCES: Record<Setting, readonly string[]> = {
   compression: ['compression.type'],
   cleanup: ['cleanup.policy'],
   retention: ['cleanup.policy', 'retention.ms', 'retention.bytes'],
+  keyCompaction: ['cleanup.policy', ...Object.values(TIME_CONFIGS)],
 };
 
 /** The settings that depend on any of these configs. */
@@ -26,7 +34,8 @@ export function policiesOf(configs: Configs): string[] {
   return listOf(configs['cleanup.policy'] ?? 'delete');
 }
 
-export function settingsOf(configs: Configs): Pick<StreamConfig, Setting> {
+/** `storeRetention` is the store's `compaction.tombstoneRetention`. */
+export function settingsOf(configs: Configs, storeRetention: number): Required<Pick<StreamConfig, Setting>> {
   const policies = policiesOf(configs);
   const maxAge = boundOf(configs['retention.ms']);
   const maxBytes = boundOf(configs['retention.bytes']);
@@ -34,7 +43,17 @@ export function settingsOf(configs: Configs): Pick<StreamConfig, Setting> {
     compression: configs['compression.type'] === 'uncompressed' ? 'none' : 'lz4',
     cleanup: policies.includes('compact') ? 'compact' : 'delete',
     retention: policies.includes('delete') ? { ...(maxBytes && { maxBytes }), ...(maxAge && { maxAge }) } : {},
+    keyCompaction: policies.includes('compact') ? timesOf(configs, storeRetention) : {},
   };
+}
+
+/** Leaves out what the store does anyway: 0.3.0 accepts those values, and cannot open a store with any such time. */
+function timesOf(configs: Configs, storeRetention: number): KeyCompaction {
+  const defaults = { minLag: 0, maxLag: Number.MAX_SAFE_INTEGER, tombstoneRetention: storeRetention };
+  const times = KEY_TIMES.map((name) => {
+    return [name, Math.min(Number(configs[TIME_CONFIGS[name]] ?? defaults[name]), Number.MAX_SAFE_INTEGER)] as const;
+  });
+  return Object.fromEntries(times.filter(([name, time]) => time !== defaults[name]));
 }
 
 /** The engine's least bound is 1. Clients also say "for ever" with the largest 64-bit integer. */
@@ -44,17 +63,27 @@ function boundOf(text: string | undefined): number | undefined {
 }
 
 /** What clients have set, corrected where the application has configured the stream otherwise. */
-export function configsInForce(stored: Configs, { compression, cleanup, retention }: StreamConfig): Configs {
+export function configsInForce(
+  stored: Configs,
+  { compression, cleanup, retention, keyCompaction = {} }: StreamConfig,
+  storeRetention: number,
+): Configs {
   const configs = { ...stored };
-  const meant = settingsOf(stored);
+  const meant = settingsOf(stored, storeRetention);
   const { maxAge, maxBytes } = retention;
   if (meant.compression !== compression) configs['compression.type'] = compression === 'none' ? 'uncompressed' : 'lz4';
   const expires = (maxAge ?? maxBytes) !== undefined;
   if (meant.cleanup !== cleanup || (expires && !policiesOf(stored).includes('delete'))) {
     configs['cleanup.policy'] = cleanup === 'compact' && expires ? 'compact,delete' : cleanup;
   }
-  const bounds = settingsOf(configs).retention;
+  const { retention: bounds, keyCompaction: times } = settingsOf(configs, storeRetention);
   if (bounds.maxAge !== maxAge) configs['retention.ms'] = String(maxAge ?? -1);
   if (bounds.maxBytes !== maxBytes) configs['retention.bytes'] = String(maxBytes ?? -1);
+  for (const name of KEY_TIMES) {
+    const time = keyCompaction[name];
+    if (time === times[name]) continue;
+    if (time === undefined) Reflect.deleteProperty(configs, TIME_CONFIGS[name]);
+    else configs[TIME_CONFIGS[name]] = String(time);
+  }
   return configs;
 }

@@ -12,6 +12,7 @@ import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
 import type { BrokerContext } from '../api.ts';
 import { failureOf, KafkaError } from '../errors.ts';
+import { noteMessageLimit } from '../notices.ts';
 import { ConfigTable } from './config-table.ts';
 import { Directory, headIdOf, type StoredTopic } from './directory.ts';
 import { checkTopicName, marked, markOf, partitionIndexOf, partitionName, PARTITIONS_MAX } from './layout.ts';
@@ -119,10 +120,13 @@ export class Topics implements TopicLookup {
 
   async #create(name: string, partitions: number, configs: Configs): Promise<Topic> {
     const metadata = marked({}, { topic: name, partitions, configs, ...(partitions > 1 && { unsettled: [] }) });
-    const head = await this.#context.store.catalogue.create(name, { ...settingsOf(configs), metadata });
+    const { catalogue } = this.#context.store;
+    const settings = settingsOf(configs, catalogue.compaction.tombstoneRetention);
+    const head = await catalogue.create(name, { ...settings, metadata });
     if (head === undefined) throw topicExists(name);
     const topic = this.#directory.topicOf(head);
     await this.#orDiscard(this.#streams.settle(topic), topic, 0, partitions);
+    await this.#noteLimit(topic);
     return topic;
   }
 
@@ -173,13 +177,30 @@ export class Topics implements TopicLookup {
     edit: (configs: Configs) => Configs,
     settings: readonly Setting[],
   ): Promise<void> {
-    const unsettled = [...new Set([...(mark.unsettled ?? []), ...settings])];
-    const changed = await this.#context.store.catalogue.change(head, (config) => {
-      const configs = edit(configsInForce(mark.configs, config));
+    const { catalogue } = this.#context.store;
+    const { tombstoneRetention } = catalogue.compaction;
+    const changed = await catalogue.change(head, (config) => {
+      const configs = edit(configsInForce(mark.configs, config, tombstoneRetention));
+      const wanted = settingsOf(configs, tombstoneRetention);
+      // Release 0.3.0 disregards a mark that names a setting it does not know.
+      const isTimed = config.keyCompaction !== undefined || Object.keys(wanted.keyCompaction).length > 0;
+      const passed = settings.filter((setting) => isTimed || setting !== 'keyCompaction');
+      const unsettled = [...new Set([...(mark.unsettled ?? []), ...passed])];
       const metadata = marked(config, { topic: name, partitions, configs, ...(partitions > 1 && { unsettled }) });
-      return { ...settingsOf(configs), metadata };
+      return { ...wanted, metadata };
     });
-    await this.#streams.settle(this.#directory.topicOf(changed));
+    const topic = this.#directory.topicOf(changed);
+    await this.#streams.settle(topic);
+    await this.#noteLimit(topic);
+  }
+
+  /** Only an open stream knows the store's limit, so a topic without a limit of its own waits for its first batch. */
+  async #noteLimit(topic: StoredTopic): Promise<void> {
+    if (topic.configs['max.message.bytes'] === undefined) return;
+    const { store, settings } = this.#context;
+    await this.#reporting(
+      store.findStream(topic.name).then((stream) => stream && noteMessageLimit(settings, topic, stream.maxRecordBytes)),
+    );
   }
 
   async #orDiscard(creation: Promise<void>, topic: StoredTopic, from: number, to: number): Promise<void> {

@@ -104,33 +104,59 @@ test('Metadata reports an outage with the code that clients retry', async (t) =>
   }
 });
 
+test('the guarantees of a compacted topic reach every partition, when it is created and altered', async (t) => {
+  const { create, edit, described, store } = await start(t);
+  const declared = {
+    'cleanup.policy': 'compact',
+    'min.compaction.lag.ms': '90000000',
+    'delete.retention.ms': '100',
+    'min.cleanable.dirty.ratio': '0.01',
+    'segment.ms': '100',
+    'min.insync.replicas': '2',
+  };
+  expectCodes(await create([{ numPartitions: 2, configs: entries(declared) }]), 'NONE');
+  for (const [name, value] of Object.entries(declared)) assert.deepEqual(await described(name), [value, 1]);
+  const second = await store.stream('x@1');
+  for (const value of 'ab') await second.append(value, { key: 'key' });
+  await store.flush();
+  assert.equal((await store.compact({ force: true })).recordsDropped, 0);
+  const maxLag = entries({ 'max.compaction.lag.ms': '60000' });
+  expectCodes(await edit(maxLag), 'INVALID_CONFIG');
+  expectCodes(await edit([...maxLag, ...entries({ 'min.compaction.lag.ms': null }, DELETE)]), 'NONE');
+  assert.deepEqual(second.config.keyCompaction, { maxLag: 60_000, tombstoneRetention: 100 });
+  assert.equal((await store.compact({ force: true })).recordsDropped, 1);
+  expectCodes(await edit(entries({ 'cleanup.policy': 'delete' })), 'NONE');
+  assert.equal(second.config.keyCompaction, undefined);
+});
+
+test('declarations that 0.3.0 accepted store nothing that it does not know', async (t) => {
+  const { create, edit, store } = await start(t);
+  const [{ configs }] = await create([{ numPartitions: 2, configs: entries({ 'cleanup.policy': 'compact' }) }]);
+  const { mock } = t.mock.method(store.catalogue, 'change');
+  expectCodes(await edit(configs), 'NONE');
+  assert.equal(mock.callCount(), 3);
+  for (const { result } of mock.calls) assert.doesNotMatch(JSON.stringify(await result), /keyCompaction/);
+});
+
 test('configs that cannot be honoured are refused by name, and the defaults are accepted', async (t) => {
   const { create } = await start(t);
   const compact = entries({ 'cleanup.policy': 'compact' });
-  const ofCompaction = entries({
-    'delete.retention.ms': '86400001',
-    'min.compaction.lag.ms': '1',
-    'max.compaction.lag.ms': '1',
-    'min.cleanable.dirty.ratio': '0.01',
-    'segment.ms': '100',
-  });
   const others = entries({
     constructor: '1',
-    'delete.retention.ms': '100',
+    'delete.retention.ms': '-1',
     'retention.ms': '1e3',
     'retention.bytes': null,
-    'min.insync.replicas': '2',
+    'min.insync.replicas': '0',
     'message.timestamp.after.max.ms': '1',
     'remote.storage.enable': 'true',
     'message.format.version': '0.10.2',
     'leader.replication.throttled.replicas': `${'0:1,'.repeat(256)}0:1`,
   });
-  for (const config of [...ofCompaction, ...others]) {
+  for (const config of others) {
     const answers = await create([{ configs: [...compact, config] }]);
     expectCodes(answers, 'INVALID_CONFIG');
     assert.ok(answers[0].errorMessage.includes(config.name));
   }
-  expectCodes(await create([{ configs: ofCompaction }], true), 'NONE');
   const [{ configs }] = await create([{ configs: compact }], true);
   expectCodes(await create([{ configs }]), 'NONE');
 });

@@ -4,10 +4,14 @@ import fc from 'fast-check';
 import { configsInForce, settingsOf } from '../../../src/kafka/topics/stream-settings.ts';
 
 const bound = fc.constantFrom('-1', '0', '1', '5000', '9223372036854775807');
+const time = fc.constantFrom('0', '1', '5000', '9223372036854775807');
 const configs = fc.record(
   {
     'cleanup.policy': fc.constantFrom('', 'delete', 'compact', 'delete,compact'),
     'compression.type': fc.constantFrom('producer', 'uncompressed', 'gzip'),
+    'min.compaction.lag.ms': time,
+    'max.compaction.lag.ms': time,
+    'delete.retention.ms': time,
     'retention.ms': bound,
     'retention.bytes': bound,
   },
@@ -16,8 +20,9 @@ const configs = fc.record(
 
 test('reported configs say what the stream does, and are as the client gave them while that is true', () => {
   const property = fc.property(configs, configs, (stored, other) => {
-    assert.deepEqual(configsInForce(stored, settingsOf(stored)), { ...stored });
-    assert.deepEqual(settingsOf(configsInForce(stored, settingsOf(other))), settingsOf(other));
+    assert.deepEqual(configsInForce(stored, settingsOf(stored, 5_000), 5_000), { ...stored });
+    const settings = settingsOf(other, 5_000);
+    assert.deepEqual(settingsOf(configsInForce(stored, settings, 5_000), 5_000), settings);
   });
   fc.assert(property, { numRuns: 1_000 });
 });
