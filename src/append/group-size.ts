@@ -1,4 +1,5 @@
 /** Checks the records of one call, and bounds from above what they take in the ring. */
+import { keepShape } from '../base/keep-shape.ts';
 import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
@@ -48,6 +49,8 @@ export class TimeStretches {
     this.#earliest = this.#latest = timestamp;
   }
 }
+
+keepShape(new TimeStretches());
 
 /** Throws when a record cannot be taken. */
 export function measureGroup(

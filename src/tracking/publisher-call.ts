@@ -22,6 +22,7 @@ export type CallRecords = readonly RecordInput[] | PackedRecords;
 /** A call whose fresh records were handed to the lane. */
 export interface Outcome {
   readonly ids: readonly number[];
+  /** By record. Empty for packed records that are all fresh. */
   readonly isFresh: readonly boolean[];
   /** Resolves with the offset of the first fresh record. */
   readonly durable: Promise<number>;

@@ -378,7 +378,7 @@ export class Publisher {
     if (lane.failure !== undefined) throw lane.failure;
     const last = this.#lastId() ?? -1;
     const isAllFresh = call.records instanceof PackedRecords && (ids[0] ?? -1) > last;
-    const isFresh = isAllFresh ? new Array<boolean>(ids.length).fill(true) : ids.map(risingAbove(last));
+    const isFresh = isAllFresh ? [] : ids.map(risingAbove(last));
     const fresh = freshOf(call, isFresh);
     const freshIds = fresh.ids;
     const refusals = this.#refusals;

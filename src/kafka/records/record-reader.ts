@@ -1,4 +1,5 @@
 /** Validates the records of a batch and notes where their parts lie, without an object for each. */
+import { keepShape } from '../../base/keep-shape.ts';
 import type { LoopShare } from '../../base/loop-share.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
@@ -52,30 +53,39 @@ export async function readRecords(batch: ProducedBatch, rules: RecordRules, shar
   } catch (error) {
     if (!isMillraceError(error)) throw error;
     throw error.code === 'ERR_MILLRACE_RECORD_TOO_LARGE'
-      ? tooLarge(batch, error.message)
+      ? tooLarge(count, error.message)
       : invalidRecord(error.message);
   }
   return reader.finish();
 }
 
 /** On `MESSAGE_TOO_LARGE`, the Java client splits a batch by size and retries, which may never isolate the record. */
-function tooLarge({ count }: ProducedBatch, message: string): KafkaError {
+function tooLarge(count: number, message: string): KafkaError {
   return new KafkaError(count === 1 ? 'MESSAGE_TOO_LARGE' : 'INVALID_RECORD', message);
 }
 
 class RecordReader {
   readonly #bytes: Buffer;
-  readonly #batch: ProducedBatch;
-  readonly #rules: RecordRules;
+  readonly #count: number;
+  readonly #baseTimestamp: number;
+  readonly #now: number;
+  readonly #logAppendTime: boolean;
+  readonly #needsKeys: boolean;
+  readonly #maxRecordBytes: number;
   readonly #records: PackedRecords;
   readonly #keyless: number[] = [];
   #at = 0;
   #entries = 0;
 
-  constructor(bytes: Buffer, batch: ProducedBatch, rules: RecordRules) {
+  /** Copies what it needs of its arguments, so that its loop depends on no other short-lived shape. */
+  constructor(bytes: Buffer, batch: Pick<ProducedBatch, 'count' | 'baseTimestamp'>, rules: RecordRules) {
     this.#bytes = bytes;
-    this.#batch = batch;
-    this.#rules = rules;
+    this.#count = batch.count;
+    this.#baseTimestamp = batch.baseTimestamp;
+    this.#now = rules.now;
+    this.#logAppendTime = rules.logAppendTime;
+    this.#needsKeys = rules.needsKeys;
+    this.#maxRecordBytes = rules.maxRecordBytes;
     this.#countEntries(batch.count);
     this.#records = new PackedRecords(bytes, batch.count);
   }
@@ -83,7 +93,7 @@ class RecordReader {
   /** Reads about a mebibyte. Returns whether all records are read. */
   step(): boolean {
     const end = this.#at + MIB;
-    for (let index = this.#records.length; index < this.#batch.count; index += 1) {
+    for (let index = this.#records.length; index < this.#count; index += 1) {
       if (this.#at > end) return false;
       this.#readRecord(index);
     }
@@ -110,10 +120,10 @@ class RecordReader {
     const headers = this.#varint();
     if (headers !== 0) this.#readHeaders(headers);
     if (this.#at !== end) throw invalidRecord(`record ${index} does not have its declared length of ${length} bytes`);
-    const { needsKeys, maxRecordBytes } = this.#rules;
-    if (needsKeys && keyBytes < 0 && this.#keyless.length < RECORD_ERRORS_MAX) this.#keyless.push(index);
+    const maxRecordBytes = this.#maxRecordBytes;
+    if (this.#needsKeys && keyBytes < 0 && this.#keyless.length < RECORD_ERRORS_MAX) this.#keyless.push(index);
     if (length > maxRecordBytes && this.#records.userBytes(index) > maxRecordBytes) {
-      throw tooLarge(this.#batch, `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`);
+      throw tooLarge(this.#count, `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`);
     }
   }
 
@@ -129,14 +139,14 @@ class RecordReader {
   }
 
   #timestamp(): number {
-    const { baseTimestamp } = this.#batch;
+    const baseTimestamp = this.#baseTimestamp;
     const delta = this.#varint(10);
     const timestamp = baseTimestamp + delta;
-    if (this.#rules.logAppendTime) return this.#rules.now;
+    if (this.#logAppendTime) return this.#now;
     if (Math.max(Math.abs(baseTimestamp), Math.abs(delta), Math.abs(timestamp)) > Number.MAX_SAFE_INTEGER) {
       throw new KafkaError('INVALID_TIMESTAMP', 'a timestamp must be less than 2^53 milliseconds from 1970');
     }
-    return timestamp === NO_TIMESTAMP ? this.#rules.now : timestamp;
+    return timestamp === NO_TIMESTAMP ? this.#now : timestamp;
   }
 
   #countEntries(count: number): void {
@@ -185,3 +195,6 @@ class RecordReader {
     return first & 1 ? -1 - magnitude : magnitude;
   }
 }
+
+const NO_RULES = { maxDecompressedBytes: 0, maxRecordBytes: 0, needsKeys: false, now: 0, logAppendTime: false };
+keepShape(new RecordReader(Buffer.alloc(0), { count: 0, baseTimestamp: 0 }, NO_RULES));
