@@ -69,7 +69,7 @@ async function measure(dir: string): Promise<void> {
 }
 
 async function measureDelivering(dir: string): Promise<void> {
-  const cost = (audience: Audience): Promise<number> => deliveryCost(dir, audience, values.quick ? 100 : 2_000);
+  const cost = (audience: Audience): Promise<number> => deliveryCost(dir, audience, values.quick ? 100 : 1_000);
   for (const { name, own, baseline, target } of DELIVERIES) {
     const rounds = await repeat(async () => [await cost(own), await cost(baseline)] as const);
     const column = (index: 0 | 1): number[] => rounds.map((round) => round[index]);
