@@ -7,6 +7,8 @@ import { GIB, KIB, MIB } from '../limits/limits.ts';
 import { checkHost, checkToken } from '../server/options.ts';
 import { checkTls } from './network/tls-check.ts';
 
+export const MESSAGE_BYTES_DEFAULT: number = MIB + 12;
+
 /** One more port of the same broker, for clients that reach it by another address. */
 export interface KafkaListenerOptions {
   /** 0 picks a free one. */
@@ -95,7 +97,7 @@ const NUMBERS: Record<NumberName, readonly [fallback: number, least: number, mos
   minSessionTimeout: [6_000, 1, 1_800_000],
   offsetsRetention: [7 * 86_400_000, 1, Number.MAX_SAFE_INTEGER],
   maxRequestBytes: [100 * MIB, KIB, GIB],
-  maxMessageBytes: [MIB + 12, 1, GIB],
+  maxMessageBytes: [MESSAGE_BYTES_DEFAULT, 1, GIB],
   maxDecompressedBytes: [64 * MIB, KIB, GIB],
   maxBufferedFetchBytes: [256 * MIB, MIB, Number.MAX_SAFE_INTEGER],
   maxConnections: [4_096, 1, 1_000_000],

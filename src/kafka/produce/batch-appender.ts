@@ -8,6 +8,7 @@ import type { Stream } from '../../stream/stream.ts';
 import type { BrokerContext } from '../api.ts';
 import { KafkaError } from '../errors.ts';
 import { noteMessageLimit } from '../notices.ts';
+import { MESSAGE_BYTES_DEFAULT } from '../options.ts';
 import { CODEC } from '../records/batch-format.ts';
 import { readBatch, stampOf } from '../records/batch-reader.ts';
 import { readRecords } from '../records/record-reader.ts';
@@ -45,7 +46,10 @@ export class BatchAppender {
 
   /** Waits while too many bytes are not durable yet. */
   async queue({ topic, index, stream, bytes, version, signal }: SentBatch): Promise<Queued> {
-    noteMessageLimit(this.#context.settings, topic, stream.maxRecordBytes);
+    // A limit that nobody chose is worth a word only once a producer relies on it.
+    if (topic.maxMessageBytes !== MESSAGE_BYTES_DEFAULT || bytes.length > stream.maxRecordBytes) {
+      noteMessageLimit(this.#context.settings, topic, stream.maxRecordBytes);
+    }
     const batch = readBatch(bytes, version, topic.maxMessageBytes);
     const { maxDecompressedBytes } = this.#context.settings;
     const reserved = batch.codec === CODEC.none ? bytes.length : maxDecompressedBytes;

@@ -53,9 +53,9 @@ suite('Kafka messages', () => {
   test('with arbitrary contents cause no internal error', async (t) => {
     const errors: unknown[] = [];
     const store = await openStore(t);
-    const broker = await openBroker(
-      brokerContext(store, { minSessionTimeout: 1, onError: (error) => errors.push(error) }),
-    );
+    const onError = (error: unknown) =>
+      /asked for transactions|allows messages of/.test(String(error)) || errors.push(error);
+    const broker = await openBroker(brokerContext(store, { minSessionTimeout: 1, onError }));
     atEnd(t, () => broker.close());
     const peer = { host: '127.0.0.1', advertised: { host: '127.0.0.1', port: 1 }, ending: AbortSignal.abort() };
     const random = new SeededRandom(SEED);

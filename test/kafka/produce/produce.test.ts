@@ -55,13 +55,15 @@ it('stores nothing of an invalid batch, and the rest of its request', async (t) 
     const { responses } = await client.call('Produce', version, produceRequest([batch, batchOf([what])]));
     const [refused, next] = responses[0].partitionResponses;
     assert.deepEqual([what, refused.errorCode, refused.baseOffset, next.baseOffset], [what, CODES[code], -1, index]);
+    if (index === 0) assert.equal(errors.length, 0);
   }
   assert.equal((await produce(client, batchOf(['a']), 9, { acks: 2 })).errorCode, CODES.INVALID_REQUIRED_ACKS);
   assert.deepEqual(
     await texts(stream.read()),
     REFUSED.map(([what]) => what),
   );
-  assert.deepEqual(errors, []);
+  assert.equal(errors.length, 1);
+  assert.match(String(errors), /topic t allows messages of 1048588 bytes/);
 });
 
 it('keeps nulls, empty fields, repeated headers and timestamps, in every version', async (t) => {
