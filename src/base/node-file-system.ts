@@ -241,11 +241,16 @@ export function realPath(path: string): string {
 
 /** Bytes that an unprivileged user may still write to the disk of `path`; `Infinity` where that is unknown. */
 export function freeBytes(path: string): number {
+  return volumeOf(path)?.usableBytes ?? Infinity;
+}
+
+/** The size and the free space of the disk of `path`, where they are known. */
+export function volumeOf(path: string): { totalBytes: number; usableBytes: number } | undefined {
   try {
     const { blocks, bavail, bsize } = statfsSync(path);
-    return blocks > 0 ? bavail * bsize : Infinity;
+    return blocks > 0 ? { totalBytes: blocks * bsize, usableBytes: bavail * bsize } : undefined;
   } catch {
-    return Infinity;
+    return undefined;
   }
 }
 

@@ -1,6 +1,6 @@
 /** DescribeLogDirs: the store as one log directory, with the size of each partition. It opens no stream. */
-import { statfs } from 'node:fs/promises';
 import { LoopShare, READ_COST } from '../../base/loop-share.ts';
+import { volumeOf } from '../../base/node-file-system.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { streamPages } from '../../store/stream-listing.ts';
 import { type Api, defineApi } from '../api.ts';
@@ -41,7 +41,7 @@ export const DESCRIBE_LOG_DIRS: Api<TopicParts> = defineApi({
     const logDir = directory ?? `/millrace/${id}`;
     try {
       const topics = await (asked === null ? allSizes(parts) : askedSizes(distinctPartitions(asked), parts));
-      return { results: [{ logDir, topics, ...(await volumeOf(directory)) }] };
+      return { results: [{ logDir, topics, ...(directory === undefined ? {} : volumeOf(directory)) }] };
     } catch (error) {
       return { results: [{ logDir, errorCode: failureOf(error, parts.context).errorCode }] };
     }
@@ -84,10 +84,4 @@ async function askedSizes(
 function describe({ name }: Topic, indexes: readonly number[], sizes: ReadonlyMap<string, number>): TopicSizes {
   const sizeOf = (index: number): number => sizes.get(partitionName(name, index)) ?? 0;
   return { name, partitions: indexes.map((index) => ({ partitionIndex: index, partitionSize: sizeOf(index) })) };
-}
-
-async function volumeOf(directory: string | undefined): Promise<{ totalBytes?: number; usableBytes?: number }> {
-  const volume = directory === undefined ? undefined : await statfs(directory).catch(() => undefined);
-  if (volume === undefined || volume.blocks === 0) return {};
-  return { totalBytes: volume.blocks * volume.bsize, usableBytes: volume.bavail * volume.bsize };
 }
