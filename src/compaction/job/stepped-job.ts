@@ -70,11 +70,8 @@ export class SteppedJob {
   }
 
   #withWindow(step: JobPlan): JobPlan {
-    const hints = {
-      ...step.hints,
-      sweptTo: this.#sweptTo,
-      ...(this.#heldFrom < Infinity && { heldFrom: this.#heldFrom }),
-    };
+    const held = this.#heldFrom < Infinity && { heldFrom: this.#heldFrom };
+    const hints = { ...step.hints, ...held, sweptTo: this.#sweptTo };
     return { ...step, inputKeys: [...step.inputKeys, ...this.#window], hints };
   }
 
