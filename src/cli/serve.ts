@@ -98,11 +98,11 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
     try {
       broker = kafka && (await listenForKafka(store, kafka, options));
       const served = { url: server.url, dir: dir ?? null, readOnly: options.readOnly === true };
-      const kafkaExtra = options.kafkaListener && broker?.extraAddresses;
+      const kafkaExtra = broker?.extraAddresses;
       const also =
         broker === undefined
           ? ''
-          : ` with a Kafka listener at ${[broker.address, ...broker.extraAddresses].join(' and ')}`;
+          : ` with a Kafka listener at ${[broker.address, ...(kafkaExtra ?? [])].join(' and ')}`;
       if (json) await printJson({ ...served, kafka: broker?.address, kafkaExtra });
       else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
       await untilAborted(signal);

@@ -17,8 +17,8 @@ import { type ListenerContext, Service } from './service.ts';
 export interface KafkaBroker extends AsyncDisposable {
   /** Where it listens, such as `127.0.0.1:9092`: the bootstrap server for clients. */
   readonly address: string;
-  /** Where the `extraListeners` listen, in their order. */
-  readonly extraAddresses: readonly string[];
+  /** Where the `extraListeners` listen, in their order. Absent if there are none. */
+  readonly extraAddresses?: readonly string[];
   /** Whether it serves clients. False while it waits for the lease of a shared store, and after `close`. */
   readonly active: boolean;
   /** Answers the requests that have started, for up to `shutdownGrace`, and disconnects. The store stays open. */
@@ -57,7 +57,7 @@ export async function serveKafka(store: Store, options: KafkaOptions = {}): Prom
 /** @internal */
 export class Listener implements KafkaBroker {
   address = '';
-  extraAddresses: readonly string[] = [];
+  declare extraAddresses?: readonly string[];
   readonly #context: ListenerContext;
   readonly #acceptor: Acceptor;
   readonly #lease: Lease;
@@ -86,14 +86,16 @@ export class Listener implements KafkaBroker {
     try {
       // A client that waits for the port must find the listener ready. A lease is taken only with a port to serve on.
       if (!shared) this.#service = await this.#open();
-      [this.address = '', ...this.extraAddresses] = await this.#acceptor.listen();
+      const [address = '', ...others] = await this.#acceptor.listen();
+      this.address = address;
+      if (others.length > 0) this.extraAddresses = others;
       if (shared) this.#service = await this.#open();
     } catch (error) {
       await this.#acceptor.close(this.#service?.close() ?? this.#running);
       throw error;
     }
     if (settings.noAuth) {
-      const where = [this.address, ...this.extraAddresses].join(' or ');
+      const where = [this.address, ...(this.extraAddresses ?? [])].join(' or ');
       warn(
         'MILLRACE_KAFKA_NO_AUTH',
         `Kafka clients are not authenticated: whoever reaches ${where} can read, write and delete every topic`,

@@ -33,8 +33,10 @@ test('each port advertises its own address, and noAuth warns once', async (t) =>
     mock.calls.map((call) => call.arguments[1]),
     [{ code: 'MILLRACE_KAFKA_NO_AUTH' }],
   );
-  const expected = ['localhost:1', 'localhost:2', broker.extraAddresses[1]];
-  const clients = await Promise.all([broker.address, ...broker.extraAddresses].map((address) => rawClient(t, address)));
+  const expected = ['localhost:1', 'localhost:2', broker.extraAddresses?.[1]];
+  const clients = await Promise.all(
+    [broker.address, ...broker.extraAddresses!].map((address) => rawClient(t, address)),
+  );
   assert.equal(clients.length, 3);
   for (const [index, client] of clients.entries()) {
     const told = [
@@ -50,7 +52,7 @@ test('each port advertises its own address, and noAuth warns once', async (t) =>
 
 test('an extra port asks for the token too', async (t) => {
   const { broker, errors } = await startKafka(t, { token, extraListeners: [{ port: 0 }] });
-  const client = await rawClient(t, String(broker.extraAddresses[0]));
+  const client = await rawClient(t, String(broker.extraAddresses?.[0]));
   await assert.rejects(client.call('Metadata', 1), /closed/);
   coded('ERR_MILLRACE_UNAUTHORIZED')(errors[0]);
 });
