@@ -39,7 +39,7 @@ for (const takesStreamRanges of [true, false]) {
     const world = await World.open({ takesStreamRanges });
     const random = new SeededRandom(3);
     const lag = 4 * HOUR;
-    const streamId = await table(world, { minLag: lag, maxLag: lag });
+    const streamId = await table(world, { minLag: lag, maxLag: lag + HOUR });
     const agent = world.agent({ minInputs: 2 });
     const written: SeenRecord[] = [];
     for (let offset = 0; offset < 48; offset += 1) {
@@ -58,14 +58,60 @@ for (const takesStreamRanges of [true, false]) {
         `too early at ${offset}`,
       );
       assert.ok(
-        replacedAt(1.5 * lag).every((each) => gone.includes(each)),
+        replacedAt(lag + HOUR).every((each) => gone.includes(each)),
         `too late at ${offset}`,
       );
     }
-    assert.ok(world.jobs.filter(({ job }) => job.kind === 'keyCompaction').length <= 12);
+    assert.ok(world.jobs.filter(({ job }) => job.kind === 'keyCompaction').length <= 24);
     await world.check();
   });
 }
+
+test("another stream's job does not put off the maxLag of a key that keeps changing", async () => {
+  const world = await World.open();
+  const ids = [await table(world, { maxLag: HOUR }), await table(world, { maxLag: 1 }, 'other')] as const;
+  const agent = world.agent();
+  for (let round = 0; round < 3; round += 1) {
+    await world.append(...ids.map((streamId) => ({ streamId, records: keyed(1, 1) })));
+    if (round === 0) await agent.compact({ force: true });
+    world.clock.advance(20 * MINUTE);
+  }
+  await agent.compact();
+  await jobsAfter(world, agent, 20 * MINUTE);
+  assert.deepEqual(await offsets(world, ids[0]), [2]);
+});
+
+test('equal lags cost one job per period, also if every flush has an old timestamp', async () => {
+  const world = await World.open();
+  const streamId = await table(world, { minLag: 16 * MINUTE, maxLag: 16 * MINUTE });
+  for (let flush = 0; flush < 12; flush += 1) {
+    const records = [DAY, 0].map((age) => ({ key: 'key', value: 'x', timestamp: world.clock.now() - age }));
+    await world.append({ streamId, records });
+    world.clock.advance(10_000);
+  }
+  const agent = world.agent();
+  world.clock.advance(14 * MINUTE);
+  let jobs = 0;
+  for (let round = 0; round < 17; round += 1) jobs += await jobsAfter(world, agent, 10_000);
+  assert.deepEqual(await offsets(world, streamId), [23]);
+  assert.ok(jobs <= 3, `${jobs} jobs`);
+});
+
+test('runs that periods keep apart are not merged again and again for the bound on runs', async () => {
+  const world = await World.open();
+  const streamId = await table(world, { minLag: 16 * HOUR, maxLag: 17 * HOUR });
+  for (let hour = 0; hour < 12; hour += 1) {
+    await world.append({ streamId, records: keyed(1, 1) });
+    world.clock.advance(HOUR);
+  }
+  let jobs = 0;
+  const rewrite: CompactionRunner['rewrite'] = (job) => {
+    assert.equal((jobs += 1), 1);
+    return world.rewrite(job);
+  };
+  await world.agent({}, { limits: { storeRuns: 0 }, runner: { rewrite } }).compact();
+  assert.deepEqual([jobs, (await world.coordinator.stats()).runs], [1, 12]);
+});
 
 test('a tombstone that ripens during a sweep brings no key back', async () => {
   const world = await World.open();

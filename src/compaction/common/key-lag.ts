@@ -3,6 +3,7 @@
  * old, and key compaction ends in front of a stream's first uncompacted run that is not. Pure.
  */
 import type { FoundRun } from '../../coordinator/coordinator.ts';
+import type { KeyCompaction } from '../../record/key-compaction.ts';
 import type { CompactionSettings } from './settings.ts';
 
 export function ripeAt({ records, lastTimestamp }: Pick<FoundRun, 'records' | 'lastTimestamp'>, minLag = 0): number {
@@ -15,9 +16,14 @@ export function trustedTime(now: number, settings: Pick<CompactionSettings, 'tom
 }
 
 /**
- * The end of the **period**, half a lag long, that holds the time. Unripe runs are joined only within a period, or
- * merges could keep old records in a young run for ever. Shorter periods would break the bound on runs.
+ * The length of a **period**. Unripe runs are joined only within one, or merges could keep old records in a young run
+ * for ever. A record waits that much beyond `minLag`, so it fits into `maxLag` if it can. Each period costs a run and
+ * a rewrite of the stream, which is why equal lags do not make it zero.
  */
-export function periodEnd(time: number, minLag: number): number {
-  return Math.ceil(time / (minLag / 2)) * (minLag / 2);
+export function periodOf({ minLag = 0, maxLag = Infinity }: KeyCompaction = {}): number {
+  return Math.max(minLag / 16, Math.min(minLag / 2, maxLag - minLag));
+}
+
+export function periodEnd(time: number, length: number): number {
+  return Math.ceil(time / length) * length;
 }

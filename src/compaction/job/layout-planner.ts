@@ -6,7 +6,7 @@ import type { Job, JobStream } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
-import { periodEnd, ripeAt, trustedTime } from '../common/key-lag.ts';
+import { periodEnd, periodOf, ripeAt, trustedTime } from '../common/key-lag.ts';
 import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
@@ -101,9 +101,10 @@ function holdBack(
     if (isCompacted(parent)) continue;
     if (run.firstOffset >= heldFrom) period ??= 0;
     if (minLag !== undefined && ripeAt(run, minLag) > trustedTime(now, settings)) {
+      const length = periodOf(config.keyCompaction);
       // Stray timestamps must not make for more periods.
-      const time = Math.max(now - minLag, Math.min(run.lastTimestamp, now + minLag / 2));
-      period = Math.max(period ?? 0, periodEnd(time, minLag));
+      const time = Math.max(now - minLag, Math.min(run.lastTimestamp, now + length));
+      period = Math.max(period ?? 0, periodEnd(time, length));
     }
     if (period !== undefined) parent.period = period;
   }
@@ -118,7 +119,7 @@ function classify(
   const lastTimestamp = parents.reduce((latest, { run }) => Math.max(latest, run.lastTimestamp), 0);
   const bytes = parents.reduce((sum, { run }) => sum + run.byteLength, 0);
   const byRules = classOf(config, lastTimestamp, settings.expiryBucket);
-  const { removesRuns = false, compacted = false, separatesIdle = false, sweptTo } = needsOf(job);
+  const { removesRuns = false, compacted = false, separatesIdle = false, spills = true, sweptTo } = needsOf(job);
   const cleanBytes = parents.reduce((sum, parent) => sum + (isCompacted(parent) ? parent.run.byteLength : 0), 0);
   const isDue = cleanBytes > 0 && bytes - cleanBytes >= bytes * settings.dirtyRatio;
   // Its jobs are never put off, however much of others they copy.
@@ -133,10 +134,13 @@ function classify(
   const compacts = keyed && job.kind === 'keyCompaction';
   // Any job renews the commit time by which tombstones age, so it has to date them, and to drop the expired ones.
   const dates = keyed && parents.some(keepsTombstones);
+  // Thinning out new records alone would lose the oldest timestamp, from which `maxLag` counts. A full disk needs it.
+  const thins = config.keyCompaction?.maxLag === undefined || sweptTo !== undefined || !spills;
   let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
     const { run } = parent;
-    const takesPart = compacts && parent.period === undefined;
+    const mayDrop = thins || isCompacted(parent) || run.firstOffset <= beginning;
+    const takesPart = compacts && mayDrop && parent.period === undefined;
     // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
     const isUnbroken = takesPart && run.firstOffset <= beginning;
     beginning = isUnbroken ? Math.max(beginning, run.endOffset) : -1;

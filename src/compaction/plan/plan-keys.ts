@@ -8,7 +8,7 @@ import type { Sliced } from '../../base/slices.ts';
 import { deadlineOf, deadlineStart, keyDeadlineStart } from '../view/deadlines.ts';
 import { KeyJobs } from './key-jobs.ts';
 import { isCompacted, keepsTombstones } from '../common/generation.ts';
-import { periodEnd, trustedTime } from '../common/key-lag.ts';
+import { periodEnd, periodOf, trustedTime } from '../common/key-lag.ts';
 import { bytesOf, fittingPrefix, type PlacedPart, prefixOf, visitStreams } from './keyed-streams.ts';
 import { hasWaited, type Plan, type PlanContext } from './plan-groups.ts';
 import type { ObjectFacts } from '../view/view.ts';
@@ -111,7 +111,7 @@ function ripeStart(parts: readonly PlacedPart[]): number {
   const part = parts.find(hasNewRecords)?.part;
   if (part?.times?.minLag === undefined) return -Infinity;
   const { minLag, firstRipeAt } = part.times;
-  return Math.max(firstRipeAt, periodEnd(part.firstTimestamp, minLag) + minLag);
+  return periodEnd(firstRipeAt - minLag, periodOf(part.times)) + minLag;
 }
 
 /** When more of the stream can next be compacted by the passing of time alone. */

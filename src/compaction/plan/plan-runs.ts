@@ -27,7 +27,7 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
     if (runs > limits.stepRuns && runs <= limits.jobRuns && gain >= runs * GAIN_SHARE) return [mergeOf(inputs)];
   }
   const bound = runBound(view.streams, liveBytesOf(view.objects), limits);
-  if (liveRunsOf(ripe) <= bound) return [];
+  if (liveRunsOf(ripe) - heldRunsOf(ripe) <= bound) return [];
   const wanted = bound * GAIN_SHARE + runsBetween(small, context, ripeBy);
   const allowed = small.filter((object) => !areGenerationsGiven || mayMergeAgain(object, settings));
   // Runs of higher generations may lie between those of the inputs. The outputs then rise until they meet them.
@@ -50,8 +50,14 @@ function mergeOf(inputs: ObjectFacts[]): JobPlan {
 /** The least number of runs that a merge removes if no others lie between them. Each output may divide a stream. */
 function gainOf(inputs: readonly ObjectFacts[], { view, settings }: PlanContext): number {
   const compacted = liveRunsOf(inputs.filter(isCompacted));
-  const joined = Math.max(0, compacted - view.streams) + Math.max(0, liveRunsOf(inputs) - compacted - view.streams);
+  const others = liveRunsOf(inputs) - compacted - heldRunsOf(inputs);
+  const joined = Math.max(0, compacted - view.streams) + Math.max(0, others - view.streams);
   return joined - (2 * liveBytesOf(inputs)) / settings.targetBytes;
+}
+
+/** No merge joins these before they are ripe, so they come on top of the bound. */
+function heldRunsOf(objects: readonly ObjectFacts[]): number {
+  return objects.reduce((sum, object) => sum + (isCompacted(object) ? 0 : object.keyedParts.heldRuns), 0);
 }
 
 /**

@@ -57,6 +57,8 @@ export class StreamParts {
   earliestDue: number = Infinity;
   /** The shortest `maxLag` among the parts with records. */
   shortestLag: number = Infinity;
+  /** Runs of streams with a `minLag` that directly follow another: a job has kept their periods apart. */
+  heldRuns = 0;
   #rows: Float64Array = NO_ROWS;
   /** Only of the parts that have times, so that the others take no memory for them. `Infinity` stands for unset. */
   readonly #times = new NumberRows();
@@ -68,6 +70,8 @@ export class StreamParts {
     const isNew = this.length === 0 || this.streamIdAt(this.length - 1) !== run.streamId;
     if (isNew) this.#begin(run, deletionDeadline);
     const index = this.length - 1;
+    if (!isNew && times?.minLag !== undefined && run.firstOffset === this.#get(index, COLUMN.endOffset))
+      this.heldRuns += 1;
     const at = index * COLUMNS;
     this.#rows[at + COLUMN.endOffset] = Math.max(this.#get(index, COLUMN.endOffset), run.endOffset);
     this.#rows[at + COLUMN.bytes] = this.#get(index, COLUMN.bytes) + run.byteLength;
