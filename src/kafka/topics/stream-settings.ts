@@ -47,6 +47,21 @@ export function settingsOf(configs: Configs, storeRetention: number): Required<P
   };
 }
 
+/**
+ * As `settingsOf`, for a stream that has the times `before`. A `delete.retention.ms` equal to the store's is kept too
+ * where that needs no newer format, so that it holds when the store is opened with another.
+ */
+export function settingsToStore(
+  configs: Configs,
+  storeRetention: number,
+  before?: KeyCompaction,
+): ReturnType<typeof settingsOf> {
+  const settings = settingsOf(configs, storeRetention);
+  const isTimed = Object.keys(settings.keyCompaction).length > 0 || before?.tombstoneRetention === storeRetention;
+  if (!isTimed || settings.cleanup !== 'compact' || configs['delete.retention.ms'] === undefined) return settings;
+  return { ...settings, keyCompaction: { tombstoneRetention: storeRetention, ...settings.keyCompaction } };
+}
+
 /** Leaves out what the store does anyway: 0.3.0 accepts those values, and cannot open a store with any such time. */
 function timesOf(configs: Configs, storeRetention: number): KeyCompaction {
   const defaults = { minLag: 0, maxLag: Number.MAX_SAFE_INTEGER, tombstoneRetention: storeRetention };

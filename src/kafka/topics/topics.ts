@@ -17,7 +17,7 @@ import { ConfigTable } from './config-table.ts';
 import { Directory, headIdOf, type StoredTopic } from './directory.ts';
 import { checkTopicName, marked, markOf, partitionIndexOf, partitionName, PARTITIONS_MAX } from './layout.ts';
 import { PartitionStreams } from './partition-streams.ts';
-import { type Configs, configsInForce, type Setting, settingsOf } from './stream-settings.ts';
+import { type Configs, configsInForce, type Setting, settingsToStore } from './stream-settings.ts';
 import type { Topic, TopicLookup } from './topic.ts';
 
 /** How long an open partition of a shared store is used without asking whether another process has deleted it. */
@@ -121,7 +121,7 @@ export class Topics implements TopicLookup {
   async #create(name: string, partitions: number, configs: Configs): Promise<Topic> {
     const metadata = marked({}, { topic: name, partitions, configs, ...(partitions > 1 && { unsettled: [] }) });
     const { catalogue } = this.#context.store;
-    const settings = settingsOf(configs, catalogue.compaction.tombstoneRetention);
+    const settings = settingsToStore(configs, catalogue.compaction.tombstoneRetention);
     const head = await catalogue.create(name, { ...settings, metadata });
     if (head === undefined) throw topicExists(name);
     const topic = this.#directory.topicOf(head);
@@ -181,13 +181,14 @@ export class Topics implements TopicLookup {
     const { tombstoneRetention } = catalogue.compaction;
     const changed = await catalogue.change(head, (config) => {
       const configs = edit(configsInForce(mark.configs, config, tombstoneRetention));
-      const wanted = settingsOf(configs, tombstoneRetention);
+      const wanted = settingsToStore(configs, tombstoneRetention, config.keyCompaction);
       // Release 0.3.0 disregards a mark that names a setting it does not know.
       const isTimed = config.keyCompaction !== undefined || Object.keys(wanted.keyCompaction).length > 0;
       const passed = settings.filter((setting) => isTimed || setting !== 'keyCompaction');
       const unsettled = [...new Set([...(mark.unsettled ?? []), ...passed])];
       const metadata = marked(config, { topic: name, partitions, configs, ...(partitions > 1 && { unsettled }) });
-      return { ...wanted, metadata };
+      const { keyCompaction = null } = passed.includes('keyCompaction') ? wanted : config;
+      return { ...wanted, keyCompaction, metadata };
     });
     const topic = this.#directory.topicOf(changed);
     await this.#streams.settle(topic);

@@ -129,6 +129,21 @@ test('the guarantees of a compacted topic reach every partition, when it is crea
   assert.equal(second.config.keyCompaction, undefined);
 });
 
+test("a tombstone retention equal to the store's is kept beside a lag, and other edits leave the times alone", async (t) => {
+  const { create, edit, store } = await start(t);
+  const tombstoneRetention = 86_400_000;
+  const declared = { 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '5', 'delete.retention.ms': '86400000' };
+  expectCodes(await create([{ configs: entries(declared) }]), 'NONE');
+  const stream = await store.stream('x');
+  const seen = [stream.config.keyCompaction];
+  expectCodes(await edit(entries({ 'min.compaction.lag.ms': '0' })), 'NONE');
+  seen.push(stream.config.keyCompaction);
+  await stream.configure({ cleanup: 'delete', keyCompaction: { minLag: 9 } });
+  expectCodes(await edit(entries({ 'segment.ms': '100' })), 'NONE');
+  seen.push(stream.config.keyCompaction);
+  assert.deepEqual(seen, [{ minLag: 5, tombstoneRetention }, { tombstoneRetention }, { minLag: 9 }]);
+});
+
 test('declarations that 0.3.0 accepted store nothing that it does not know', async (t) => {
   const { create, edit, store } = await start(t);
   const [{ configs }] = await create([{ numPartitions: 2, configs: entries({ 'cleanup.policy': 'compact' }) }]);
