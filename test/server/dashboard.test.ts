@@ -273,7 +273,7 @@ suite('dashboard', { skip: reason }, () => {
     assert.deepEqual(errors, []);
   });
 
-  test('shows headers and metadata as text, and says when headers are cut', async (t) => {
+  test('shows headers, metadata and compaction times as text, and says when headers are cut', async (t) => {
     const client = await filled(t);
     const { page, errors } = await openPage(t, `${client.server.url}/#/streams/orders`);
     await page.waitForSelector('#records tr');
@@ -285,8 +285,9 @@ suite('dashboard', { skip: reason }, () => {
     const orders = await client.store.stream('orders');
     assert.deepEqual(JSON.parse(await textOf(page, '#metadata')), (await orders.info()).metadata);
     assert.equal(await page.locator('main img, main script').count(), 0);
-    await orders.configure({ metadata: null });
+    await orders.configure({ metadata: null, keyCompaction: { minLag: 60_000, tombstoneRetention: 0 } });
     await page.waitForSelector('#metadata-panel', { state: 'hidden' });
+    assert.match(await textOf(page, '#about'), /Min compaction lag\s*1 min\s*Tombstone retention\s*0 ms/i);
     assert.deepEqual(errors, []);
   });
 

@@ -155,12 +155,17 @@ export class StreamView {
 }
 
 function drawAbout(info) {
-  const { compression, cleanup, retention, deletionDeadline } = info.config;
+  const { compression, cleanup, retention, deletionDeadline, keyCompaction = {} } = info.config;
   const { maxBytes, maxAge, deleteWhenEmpty } = retention;
   const limits = [
     ...(maxBytes === undefined ? [] : [bytes(maxBytes)]),
     ...(maxAge === undefined ? [] : [span(maxAge)]),
     ...(deleteWhenEmpty ? ['deleted when empty'] : []),
+  ];
+  const times = [
+    ['Min compaction lag', keyCompaction.minLag],
+    ['Max compaction lag', keyCompaction.maxLag],
+    ['Tombstone retention', keyCompaction.tombstoneRetention],
   ];
   setPairs(byId('about'), [
     ['Records', count(info.records)],
@@ -169,6 +174,7 @@ function drawAbout(info) {
     ['Stored', `${bytes(info.storedBytes)} in ${plural(info.segments, 'segment')}`],
     ['Tracking', bytes(info.trackingBytes)],
     ['Cleanup', cleanup === 'compact' ? 'latest record of each key' : 'by retention'],
+    ...times.flatMap(([label, value]) => (value === undefined ? [] : [[label, span(value)]])),
     ['Retention', limits.length === 0 ? 'unlimited' : limits.join(', ')],
     ['Compression', compression],
     ...(deletionDeadline === undefined ? [] : [['Deletion deadline', span(deletionDeadline)]]),
