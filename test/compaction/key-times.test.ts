@@ -70,7 +70,7 @@ for (const takesStreamRanges of [true, false]) {
 test("another stream's job does not put off the maxLag of a key that keeps changing", async () => {
   const world = await World.open();
   const ids = [await table(world, { maxLag: HOUR }), await table(world, { maxLag: 1 }, 'other')] as const;
-  const agent = world.agent();
+  const agent = world.agent({ dirtyRatio: 0.9 });
   for (let round = 0; round < 3; round += 1) {
     await world.append(...ids.map((streamId) => ({ streamId, records: keyed(1, 1) })));
     if (round === 0) await agent.compact({ force: true });

@@ -129,7 +129,7 @@ test('the guarantees of a compacted topic reach every partition, when it is crea
   assert.equal(second.config.keyCompaction, undefined);
 });
 
-test("a tombstone retention equal to the store's is kept beside a lag, and other edits leave the times alone", async (t) => {
+test("a tombstone retention equal to the store's is kept beside a lag, and other edits keep the times", async (t) => {
   const { create, edit, store } = await start(t);
   const tombstoneRetention = 86_400_000;
   const declared = { 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '5', 'delete.retention.ms': '86400000' };
