@@ -26,7 +26,10 @@ export interface WatcherParts {
   readonly hasUnflushed?: (streamId: number) => boolean;
 }
 
-export type Watched = Pick<Watch, 'streamId' | 'seen' | 'tell' | 'doubt'>;
+export interface Watched extends Pick<Watch, 'streamId' | 'seen' | 'tell' | 'doubt'> {
+  /** A look has met an outage. Followers sleep through it. */
+  interrupt?(): void;
+}
 
 /** Followers that have seen the same of a stream. */
 interface Group {
@@ -82,8 +85,10 @@ export class Watcher {
       await this.#ask(groups);
       this.#failures = 0;
     } catch (error) {
-      if (isOutage(error)) await this.#parts.outages.pause(error, this.#failures++);
-      else for (const watch of this.#watches) watch.doubt();
+      if (isOutage(error)) {
+        for (const watch of this.#watches) watch.interrupt?.();
+        await this.#parts.outages.pause(error, this.#failures++);
+      } else for (const watch of this.#watches) watch.doubt();
     } finally {
       this.#isLooking = false;
     }

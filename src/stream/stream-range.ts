@@ -42,7 +42,7 @@ export async function rangeOf(stream: Stream, position: number = 0): Promise<Str
 export class RangeWatch extends Follower implements Watched {
   readonly streamId: number;
   seen: Sighting | undefined;
-  readonly #stream: Stream;
+  readonly stream: Stream;
   readonly #context: StreamContext;
   readonly #changed: () => void;
   readonly #unfollow: () => void;
@@ -52,7 +52,7 @@ export class RangeWatch extends Follower implements Watched {
   constructor(stream: Stream, changed: () => void) {
     super();
     this.streamId = stream.streamId;
-    this.#stream = stream;
+    this.stream = stream;
     this.#context = stream.readParts().context;
     this.#changed = changed;
     this.#unfollow = this.#context.follow(this.streamId, this);
@@ -70,7 +70,7 @@ export class RangeWatch extends Follower implements Watched {
   async range(position: number): Promise<StreamRange> {
     const { watcher, removals } = this.#context;
     const { own } = removals;
-    const range = await rangeOf(this.#stream, position);
+    const range = await rangeOf(this.stream, position);
     this.seen = watcher && sightingOf({ streamId: this.streamId, fromOffset: position }, range.stored, own);
     return range;
   }

@@ -94,10 +94,16 @@ export class Interests {
     this.hasLongName = false;
   }
 
-  /** Those that a fetch has to look at. */
-  unsettled(): Interest[] {
+  /**
+   * Those that a fetch has to look at, from the one with the key `first` on. The new order stays: served partitions go
+   * to the back, so one that remained in front of `first` would never get its turn.
+   */
+  unsettled(first: string | undefined): Iterable<Interest> {
     for (const interest of this.active) if (interest.isQuiet) this.active.delete(interest);
-    return [...this.active];
+    const interests = [...this.active];
+    const start = interests.findIndex(({ watched }) => watched.key === first);
+    for (const interest of interests.slice(0, Math.max(0, start))) this.#moveToBack(interest);
+    return this.active;
   }
 
   /** Of a partition that is named twice, the last entry counts. */
@@ -136,6 +142,10 @@ export class Interests {
     interest.offset = fetchOffset;
     interest.leaderEpoch = currentLeaderEpoch;
     // As in Kafka, a partition that was served goes to the back.
+    this.#moveToBack(interest);
+  }
+
+  #moveToBack(interest: Interest): void {
     this.active.delete(interest);
     this.active.add(interest);
   }

@@ -39,10 +39,7 @@ export class LongPoll {
   /** Resolves when it is time to answer. The partition with the key `first` is served first. */
   async run(maxWait: number, first: string | undefined): Promise<void> {
     const { clock, ending } = this.#parts;
-    const unsettled = this.#interests.unsettled();
-    const start = unsettled.findIndex(({ watched }) => watched.key === first);
-    if (start > 0) for (const interest of unsettled.slice(start)) this.#changed.add(interest);
-    for (const interest of unsettled) this.#changed.add(interest);
+    for (const interest of this.#interests.unsettled(first)) this.#changed.add(interest);
     this.#interests.onChanged = (interest) => {
       this.#changed.add(interest);
       this.#progressed();

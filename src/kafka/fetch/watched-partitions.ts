@@ -1,6 +1,7 @@
 /** The partitions that consumers fetch. Each has one watch, however many consumers and requests name it. */
 import type { Clock } from '../../base/clock.ts';
 import { RangeWatch, type StreamRange } from '../../stream/stream-range.ts';
+import type { Stream } from '../../stream/stream.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { type LedPartition, NO_EPOCH, type OpenPartition, partitionsOf } from './leader.ts';
 
@@ -24,11 +25,46 @@ interface Lookup {
   readonly found: Promise<FoundPartition>;
 }
 
+type KnownRange = Pick<StreamRange, 'firstOffset' | 'durableOffset' | 'epoch'>;
+
+/** Calls `lost` instead of `changed` when the stream may be deleted or out of reach. */
+class PartitionWatch extends RangeWatch {
+  readonly #lost: () => void;
+
+  constructor(stream: Stream, changed: () => void, lost: () => void) {
+    super(stream, () => (isReadable(stream) ? changed() : lost()));
+    this.#lost = lost;
+  }
+
+  override doubt(): void {
+    this.#lost();
+  }
+
+  interrupt(): void {
+    this.#lost();
+  }
+}
+
+function isReadable(stream: Stream): boolean {
+  try {
+    stream.readParts();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 export class WatchedPartition {
   readonly key: string;
   readonly subscribers: Set<Subscriber> = new Set();
+  /** Partition 0, unless this is it. The topic ends with that stream, so it is watched even if nobody fetches it. */
+  readonly head: WatchedPartition | undefined;
+  /** Those whose `head` this is. */
+  readonly dependents: Set<WatchedPartition> = new Set();
+  /** As the last lookup found it. Absent once the watch has lost its stream. */
+  #topicId: string | undefined;
   /** Absent from a change until the next lookup has answered. */
-  known: Pick<StreamRange, 'firstOffset' | 'durableOffset' | 'epoch'> | undefined;
+  #known: KnownRange | undefined;
   readonly #open: () => Promise<LedPartition>;
   readonly #clock: Clock;
   #watch: RangeWatch | undefined;
@@ -36,10 +72,20 @@ export class WatchedPartition {
   /** Under way, and begun after the last change. */
   #lookup: Lookup | undefined;
 
-  constructor(key: string, open: () => Promise<LedPartition>, clock: Clock) {
+  constructor(key: string, head: WatchedPartition | undefined, open: () => Promise<LedPartition>, clock: Clock) {
+    this.head = head;
     this.key = key;
     this.#open = open;
     this.#clock = clock;
+  }
+
+  /** The range, if it holds until the subscribers are told otherwise. */
+  get known(): KnownRange | undefined {
+    return this.#isTopicWatched ? this.#known : undefined;
+  }
+
+  get isUsed(): boolean {
+    return this.subscribers.size + this.dependents.size > 0;
   }
 
   get removals(): number {
@@ -60,37 +106,55 @@ export class WatchedPartition {
     this.#watch = undefined;
   }
 
+  get #isTopicWatched(): boolean {
+    return this.head === undefined || this.head.#topicId === this.#topicId;
+  }
+
   async #find(position: number): Promise<FoundPartition> {
+    const changes = this.#changes;
     try {
       const { topic, stream } = await this.#open();
-      if (this.#watch !== undefined && this.#watch.streamId !== stream.streamId) {
+      // Not by id: after a deletion that failed, the same stream has a new handle, and the old one stays unusable.
+      if (this.#watch !== undefined && this.#watch.stream !== stream) {
         this.close();
-        this.#changed();
+        this.#lost();
       }
-      const watch = (this.#watch ??= new RangeWatch(stream, () => this.#changed()));
+      const watch = (this.#watch ??= new PartitionWatch(
+        stream,
+        () => this.#changed(),
+        () => this.#lost(),
+      ));
       const { removals } = watch;
-      const changes = this.#changes;
       const range = await watch.range(position);
       this.#learn(range, changes === this.#changes);
+      this.#topicId = topic.id;
+      // Trouble with partition 0 must not hold up this one. Until it is watched, every fetch looks again.
+      if (!this.#isTopicWatched) this.head?.find(0).catch(() => undefined);
       return { topic, stream, range, removals };
     } finally {
       this.#lookup = undefined;
-      if (this.subscribers.size === 0) this.close();
+      if (!this.isUsed) this.close();
     }
   }
 
   #learn({ firstOffset, durableOffset, epoch }: StreamRange, isCurrent: boolean): void {
     const range = { firstOffset, durableOffset, epoch };
-    const known = this.known ?? range;
+    const known = this.#known ?? range;
     // The watch does not report what a lookup has seen first, such as a commit of another process.
     if (known.firstOffset !== firstOffset || known.durableOffset !== durableOffset || known.epoch !== epoch) {
       this.#changed();
-    } else if (isCurrent) this.known = range;
+    } else if (isCurrent) this.#known = range;
+  }
+
+  #lost(): void {
+    this.#topicId = undefined;
+    this.#changed();
+    for (const dependent of this.dependents) dependent.#changed();
   }
 
   #changed(): void {
     this.#changes += 1;
-    this.known = undefined;
+    this.#known = undefined;
     this.#lookup = undefined;
     for (const subscriber of this.subscribers) subscriber.changed();
   }
@@ -109,22 +173,37 @@ export class WatchedPartitions {
   }
 
   subscribe(nameOrId: string, isId: boolean, index: number, subscriber: Subscriber): WatchedPartition {
-    const topicKey = `${isId ? 'topic id' : 'topic name'} ${nameOrId}`;
-    const key = `${index} of ${topicKey}`;
-    let partition = this.#partitions.get(key);
-    if (partition === undefined) {
-      partition = new WatchedPartition(key, () => this.#opener(topicKey, nameOrId, isId)(index, NO_EPOCH), this.#clock);
-      this.#partitions.set(key, partition);
-    }
+    const partition = this.#partition(nameOrId, isId, index);
     partition.subscribers.add(subscriber);
     return partition;
   }
 
   unsubscribe(partition: WatchedPartition, subscriber: Subscriber): void {
     partition.subscribers.delete(subscriber);
-    if (partition.subscribers.size > 0) return;
+    this.#release(partition);
+  }
+
+  #partition(nameOrId: string, isId: boolean, index: number): WatchedPartition {
+    const topicKey = `${isId ? 'topic id' : 'topic name'} ${nameOrId}`;
+    const key = `${index} of ${topicKey}`;
+    let partition = this.#partitions.get(key);
+    if (partition === undefined) {
+      const head = index === 0 ? undefined : this.#partition(nameOrId, isId, 0);
+      const open = (): Promise<LedPartition> => this.#opener(topicKey, nameOrId, isId)(index, NO_EPOCH);
+      partition = new WatchedPartition(key, head, open, this.#clock);
+      head?.dependents.add(partition);
+      this.#partitions.set(key, partition);
+    }
+    return partition;
+  }
+
+  #release(partition: WatchedPartition): void {
+    if (partition.isUsed) return;
     this.#partitions.delete(partition.key);
     partition.close();
+    if (partition.head === undefined) return;
+    partition.head.dependents.delete(partition);
+    this.#release(partition.head);
   }
 
   #opener(topicKey: string, nameOrId: string, isId: boolean): OpenPartition {

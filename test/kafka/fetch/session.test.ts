@@ -118,6 +118,19 @@ test('partitions that a full response leaves out get their turn without being na
   assert.deepEqual(served, ['b', 'c', 'a']);
 });
 
+test('a partition that gets a record while others have a backlog is served within one round', async (t) => {
+  const world = await openWorld(t);
+  const late = await world.store.stream('late');
+  for (const name of ['a', 'b']) await world.filled(name, 10, 1);
+  const offsets = { late: 0, a: 0, b: 0 };
+  for (let turn = 0; turn < 4; turn += 1) {
+    const answers = await world.client.fetch(offsets, { maxBytes: 1 });
+    for (const name of ['late', 'a', 'b'] as const) offsets[name] += answers[name].offsets.length;
+    if (turn === 0) await late.append('x');
+  }
+  assert.deepEqual(offsets, { late: 1, a: 2, b: 1 });
+});
+
 test('after any changes, a kept connection knows what a new one is told', async (t) => {
   const world = await openWorld(t);
   const random = new SeededRandom(227);

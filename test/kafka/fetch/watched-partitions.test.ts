@@ -4,6 +4,8 @@ import { Signal } from '../../../src/base/signal.ts';
 import { systemTimers } from '../../../src/base/timers.ts';
 import { CODES } from '../../../src/kafka/errors.ts';
 import { SLOW_AFTER } from '../../../src/kafka/fetch/partition-fetch.ts';
+import { LOOKUP_LIFETIME } from '../../../src/kafka/topics/directory.ts';
+import { Followers } from '../../../src/read/followers.ts';
 import { Watcher } from '../../../src/read/watcher.ts';
 import { RangeWatch } from '../../../src/stream/stream-range.ts';
 import { until } from '../../support/child-processes.ts';
@@ -13,11 +15,11 @@ import { numbered, openStore } from '../../support/test-store.ts';
 import { Client, isWaiting, LONG, openWorld } from './world.ts';
 
 async function sharedWorld(t: TestContext) {
-  const { options } = await sharedStores();
+  const { options, service } = await sharedStores();
   const world = await openWorld(t, {}, options);
   const other = await openStore(t, { ...options, objects: steered(world.bucket.root) });
   t.after(systemTimers.hold());
-  return { world, stream: await other.stream('a') };
+  return { world, other, service, stream: await other.stream('a') };
 }
 
 test('on a shared store, waiting consumers share one lookup and one read', async (t) => {
@@ -73,6 +75,64 @@ test('a shared read outlives the consumer that began it', async (t) => {
   world.bucket.beforeRead = () => undefined;
   answer.notify();
   assert.deepEqual([(await staying).a.offsets, world.errors], [[0, 1], []]);
+});
+
+test('a consumer at the end is told of an outage, and goes on after it', async (t) => {
+  const { world, service, stream } = await sharedWorld(t);
+  await world.client.fetch({ a: 0 });
+  // As with PostgreSQL, refreshing does not fail, so nothing wakes all followers.
+  t.mock.method(Followers.prototype, 'wakeAll', () => undefined);
+  service.setRates({ unavailable: 1 });
+  await until('the error', async () => (await world.client.fetch({ a: 0 })).a.errorCode === CODES.KAFKA_STORAGE_ERROR);
+  service.setRates({});
+  const waiting = world.client.fetch({ a: 0 }, LONG);
+  await stream.append('x');
+  assert.deepEqual((await waiting).a.values, ['x']);
+});
+
+test('a partition can still be fetched after its deletion has failed', async (t) => {
+  const { world, service } = await sharedWorld(t);
+  await world.client.fetch({ a: 0 });
+  const stream = await world.store.stream('a');
+  const markDeleted = stream.markDeleted.bind(stream);
+  t.mock.method(stream, 'markDeleted', () => {
+    markDeleted();
+    service.setRates({ unavailable: 1 });
+  });
+  await assert.rejects(world.store.deleteStream('a'));
+  service.setRates({});
+  await world.filled('a', 1);
+  assert.deepEqual((await world.client.fetch({ a: 0 })).a.offsets, [0]);
+});
+
+test('a quiet partition is woken by the deletion of partition 0, but not by its records', async (t) => {
+  const world = await openWorld(t);
+  await world.topics.create('b', 2);
+  const added = t.mock.method(Followers.prototype, 'add').mock;
+  const waiting = world.client.fetch({ b: 0 }, { ...LONG, partition: 1 });
+  assert.ok(await isWaiting(waiting));
+  const lookups = t.mock.method(RangeWatch.prototype, 'range').mock;
+  await world.filled('b', 1);
+  assert.deepEqual([await isWaiting(waiting), lookups.callCount()], [true, 0]);
+  await world.store.deleteStream('b');
+  assert.equal(await isWaiting(waiting), false);
+  assert.equal((await waiting).b.errorCode, CODES.UNKNOWN_TOPIC_OR_PARTITION);
+  world.client.ending.abort();
+  assert.equal((added.calls[0]!.this as Followers).size, 0);
+});
+
+test('a quiet partition needs no lookup until another process deletes partition 0', async (t) => {
+  const { world, other } = await sharedWorld(t);
+  await world.topics.create('b', 2);
+  const code = async (): Promise<number> => (await world.client.fetch({ b: 0 }, { partition: 1 })).b.errorCode;
+  const lookups = t.mock.method(RangeWatch.prototype, 'range').mock;
+  await until('the partition is quiet', async () => {
+    lookups.resetCalls();
+    return (await code()) === CODES.NONE && lookups.callCount() === 0;
+  });
+  await other.deleteStream('b');
+  world.time.advance(LOOKUP_LIFETIME);
+  await until('the topic is gone', async () => (await code()) === CODES.UNKNOWN_TOPIC_OR_PARTITION);
 });
 
 test('a quiet partition still checks the leader epoch', async (t) => {
