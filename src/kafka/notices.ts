@@ -39,7 +39,7 @@ export function noteMessageLimit(
   if (!isNews(settings, isOwn ? `${name} ${maxMessageBytes}` : 'default limit')) return;
   const message =
     `the Kafka topic ${name} allows messages of ${maxMessageBytes} bytes${isOwn ? '' : " by the listener's default"}, ` +
-    `but the store refuses records of more than ${maxRecordBytes} bytes: lower max.message.bytes, or open the store ` +
-    'with a higher maxRecordBytes and slots that hold it';
+    `but the store refuses records of more than ${maxRecordBytes} bytes: lower max.message.bytes, or serve the store ` +
+    'from a program that opens it with a higher maxRecordBytes';
   settings.onError(new MillraceError('ERR_MILLRACE_RECORD_TOO_LARGE', message));
 }

@@ -36,8 +36,9 @@ suite('serve --kafka', () => {
     const { url, kafka, kafkaExtra } = JSON.parse(line) as { url: string; kafka: string; kafkaExtra: string[] };
     const told: string[] = [];
     for (const address of [kafka, ...kafkaExtra]) {
-      const [{ host, port }] = (await (await rawClient(t, address)).call('Metadata', 1)).brokers;
-      told.push(`${host}:${port}`);
+      const client = await rawClient(t, address);
+      const { brokers } = await client.call<{ brokers: { host: string; port: number }[] }>('Metadata', 1);
+      told.push(...brokers.map(({ host, port }) => `${host}:${port}`));
     }
     assert.deepEqual(told, [kafka, kafkaExtra[0], 'localhost:7']);
     assert.equal((await fetch(`${url}/v1/streams`)).status, 401);

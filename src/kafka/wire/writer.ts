@@ -30,7 +30,10 @@ export class WireWriter {
 
   /** A string of `bytes` bytes, or its start if it is very long. */
   text(value: string, bytes: number): void {
-    if (bytes > PAGE_BYTES / 4) return this.raw(Buffer.from(value).subarray(0, bytes));
+    if (bytes > PAGE_BYTES / 4) {
+      this.raw(Buffer.from(value).subarray(0, bytes));
+      return;
+    }
     const at = this.reserve(bytes);
     this.#page.write(value, at, bytes);
   }

@@ -125,7 +125,7 @@ test('a partition that gets a record while others have a backlog is served withi
   const offsets = { late: 0, a: 0, b: 0 };
   for (let turn = 0; turn < 4; turn += 1) {
     const answers = await world.client.fetch(offsets, { maxBytes: 1 });
-    for (const name of ['late', 'a', 'b'] as const) offsets[name] += answers[name].offsets.length;
+    for (const name of ['late', 'a', 'b'] as const) offsets[name] += Number(answers[name].offsets.length);
     if (turn === 0) await late.append('x');
   }
   assert.deepEqual(offsets, { late: 1, a: 2, b: 1 });
