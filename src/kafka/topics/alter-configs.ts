@@ -79,8 +79,7 @@ async function alter(resource: Alteration, mode: Mode, validateOnly: boolean, pa
   const edit = (configs: Configs): Map<string, string> => edited(mode === 'edit' ? configs : {}, edits, definitionOf);
   if (isBroker) return alterBroker(scopeOf(resourceName), edit, validateOnly, parts);
   const checked = (configs: Configs): Configs => topics.configTable.checked(edit(configs));
-  checked((await topics.require(resourceName)).configs);
-  if (!validateOnly) await topics.configure(resourceName, checked, mode === 'edit' ? settingsBehind(names) : SETTINGS);
+  await topics.configure(resourceName, checked, mode === 'edit' ? settingsBehind(names) : SETTINGS, validateOnly);
 }
 
 function edited(

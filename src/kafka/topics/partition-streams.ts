@@ -1,7 +1,7 @@
 /** Brings the streams of a topic's other partitions into line with partition 0. Every step can be repeated. */
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { Store } from '../../store/store.ts';
-import type { StreamOptions } from '../../stream/stream-options.ts';
+import { configOf, type StreamOptions } from '../../stream/stream-options.ts';
 import { KafkaError } from '../errors.ts';
 import type { StoredTopic } from './directory.ts';
 import { type Mark, marked, markOf, partitionName } from './layout.ts';
@@ -37,6 +37,11 @@ export class PartitionStreams {
       }
       if (!validateOnly) await this.#store.catalogue.deleteExactly(stream);
     });
+  }
+
+  /** Throws if a partition would refuse the settings, beside those that the application has given it. */
+  check(topic: StoredTopic, settings: StreamOptions): Promise<void> {
+    return this.#each(topic.name, 0, topic.partitionCount, (_, stream) => configOf(settings, stream?.config));
   }
 
   /** Makes the partitions `from` to `to - 1` exist, with the topic's mark and these settings. */
@@ -106,7 +111,7 @@ export class PartitionStreams {
     topic: string,
     from: number,
     to: number,
-    action: (name: string, stream: StreamDescription | undefined) => Promise<unknown>,
+    action: (name: string, stream: StreamDescription | undefined) => unknown,
   ): Promise<void> {
     for (let first = from; first < to; first += STEP_PARTITIONS) {
       this.checkRunning();

@@ -152,10 +152,21 @@ export class Topics implements TopicLookup {
   }
 
   /** `edit` returns checked configs. Of the streams' settings, only those named are passed on to all partitions. */
-  configure(name: string, edit: (configs: Configs) => Configs, settings: readonly Setting[]): Promise<void> {
+  configure(
+    name: string,
+    edit: (configs: Configs) => Configs,
+    settings: readonly Setting[],
+    validateOnly = false,
+  ): Promise<void> {
     return this.#change(name, async () => {
       const topic = await this.require(name);
-      await this.#rewrite(topic, topic.partitionCount, edit, settings);
+      const { keyCompaction } = settingsToStore(
+        edit(topic.configs),
+        this.#context.store.catalogue.compaction.tombstoneRetention,
+      );
+      if (keyCompaction.minLag !== undefined && settings.includes('keyCompaction'))
+        await this.#streams.check(topic, { keyCompaction });
+      if (!validateOnly) await this.#rewrite(topic, topic.partitionCount, edit, settings);
     });
   }
 

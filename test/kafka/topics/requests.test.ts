@@ -144,6 +144,16 @@ test("a tombstone retention equal to the store's is kept beside a lag, and other
   assert.deepEqual(seen, [{ minLag: 5, tombstoneRetention }, { tombstoneRetention }, { minLag: 9 }]);
 });
 
+test('a minimum lag that one partition cannot take changes none', async (t) => {
+  const { create, edit, store } = await start(t);
+  expectCodes(await create([{ numPartitions: 3, configs: entries({ 'cleanup.policy': 'compact' }) }]), 'NONE');
+  await (await store.stream('x@2')).configure({ deletionDeadline: 3_600_000 });
+  const before = await store.streams();
+  expectCodes(await edit(entries({ 'min.compaction.lag.ms': '5' })), 'POLICY_VIOLATION');
+  assert.deepEqual(await store.streams(), before);
+  expectCodes(await edit(entries({ 'max.compaction.lag.ms': '5' })), 'NONE');
+});
+
 test('declarations that 0.3.0 accepted store nothing that it does not know', async (t) => {
   const { create, edit, store } = await start(t);
   const [{ configs }] = await create([{ numPartitions: 2, configs: entries({ 'cleanup.policy': 'compact' }) }]);
