@@ -87,7 +87,7 @@ function accessOf(stream: Stream): StreamAccess {
       return stream.config;
     },
     info: () => stream.info(),
-    offsets: () => stream.offsets(),
+    offsets: () => stream.lags(),
     trim: (before) => stream.trim(before),
     configure: (options) => stream.configure(options),
     appendOrThrow: (records, splits) => stream.appendOrThrow(records, splits),

@@ -24,6 +24,7 @@ import { SegmentReader } from '../segment/reader.ts';
 import { readRange, type SegmentSource } from '../segment/source.ts';
 import { BatchCache } from './batch-cache.ts';
 import { Prefetch, RunFetches, type WantedRecords, WINDOW_BYTES } from './prefetch.ts';
+import { RunCounts } from './run-counts.ts';
 import { lru } from '../base/lru.ts';
 
 /** A run up to this size is read whole rather than through its segment's footer. */
@@ -69,6 +70,9 @@ interface ObjectsPlace {
 }
 
 export class SegmentAccess {
+  readonly counts: RunCounts = new RunCounts((run, from, to) =>
+    this.scan(run, from, { to, memory: new BatchMemory() }),
+  );
   readonly #objects: ObjectStore;
   readonly #storeId: Uint8Array;
   readonly #blocks: CachingObjectStore | undefined;
@@ -86,8 +90,6 @@ export class SegmentAccess {
   readonly #keyHashes = lru<string, bigint>(NAMED_OBJECTS_MAX);
   /** Batches on their way: those who miss the same one wait together. */
   readonly #loading = new Map<number, Promise<RecordBatch>>();
-  /** The last answer of `countBelow`: it stays the same until the log start moves. */
-  #counted: { readonly name: string; readonly records: number } | undefined;
 
   constructor(objects: ObjectStore, storeId: Uint8Array, cacheBytes: number, place: ObjectsPlace = {}) {
     this.#objects = objects;
@@ -279,18 +281,6 @@ export class SegmentAccess {
     if (index === undefined) return undefined;
     const first = reader.footer.chunkFirstOffset(index);
     return entry.relative ? run.firstOffset + first : first;
-  }
-
-  /** Records of the run below `offset`: for runs in which not every offset has one. Reads them all. */
-  async countBelow(run: FoundRun, offset: number): Promise<number> {
-    const name = `${run.objectKey}:${run.byteOffset}:${offset}`;
-    if (this.#counted?.name === name) return this.#counted.records;
-    let records = 0;
-    const memory = new BatchMemory();
-    for await (const batch of this.scan({ ...run, endOffset: offset }, run.firstOffset, { memory }))
-      records += batch.length;
-    this.#counted = { name, records };
-    return records;
   }
 
   /** Without `keep`, a footer that is not in the cache does not enter it. */

@@ -2,11 +2,12 @@
  * What a stream holds, counted exactly at any moment: in segments, in the ring, and minus what a truncation has voided.
  */
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import { type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
+import { ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
+import { isDense } from './run-counts.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
 const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
@@ -154,12 +155,12 @@ async function excessOf(
   const [first] = firstOffset === 0 ? [] : (await coordinator.findRuns(streamId, firstOffset, ONE_RUN)).runs;
   const isCut = first !== undefined && first.firstOffset < firstOffset && !isDense(first);
   if (firstOffset === 0 && voidFrom >= nextOffset) return excess;
-  if (isCut) excess.records += await segments.countBelow(first, firstOffset);
+  if (isCut) excess.records += await segments.counts.below(first, firstOffset);
   for (let offset = voidFrom; offset < nextOffset;) {
     const { runs } = await coordinator.findRuns(streamId, offset, RUNS_AT_ONCE);
     for (const run of runs) {
       const from = Math.max(voidFrom, run.firstOffset);
-      excess.records += isDense(run) ? run.endOffset - from : run.records - (await segments.countBelow(run, from));
+      excess.records += isDense(run) ? run.endOffset - from : run.records - (await segments.counts.below(run, from));
       if (from === Math.max(run.firstOffset, firstOffset)) excess.userBytes += run.userBytes;
       offset = run.endOffset;
     }
@@ -170,9 +171,4 @@ async function excessOf(
     (name) => after[name] === totals[name],
   );
   return isSame ? excess : undefined;
-}
-
-/** Whether every offset of the run has a record. */
-function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean {
-  return records === nextOffset - firstOffset;
 }

@@ -5,7 +5,7 @@ import { selectStreams } from '../coordinator/select-streams.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { definitionOf, isIndexName } from '../record/feed-definition.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
-import { lagToNewestRecord } from '../stream/consumer-lag.ts';
+import { lagsIn } from '../stream/consumer-lag.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { type ConsumerOffset, lagsOf, trackedOffsets } from '../tracking/consumers.ts';
 import { StreamTracker } from '../tracking/tracker.ts';
@@ -77,7 +77,7 @@ async function consumersOf(
   stream: StreamDescription,
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
-  return lagToNewestRecord(context, stream, external.added(stream.streamId, lagsOf(tracked), tracked));
+  return lagsIn('records', context, stream, external.added(stream.streamId, lagsOf(tracked), tracked));
 }
 
 async function feedConsumersOf(feeds: OpenFeeds, index: StreamDescription): Promise<ConsumerOffset[]> {

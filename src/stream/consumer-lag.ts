@@ -1,25 +1,45 @@
-/** Lag up to the newest record that exists: key compaction may have removed those at the end of a stream. */
+/** Takes out of consumers' lags what key compaction has removed. */
+import { READ_COST } from '../base/loop-share.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { CursorTarget } from '../read/batch-cursor.ts';
 import { Halt } from '../read/halt.ts';
+import { withoutLosing } from '../read/lost-objects.ts';
+import { isDense } from '../read/run-counts.ts';
+import type { StreamDescription } from '../record/stream-config.ts';
 import { type ConsumerOffset, lagOf } from '../tracking/consumers.ts';
 import type { StreamContext } from './context.ts';
 import { newestRecord } from './newest-record.ts';
 
-/** `consumers` have their lag counted to the end of the stream, which stays where the last records cannot be read. */
-export async function lagToNewestRecord(
+const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
+
+/** The offsets up to the newest record, or the records that can still be read. */
+export type LagUnit = 'offsets' | 'records';
+
+/** `consumers` have their lag in offsets to the end of the stream, which stays where a segment is unreadable. */
+export async function lagsIn(
+  unit: LagUnit,
   context: StreamContext,
-  target: CursorTarget,
+  stream: StreamDescription,
   consumers: ConsumerOffset[],
 ): Promise<ConsumerOffset[]> {
   const behind = consumers.find(({ lag }) => lag > 0);
   if (behind === undefined) return consumers;
+  const { coordinator } = context;
   try {
-    const { firstOffset, epoch } = await context.coordinator.findRuns(target.streamId, 0, ONE_RUN);
-    const next = Math.max(behind.offset + 1, firstOffset) + behind.lag;
+    const { firstOffset, epoch, runs } = await coordinator.findRuns(stream.streamId, 0, ONE_RUN);
+    const startOf = ({ offset }: ConsumerOffset): number => Math.max(offset + 1, firstOffset);
+    const next = startOf(behind) + behind.lag;
+    // Other streams must not pay for a walk over their runs. One that was compacted earlier begins with gaps.
+    if (unit === 'records' && (stream.config.cleanup === 'compact' || !runs.every(isDense))) {
+      const starts = consumers.map(startOf);
+      const gaps = await withoutLosing(coordinator, () => gapsFrom(context, stream.streamId, starts, next));
+      return consumers.map((consumer) => ({
+        ...consumer,
+        lag: Math.max(0, consumer.lag - (gaps.get(startOf(consumer)) ?? 0)),
+      }));
+    }
     const oldest = { offset: firstOffset, firstOffset, epoch, exact: false };
-    const newest = (await newestRecord(context, target, oldest, next, {}, new Halt())) ?? firstOffset - 1;
+    const newest = (await newestRecord(context, stream, oldest, next, {}, new Halt())) ?? firstOffset - 1;
     const range = { firstOffset, nextOffset: newest + 1 };
     // A trim since the lags were counted can put `next` beyond the end.
     return consumers.map((consumer) => ({ ...consumer, lag: Math.min(consumer.lag, lagOf(consumer.offset, range)) }));
@@ -27,4 +47,34 @@ export async function lagToNewestRecord(
     if (isMillraceError(error)) return consumers;
     throw error;
   }
+}
+
+/** For each start that lies in a segment, the offsets without a record from there to `next`. One walk serves all. */
+async function gapsFrom(
+  { coordinator, segments: { counts }, tail, loopShare, closing }: StreamContext,
+  streamId: number,
+  starts: readonly number[],
+  next: number,
+): Promise<Map<number, number>> {
+  // Memory has no gaps, and after a truncation it takes the place of what segments hold.
+  const end = Math.min(next, tail.unflushed.firstOffset(streamId) ?? Infinity);
+  const ahead = [...new Set(starts)].sort((left, right) => right - left);
+  const gapsBefore = new Map<number, number>();
+  let gaps = 0;
+  for (let at = ahead.at(-1) ?? end; at < end;) {
+    const { runs } = await coordinator.findRuns(streamId, at, RUNS_AT_ONCE);
+    if (runs.length === 0) break;
+    for (const run of runs) {
+      while (at < Math.min(run.endOffset, end)) {
+        await loopShare.pause(READ_COST);
+        closing.throwIfAborted();
+        if (ahead.at(-1) === at) gapsBefore.set(ahead.pop() as number, gaps);
+        const to = Math.min(run.endOffset, end, ahead.at(-1) ?? end);
+        const passed = await counts.below(run, at);
+        gaps += to - at - ((await counts.below(run, to)) - passed);
+        at = to;
+      }
+    }
+  }
+  return new Map([...gapsBefore].map(([start, before]) => [start, gaps - before]));
 }

@@ -4,6 +4,7 @@ import { readBatchesBefore } from '../read/backward-cursor.ts';
 import type { BatchSource, CursorStart, CursorTarget } from '../read/batch-cursor.ts';
 import type { Halt } from '../read/halt.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
+import { isDense } from '../read/run-counts.ts';
 
 /** Its offset; `undefined` when there is none from `oldest` on. `next` is where the stream goes on. */
 export async function newestRecord(
@@ -19,7 +20,7 @@ export async function newestRecord(
   if (newest >= (source.tail.unflushed.firstOffset(target.streamId) ?? Infinity)) return newest;
   const [run] = (await source.coordinator.findRuns(target.streamId, newest, ONE_RUN)).runs;
   // Records that are in no run yet are without gaps, as those of most runs.
-  if (run === undefined || run.records === run.nextOffset - run.firstOffset) return newest;
+  if (run === undefined || isDense(run)) return newest;
   const options = { reuse: true, ...(signal === undefined ? {} : { signal }) };
   for await (const batch of readBatchesBefore(source, target, { ...oldest, offset: next }, options, halt)) {
     return batch.firstOffset;

@@ -16,7 +16,7 @@ import { copyRecord, copyRecords, plainRecord, appendKey, snapshotValue } from '
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
-import { lagToNewestRecord } from './consumer-lag.ts';
+import { lagsIn, type LagUnit } from './consumer-lag.ts';
 import type { Postponed } from './call-order.ts';
 import type { StreamContext } from './context.ts';
 import { withCallerRecords } from '../append/caller-records.ts';
@@ -74,7 +74,7 @@ export class Stream {
   #configuring: Turns | undefined;
 
   static {
-    takeNoOptions('stream', this.prototype, ['get', 'trim', 'queryOffset', 'offsets', 'publisher', 'info']);
+    takeNoOptions('stream', this.prototype, ['get', 'trim', 'queryOffset', 'offsets', 'lags', 'publisher', 'info']);
     takeNoOptions('stream', this.prototype, ['writable', 'json']);
   }
 
@@ -384,10 +384,19 @@ export class Stream {
   }
 
   /** All consumers but overtaken ones, with their offsets and how far they are behind, by reference. */
-  async offsets(): Promise<ConsumerOffset[]> {
+  offsets(): Promise<ConsumerOffset[]> {
+    return this.#consumers('offsets');
+  }
+
+  /** As `offsets`, but `lag` counts only the records that key compaction has left, which can take a read. */
+  lags(): Promise<ConsumerOffset[]> {
+    return this.#consumers('records');
+  }
+
+  async #consumers(unit: LagUnit): Promise<ConsumerOffset[]> {
     this.#check();
     const consumers = await consumerOffsets(this.#context, this.streamId, this.#references);
-    return lagToNewestRecord(this.#context, this.#description, consumers);
+    return lagsIn(unit, this.#context, this.#description, consumers);
   }
 
   /**

@@ -13,7 +13,7 @@ export interface ConsumerOffset {
   readonly reference: string;
   /** The last record that it is done with. */
   readonly offset: number;
-  /** Offsets from there to the newest durable record. */
+  /** Offsets from there to the newest durable record. `stream.lags()` counts only those that have a record. */
   readonly lag: number;
 }
 

@@ -1,5 +1,5 @@
 /** Consumers whose positions are kept outside their streams, such as Kafka groups. Only lag reports see them. */
-import { lagToNewestRecord } from '../../stream/consumer-lag.ts';
+import { lagsIn } from '../../stream/consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
@@ -39,17 +39,15 @@ export class ExternalConsumers {
     return [...all.values()];
   }
 
-  /** As `stream.offsets()`, with the external consumers. */
+  /** As `stream.lags()`, with the external consumers. */
   async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
     const { streamId } = stream;
-    const stored = await stream.offsets();
+    const stored = await stream.lags();
     if (!this.source?.positions(streamId).length) return stored;
     const { firstOffset, durableOffset: nextOffset } = await rangeOf(stream);
-    const all = await lagToNewestRecord(
-      this.#context,
-      stream,
-      this.added(streamId, stored, { firstOffset, nextOffset }),
-    );
+    const range = { firstOffset, nextOffset };
+    const uncounted = stored.map((consumer) => ({ ...consumer, lag: lagOf(consumer.offset, range) }));
+    const all = await lagsIn('records', this.#context, stream, this.added(streamId, uncounted, range));
     return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
   }
 }

@@ -82,7 +82,7 @@ export class LagGauge {
       {
         name: 'millrace_consumer_lag_records',
         type: 'gauge',
-        help: `Offsets from a consumer's first readable record to the newest; the ${LAG_SERIES_MAX} largest.`,
+        help: `Records after a consumer's stored offset that can still be read; the ${LAG_SERIES_MAX} largest.`,
         samples: samples.filter(({ labels }) => 'stream' in labels),
       },
       {

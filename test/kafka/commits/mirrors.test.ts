@@ -44,6 +44,12 @@ for (const mode of ['local', 'shared']) {
     await expect({ zero: 0, overtaken: 0 });
     await stream.append('new');
     await expect({ zero: 1, overtaken: 1 });
+    await stream.configure({ cleanup: 'compact' });
+    await stream.appendMany(numbered(100).map((value, index) => ({ key: `${index % 2}`, value })));
+    await subject.commit('midway', 50);
+    await subject.store.flush();
+    await subject.store.compact({ force: true });
+    await expect({ zero: 3, overtaken: 3, midway: 2 });
     await subject.store.deleteStream('t');
     await expect({});
   });

@@ -1,0 +1,46 @@
+/** Counts the records in a part of a run that key compaction has thinned out. No index says where its gaps are. */
+import { lru } from '../base/lru.ts';
+import type { FoundRun } from '../coordinator/coordinator.ts';
+
+/** Answers that are remembered, in all and of one run. One that is forgotten takes a read again. */
+const MARKS_MAX = 65_536;
+export const RUN_MARKS_MAX = 1_024;
+
+/** The batches with the run's records from `from` to `to - 1`. */
+type Scan = (run: FoundRun, from: number, to: number) => AsyncIterable<{ readonly length: number }>;
+/** An offset, and the run's records below it. */
+type Mark = readonly [offset: number, records: number];
+
+/** Whether every offset of the run has a record. */
+export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean {
+  return records === nextOffset - firstOffset;
+}
+
+export class RunCounts {
+  readonly #scan: Scan;
+  /** The most recently used come last. */
+  readonly #marks = lru<string, readonly Mark[]>(MARKS_MAX, { weigh: (marks) => marks.length });
+
+  constructor(scan: Scan) {
+    this.#scan = scan;
+  }
+
+  /** Reads from the nearest end or earlier answer, so following a consumer costs only what it has passed. */
+  async below(run: FoundRun, offset: number): Promise<number> {
+    if (offset <= run.firstOffset || run.records === 0) return 0;
+    if (offset >= run.nextOffset) return run.records;
+    if (isDense(run)) return offset - run.firstOffset;
+    const name = `${run.objectKey}:${run.byteOffset}`;
+    const known: Mark[] = [[run.firstOffset, 0], [run.nextOffset, run.records], ...(this.#marks.get(name) ?? [])];
+    const distance = ([at]: Mark): number => Math.abs(at - offset);
+    const [nearest, base] = known.reduce((best, mark) => (distance(mark) < distance(best) ? mark : best));
+    let records = base;
+    if (nearest !== offset) {
+      for await (const { length } of this.#scan(run, Math.min(nearest, offset), Math.max(nearest, offset)))
+        records += nearest < offset ? length : -length;
+    }
+    const others = this.#marks.get(name)?.filter(([at]) => at !== offset) ?? [];
+    this.#marks.set(name, [...others.slice(1 - RUN_MARKS_MAX), [offset, records]]);
+    return records;
+  }
+}
