@@ -20,6 +20,8 @@ export class RunCounts {
   readonly #scan: Scan;
   /** The most recently used come last. */
   readonly #marks = lru<string, readonly Mark[]>(MARKS_MAX, { weigh: (marks) => marks.length });
+  /** Counts under way, by run and offset. Polls must not pile up reads on a slow object store. */
+  readonly #counting = new Map<string, Promise<number>>();
 
   constructor(scan: Scan) {
     this.#scan = scan;
@@ -31,6 +33,14 @@ export class RunCounts {
     if (offset >= run.nextOffset) return run.records;
     if (isDense(run)) return offset - run.firstOffset;
     const name = `${run.objectKey}:${run.byteOffset}`;
+    const key = `${name}:${offset}`;
+    const counting =
+      this.#counting.get(key) ?? this.#count(name, run, offset).finally(() => this.#counting.delete(key));
+    this.#counting.set(key, counting);
+    return counting;
+  }
+
+  async #count(name: string, run: FoundRun, offset: number): Promise<number> {
     const known: Mark[] = [[run.firstOffset, 0], [run.nextOffset, run.records], ...(this.#marks.get(name) ?? [])];
     const distance = ([at]: Mark): number => Math.abs(at - offset);
     const [nearest, base] = known.reduce((best, mark) => (distance(mark) < distance(best) ? mark : best));

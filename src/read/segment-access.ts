@@ -71,7 +71,7 @@ interface ObjectsPlace {
 
 export class SegmentAccess {
   readonly counts: RunCounts = new RunCounts((run, from, to) =>
-    this.scan(run, from, { to, memory: new BatchMemory() }),
+    this.scan(run, from, { to, memory: new BatchMemory(), readBytes: readBytesFor(run, to - from) }),
   );
   readonly #objects: ObjectStore;
   readonly #storeId: Uint8Array;
@@ -399,4 +399,10 @@ function missingRun(run: FoundRun): MillraceError {
     `${run.objectKey}: no run at ${run.byteOffset}, where the manifest lists one of stream ${run.streamId}`,
     { details: { objectKey: run.objectKey, position: run.byteOffset, streamId: run.streamId } },
   );
+}
+
+/** The size of reads for so many offsets of the run, if each had a record of the average size. */
+function readBytesFor({ byteLength, records }: FoundRun, offsets: number): number {
+  if (byteLength <= WHOLE_RUN_BYTES) return STREAM_READ_BYTES;
+  return alignUp(Math.min(STREAM_READ_BYTES, offsets * Math.ceil(byteLength / records)), SHORT_RUN_BYTES);
 }

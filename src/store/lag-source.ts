@@ -77,7 +77,8 @@ async function consumersOf(
   stream: StreamDescription,
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
-  return lagsIn('records', context, stream, external.added(stream.streamId, lagsOf(tracked), tracked));
+  const consumers = external.added(stream.streamId, lagsOf(tracked), tracked);
+  return lagsIn('records', context, stream, consumers, tracked.firstOffset);
 }
 
 async function feedConsumersOf(feeds: OpenFeeds, index: StreamDescription): Promise<ConsumerOffset[]> {

@@ -15,19 +15,23 @@ const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
 /** The offsets up to the newest record, or the records that can still be read. */
 export type LagUnit = 'offsets' | 'records';
 
-/** `consumers` have their lag in offsets to the end of the stream, which stays where a segment is unreadable. */
+/**
+ * `consumers` have their lag in offsets to the end of the stream, which stays where a segment is unreadable.
+ * `logStart` is where the lag of overtaken ones was counted from.
+ */
 export async function lagsIn(
   unit: LagUnit,
   context: StreamContext,
   stream: StreamDescription,
   consumers: ConsumerOffset[],
+  logStart: number = 0,
 ): Promise<ConsumerOffset[]> {
   const behind = consumers.find(({ lag }) => lag > 0);
   if (behind === undefined) return consumers;
   const { coordinator } = context;
   try {
     const { firstOffset, epoch, runs } = await coordinator.findRuns(stream.streamId, 0, ONE_RUN);
-    const startOf = ({ offset }: ConsumerOffset): number => Math.max(offset + 1, firstOffset);
+    const startOf = ({ offset }: ConsumerOffset): number => Math.max(offset + 1, logStart);
     const next = startOf(behind) + behind.lag;
     // Other streams must not pay for a walk over their runs. One that was compacted earlier begins with gaps.
     if (unit === 'records' && (stream.config.cleanup === 'compact' || !runs.every(isDense))) {
@@ -41,8 +45,7 @@ export async function lagsIn(
     const oldest = { offset: firstOffset, firstOffset, epoch, exact: false };
     const newest = (await newestRecord(context, stream, oldest, next, {}, new Halt())) ?? firstOffset - 1;
     const range = { firstOffset, nextOffset: newest + 1 };
-    // A trim since the lags were counted can put `next` beyond the end.
-    return consumers.map((consumer) => ({ ...consumer, lag: Math.min(consumer.lag, lagOf(consumer.offset, range)) }));
+    return consumers.map((consumer) => ({ ...consumer, lag: lagOf(consumer.offset, range) }));
   } catch (error) {
     if (isMillraceError(error)) return consumers;
     throw error;
@@ -61,15 +64,25 @@ async function gapsFrom(
   const ahead = [...new Set(starts)].sort((left, right) => right - left);
   const gapsBefore = new Map<number, number>();
   let gaps = 0;
+  /** Notes a start at `at`, and returns where the walk stops next. */
+  const step = (at: number, limit: number): number => {
+    if (ahead.at(-1) === at) gapsBefore.set(ahead.pop() as number, gaps);
+    return Math.min(limit, end, ahead.at(-1) ?? end);
+  };
   for (let at = ahead.at(-1) ?? end; at < end;) {
-    const { runs } = await coordinator.findRuns(streamId, at, RUNS_AT_ONCE);
+    const { firstOffset, runs } = await coordinator.findRuns(streamId, at, RUNS_AT_ONCE);
+    // What was trimmed since the lags were counted is one gap.
+    while (at < Math.min(firstOffset, end)) {
+      const to = step(at, firstOffset);
+      gaps += to - at;
+      at = to;
+    }
     if (runs.length === 0) break;
     for (const run of runs) {
       while (at < Math.min(run.endOffset, end)) {
         await loopShare.pause(READ_COST);
         closing.throwIfAborted();
-        if (ahead.at(-1) === at) gapsBefore.set(ahead.pop() as number, gaps);
-        const to = Math.min(run.endOffset, end, ahead.at(-1) ?? end);
+        const to = step(at, run.endOffset);
         const passed = await counts.below(run, at);
         gaps += to - at - ((await counts.below(run, to)) - passed);
         at = to;

@@ -30,3 +30,13 @@ test('beyond the limit, the answer that was not asked for longest is counted aga
   for (const offset of [1, 9_999, 1, 2]) await check(offset);
   assert.deepEqual(reads, ['9999-10000', '2-3']);
 });
+
+test('counts that are asked for together share a read, and one that failed is tried again', async () => {
+  const { reads, check } = counting();
+  await Promise.all([check(3_001), check(3_001)]);
+  assert.deepEqual(reads, ['0-3001']);
+  let attempts = 0;
+  const counts = new RunCounts(() => (attempts++ === 0 ? assert.fail('outage') : Readable.from([{ length: 5 }])));
+  await assert.rejects(counts.below(run, 10), /outage/);
+  assert.equal(await counts.below(run, 10), 5);
+});

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { randomBytes } from 'node:crypto';
+import { test, type TestContext } from 'node:test';
+import { Signal } from '../../src/base/signal.ts';
+import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { Stream } from '../../src/index.ts';
+import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
+import { lagsIn } from '../../src/stream/consumer-lag.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { collect, numbered, openStore } from '../support/test-store.ts';
 
@@ -45,3 +50,60 @@ for (const mode of ['local', 'shared']) {
     }
   });
 }
+
+/** Two records for each key, compacted, and one in memory. The consumer is in the middle of the run. */
+async function halved(t: TestContext, keys: number) {
+  const store = await openStore(t);
+  const stream = await store.stream('table', { cleanup: 'compact' });
+  for (let from = 0; from < keys; from += 100) {
+    await stream.appendMany(
+      numbered(100, 'key', from).flatMap((key) => [
+        { key, value: 'old' },
+        { key, value: randomBytes(1_000) },
+      ]),
+    );
+  }
+  await store.flush();
+  await store.compact({ force: true });
+  await stream.append('newest');
+  await stream.storeOffset('reader', keys - 1);
+  return { store, stream, context: stream.readParts().context };
+}
+
+test('a trim at any point of a count does not turn gaps into lag', async (t) => {
+  for (const trimAt of [1, 2]) {
+    const { stream, context } = await halved(t, 100);
+    let calls = 0;
+    const findRuns: Coordinator['findRuns'] = async (...given) => {
+      if (++calls === trimAt) await stream.trim(200);
+      return context.coordinator.findRuns(...given);
+    };
+    const racing = { ...context, coordinator: { ...context.coordinator, findRuns } };
+    assert.equal((await lagsIn('records', racing, stream, await stream.offsets()))[0]?.lag, 1);
+  }
+});
+
+test('a small step of a consumer in a large run takes a small read', async (t) => {
+  const { stream } = await halved(t, 4_000);
+  assert.equal((await stream.lags())[0]?.lag, 2_001);
+  await stream.storeOffset('reader', 4_009);
+  const { mock } = t.mock.method(DirectoryObjectStore.prototype, 'read');
+  assert.equal((await stream.lags())[0]?.lag, 1_996);
+  const bytes = mock.calls.reduce((sum, call) => sum + call.arguments[2], 0);
+  assert.ok(bytes > 0 && bytes <= 400_000, `${bytes} bytes`);
+});
+
+test('the consumers for HTTP are listed while the object store does not answer', { timeout: 30_000 }, async (t) => {
+  const { store, stream, context } = await halved(t, 100);
+  const answered = new Signal();
+  const scan = context.segments.scan.bind(context.segments);
+  const { mock } = t.mock.method(context.segments, 'scan', async function* (...given: Parameters<typeof scan>) {
+    await answered.wait();
+    yield* scan(...given);
+  });
+  t.after(context.timers.hold());
+  assert.equal((await store.externalConsumers.listWithStored(stream))[0]?.lag, 101);
+  answered.notify();
+  assert.equal((await stream.lags())[0]?.lag, 51);
+  assert.equal(mock.callCount(), 1);
+});

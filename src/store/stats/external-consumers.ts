@@ -1,9 +1,13 @@
 /** Consumers whose positions are kept outside their streams, such as Kafka groups. Only lag reports see them. */
-import { lagsIn } from '../../stream/consumer-lag.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import { lagsIn, type LagUnit } from '../../stream/consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
 import { type ConsumerOffset, lagOf, type LogRange } from '../../tracking/consumers.ts';
+
+/** Milliseconds that a list waits for the reads that count records. */
+const PATIENCE = 2_000;
 
 export interface ExternalPosition {
   readonly reference: string;
@@ -39,15 +43,24 @@ export class ExternalConsumers {
     return [...all.values()];
   }
 
-  /** As `stream.lags()`, with the external consumers. */
+  /**
+   * As `stream.lags()`, with the external consumers. Clients fetch this with a stream's description, even to append, so
+   * a slow object store gets them lags in offsets. The count goes on, and later lists use it.
+   */
   async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
+    const counting = this.#list('records', stream);
+    if (await finishesWithin(counting, PATIENCE, this.#context.timers)) return counting;
+    return Promise.race([counting, this.#list('offsets', stream)]);
+  }
+
+  async #list(unit: LagUnit, stream: Stream): Promise<ConsumerOffset[]> {
     const { streamId } = stream;
-    const stored = await stream.lags();
+    const stored = await (unit === 'records' ? stream.lags() : stream.offsets());
     if (!this.source?.positions(streamId).length) return stored;
     const { firstOffset, durableOffset: nextOffset } = await rangeOf(stream);
     const range = { firstOffset, nextOffset };
     const uncounted = stored.map((consumer) => ({ ...consumer, lag: lagOf(consumer.offset, range) }));
-    const all = await lagsIn('records', this.#context, stream, this.added(streamId, uncounted, range));
+    const all = await lagsIn(unit, this.#context, stream, this.added(streamId, uncounted, range), firstOffset);
     return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
   }
 }
