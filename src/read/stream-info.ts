@@ -91,23 +91,24 @@ export async function streamInfo(
 ): Promise<StreamInfo> {
   const [config, counts] = await Promise.all([
     currentConfig(source.coordinator, stream),
-    countStream(source, stream.streamId, assigned),
+    countStream(source, stream, assigned),
   ]);
   return { name: stream.name, config, metadata: structuredClone(config.metadata ?? {}), ...counts };
 }
 
 async function countStream(
   source: InfoSource,
-  streamId: number,
+  stream: StreamDescription,
   assigned: StoredEnd,
 ): Promise<Omit<StreamInfo, 'name' | 'config' | 'metadata'>> {
+  const { streamId } = stream;
   for (;;) {
     const totals = await source.coordinator.streamTotals(streamId);
     // Taken together, before anything can be flushed in between.
     const unflushed = source.tail.unflushedTotals(streamId, totals);
     const durableOffset = source.tail.durableNextOffset(streamId, totals);
     const { nextOffset, epoch } = assigned;
-    const excess = await excessOf(source, streamId, totals, Math.max(unflushed.voidFrom, totals.firstOffset));
+    const excess = await excessOf(source, stream, totals, Math.max(unflushed.voidFrom, totals.firstOffset));
     if (excess === undefined) continue;
     const first = Math.min(totals.firstTimestamp ?? Infinity, unflushed.firstTimestamp ?? Infinity);
     const last = Math.max(totals.lastTimestamp ?? -Infinity, unflushed.lastTimestamp ?? -Infinity);
@@ -140,26 +141,29 @@ async function currentConfig(
 }
 
 /**
- * What `totals` count though it cannot be read: records that a truncation in the ring has voided, and those below the
- * log start of a run in which not every offset has a record. `undefined`: the stream has changed meanwhile, count
- * again.
+ * What `totals` count though it cannot be read: records that a truncation in the ring has voided, and those that a trim
+ * or truncation has cut off a run in which not every offset has a record. `undefined`: the stream has changed
+ * meanwhile, count again.
  */
 async function excessOf(
   { coordinator, segments }: InfoSource,
-  streamId: number,
+  { streamId, config }: StreamDescription,
   totals: StreamTotals,
   voidFrom: number,
 ): Promise<{ records: number; userBytes: number } | undefined> {
-  const { firstOffset, nextOffset } = totals;
+  const { firstOffset, nextOffset, epoch } = totals;
   const excess = { records: 0, userBytes: 0 };
-  const [first] = firstOffset === 0 ? [] : (await coordinator.findRuns(streamId, firstOffset, ONE_RUN)).runs;
-  const isCut = first !== undefined && first.firstOffset < firstOffset && !isDense(first);
-  if (firstOffset === 0 && voidFrom >= nextOffset) return excess;
-  if (isCut) excess.records += await segments.counts.below(first, firstOffset);
-  for (let offset = voidFrom; offset < nextOffset;) {
+  const isWhole = firstOffset === 0 && epoch === 0;
+  const [first] = isWhole ? [] : (await coordinator.findRuns(streamId, firstOffset, ONE_RUN)).runs;
+  const hasGaps = first !== undefined && !isDense(first);
+  // A flushed truncation may have cut any run. Streams without gaps must not pay for the walk.
+  const start = epoch > 0 && (hasGaps || config.cleanup === 'compact') ? firstOffset : voidFrom;
+  if (firstOffset === 0 && start >= nextOffset) return excess;
+  if (hasGaps) excess.records += await segments.counts.below(first, firstOffset);
+  for (let offset = start; offset < nextOffset;) {
     const { runs } = await coordinator.findRuns(streamId, offset, RUNS_AT_ONCE);
     for (const run of runs) {
-      const from = Math.max(voidFrom, run.firstOffset);
+      const from = Math.min(Math.max(voidFrom, run.firstOffset), run.endOffset);
       excess.records += isDense(run) ? run.endOffset - from : run.records - (await segments.counts.below(run, from));
       if (from === Math.max(run.firstOffset, firstOffset)) excess.userBytes += run.userBytes;
       offset = run.endOffset;
