@@ -24,7 +24,8 @@ export function lagSource(
   return {
     async revision() {
       const revisions = await revisionsOf(context.coordinator);
-      return revisions && `${revisions.streams} ${external.source !== undefined}`;
+      // A lag that fell back to offsets is counted again.
+      return revisions && `${revisions.streams} ${external.source !== undefined} ${context.segments.counts.failures}`;
     },
     async *all() {
       for await (const page of candidates(context, external)) {

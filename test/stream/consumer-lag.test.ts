@@ -3,11 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
 import { Signal } from '../../src/base/signal.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import { MillraceError } from '../../src/errors/millrace-error.ts';
 import type { Stream } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { lagsIn } from '../../src/stream/consumer-lag.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { collect, numbered, openStore } from '../support/test-store.ts';
+import { until } from '../support/child-processes.ts';
 
 function keyed(count: number, from: number) {
   return numbered(count).map((text, index) => ({ key: `${(from + index) ** 2 % 997}`, value: text.padEnd(500) }));
@@ -107,4 +109,18 @@ test('the consumers for HTTP are listed while the object store does not answer',
   answered.notify();
   assert.equal((await stream.lags())[0]?.lag, 51);
   assert.equal(mock.callCount(), 1);
+});
+
+test('the metric counts again after a failed read, although no stream has changed', async (t) => {
+  const { store, context } = await halved(t, 100);
+  Object.assign(context.coordinator, { changeRevisions: () => Promise.resolve({ streams: 'same' }) });
+  const { mock } = t.mock.method(context.segments, 'scan', () => {
+    throw new MillraceError('ERR_MILLRACE_IO', 'the disk does not answer');
+  });
+  await until(
+    'two surveys',
+    async () => (await store.freshMetrics()).includes('"reader"} 101') && mock.callCount() > 1,
+  );
+  mock.restore();
+  await until('the count', async () => (await store.freshMetrics()).includes('"reader"} 51'));
 });
