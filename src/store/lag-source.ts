@@ -21,6 +21,8 @@ export function lagSource(
   feeds: OpenFeeds,
   external: ExternalConsumers,
 ): LagSource {
+  /** The streams in which the last survey found gaps ahead of a consumer. */
+  let gapped = new Set<number>();
   return {
     async revision() {
       const revisions = await revisionsOf(context.coordinator);
@@ -28,25 +30,28 @@ export function lagSource(
       return revisions && `${revisions.streams} ${external.source !== undefined} ${context.segments.counts.failures}`;
     },
     async *all() {
+      const found = new Set<number>();
       for await (const page of candidates(context, external)) {
         for (const stream of page) {
           await context.loopShare.pause(READ_COST);
           context.closing.throwIfAborted();
           const finding = isIndexName(stream.name)
             ? feedConsumersOf(feeds, stream)
-            : consumersOf(context, streams, external, stream);
+            : consumersOf(context, streams, external, stream, found);
           const consumers = await finding.catch(unlessOutage);
           if (consumers.length > 0) yield [stream.name, consumers];
         }
       }
+      gapped = found;
     },
     *atHand() {
       for (const open of streams.recent()) {
         const { tracker, streamId, name, firstOffset, epoch } = open;
         // The lag in a feed takes a read.
         if (isIndexName(name)) continue;
-        // Where key compaction removes records, only a read finds the newest.
-        if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact') continue;
+        // Where key compaction removes records, only a read counts the rest.
+        if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact' || gapped.has(streamId))
+          continue;
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
         const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
         const nextOffset = context.tail.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
@@ -76,10 +81,13 @@ async function consumersOf(
   streams: OpenStreams,
   external: ExternalConsumers,
   stream: StreamDescription,
+  gapped: Set<number>,
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
   const consumers = external.added(stream.streamId, lagsOf(tracked), tracked);
-  return lagsIn('records', context, stream, consumers, tracked.firstOffset);
+  const counted = await lagsIn('records', context, stream, consumers, tracked.firstOffset);
+  if (counted.some(({ lag }, index) => lag !== consumers[index]?.lag)) gapped.add(stream.streamId);
+  return counted;
 }
 
 async function feedConsumersOf(feeds: OpenFeeds, index: StreamDescription): Promise<ConsumerOffset[]> {

@@ -115,7 +115,7 @@ test('the metric counts again after a failed read, although no stream has change
   const { store, context } = await halved(t, 100);
   Object.assign(context.coordinator, { changeRevisions: () => Promise.resolve({ streams: 'same' }) });
   const { mock } = t.mock.method(context.segments, 'scan', () => {
-    throw new MillraceError('ERR_MILLRACE_IO', 'the disk does not answer');
+    throw new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', 'a read returned wrong bytes');
   });
   await until(
     'two surveys',
@@ -123,4 +123,11 @@ test('the metric counts again after a failed read, although no stream has change
   );
   mock.restore();
   await until('the count', async () => (await store.freshMetrics()).includes('"reader"} 51'));
+});
+
+test('the metric leaves out the gaps of a stream that is no longer compacted', async (t) => {
+  const { store, stream } = await halved(t, 100);
+  await stream.configure({ cleanup: 'delete' });
+  await until('a survey', async () => /^millrace_consumer_lag_timestamp/m.test(await store.freshMetrics()));
+  assert.match(store.metrics(), /"reader"\} 51$/m);
 });
