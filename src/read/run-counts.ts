@@ -17,8 +17,6 @@ export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean
 }
 
 export class RunCounts {
-  /** Answers that could not be given. */
-  failures: number = 0;
   readonly #scan: Scan;
   /** The most recently used come last. */
   readonly #marks = lru<string, readonly Mark[]>(MARKS_MAX, { weigh: (marks) => marks.length });
@@ -39,10 +37,7 @@ export class RunCounts {
     const counting =
       this.#counting.get(key) ?? this.#count(name, run, offset).finally(() => this.#counting.delete(key));
     this.#counting.set(key, counting);
-    return counting.catch((error: unknown) => {
-      this.failures += 1;
-      throw error;
-    });
+    return counting;
   }
 
   async #count(name: string, run: FoundRun, offset: number): Promise<number> {

@@ -157,7 +157,8 @@ async function excessOf(
   const [first] = isWhole ? [] : (await coordinator.findRuns(streamId, firstOffset, ONE_RUN)).runs;
   const hasGaps = first !== undefined && !isDense(first);
   // A flushed truncation may have cut any run. Streams without gaps must not pay for the walk.
-  const start = epoch > 0 && (hasGaps || config.cleanup === 'compact') ? firstOffset : voidFrom;
+  const mayHaveGaps = hasGaps || config.cleanup === 'compact' || totals.records !== nextOffset - firstOffset;
+  const start = epoch > 0 && mayHaveGaps ? firstOffset : voidFrom;
   if (firstOffset === 0 && start >= nextOffset) return excess;
   if (hasGaps) excess.records += await segments.counts.below(first, firstOffset);
   for (let offset = start; offset < nextOffset;) {

@@ -15,22 +15,32 @@ import type { ExternalConsumers } from './stats/external-consumers.ts';
 import type { LagSource } from './stats/lag-gauge.ts';
 import { streamPages } from './stream-listing.ts';
 
+/** What a survey leaves for the time until the next. */
+interface Findings {
+  /** The streams with gaps ahead of a consumer. */
+  readonly gapped: Set<number>;
+  /** Each repeats a count that failed. */
+  readonly retries: (() => Promise<{ failed: boolean }>)[];
+}
+
 export function lagSource(
   context: StreamContext,
   streams: OpenStreams,
   feeds: OpenFeeds,
   external: ExternalConsumers,
 ): LagSource {
-  /** The streams in which the last survey found gaps ahead of a consumer. */
-  let gapped = new Set<number>();
+  let last: Findings = { gapped: new Set(), retries: [] };
+  let recoveries = 0;
   return {
     async revision() {
       const revisions = await revisionsOf(context.coordinator);
-      // A lag that fell back to offsets is counted again.
-      return revisions && `${revisions.streams} ${external.source !== undefined} ${context.segments.counts.failures}`;
+      if (revisions === undefined) return undefined;
+      // A count that keeps failing must not cost a survey of all streams each time.
+      for (const retry of last.retries) if (!(await retry()).failed) recoveries += 1;
+      return `${revisions.streams} ${external.source !== undefined} ${recoveries}`;
     },
     async *all() {
-      const found = new Set<number>();
+      const found: Findings = { gapped: new Set(), retries: [] };
       for await (const page of candidates(context, external)) {
         for (const stream of page) {
           await context.loopShare.pause(READ_COST);
@@ -42,7 +52,7 @@ export function lagSource(
           if (consumers.length > 0) yield [stream.name, consumers];
         }
       }
-      gapped = found;
+      last = found;
     },
     *atHand() {
       for (const open of streams.recent()) {
@@ -50,7 +60,11 @@ export function lagSource(
         // The lag in a feed takes a read.
         if (isIndexName(name)) continue;
         // Where key compaction removes records, only a read counts the rest.
-        if (!(tracker instanceof StreamTracker) || open.handle.config.cleanup === 'compact' || gapped.has(streamId))
+        if (
+          !(tracker instanceof StreamTracker) ||
+          open.handle.config.cleanup === 'compact' ||
+          last.gapped.has(streamId)
+        )
           continue;
         // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
         const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
@@ -81,11 +95,17 @@ async function consumersOf(
   streams: OpenStreams,
   external: ExternalConsumers,
   stream: StreamDescription,
-  gapped: Set<number>,
+  { gapped, retries }: Findings,
 ): Promise<ConsumerOffset[]> {
   const tracked = await trackedOffsets(context, stream.streamId, await streams.trackerOf(stream));
   const consumers = external.added(stream.streamId, lagsOf(tracked), tracked);
-  const counted = await lagsIn('records', context, stream, consumers, tracked.firstOffset);
+  const count = async (): Promise<{ counted: ConsumerOffset[]; failed: boolean }> => {
+    let failed = false;
+    const counted = await lagsIn('records', context, stream, consumers, tracked.firstOffset, () => (failed = true));
+    return { counted, failed };
+  };
+  const { counted, failed } = await count();
+  if (failed) retries.push(count);
   if (counted.some(({ lag }, index) => lag !== consumers[index]?.lag)) gapped.add(stream.streamId);
   return counted;
 }

@@ -11,12 +11,13 @@ import type { StreamContext } from './context.ts';
 import { newestRecord } from './newest-record.ts';
 
 const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
+const NEAR_RUNS = { maxRuns: 16, maxBytes: Infinity };
 
 /** The offsets up to the newest record, or the records that can still be read. */
 export type LagUnit = 'offsets' | 'records';
 
 /**
- * `consumers` have their lag in offsets to the end of the stream, which stays where a segment is unreadable.
+ * `consumers` have their lag in offsets to the end of the stream, which stays if the count fails.
  * `logStart` is where the lag of overtaken ones was counted from.
  */
 export async function lagsIn(
@@ -25,31 +26,50 @@ export async function lagsIn(
   stream: StreamDescription,
   consumers: ConsumerOffset[],
   logStart: number = 0,
+  onFailure?: () => void,
 ): Promise<ConsumerOffset[]> {
   const behind = consumers.find(({ lag }) => lag > 0);
   if (behind === undefined) return consumers;
   const { coordinator } = context;
   try {
-    const { firstOffset, epoch, runs } = await coordinator.findRuns(stream.streamId, 0, ONE_RUN);
     const startOf = ({ offset }: ConsumerOffset): number => Math.max(offset + 1, logStart);
     const next = startOf(behind) + behind.lag;
-    // Other streams must not pay for a walk over their runs. One that was compacted earlier begins with gaps.
-    if (unit === 'records' && (stream.config.cleanup === 'compact' || !runs.every(isDense))) {
+    if (unit === 'records') {
       const starts = consumers.map(startOf);
+      const slowest = starts.reduce((least, start) => Math.min(least, start));
+      if (!(await mayHaveGaps(context, stream, slowest))) return consumers;
       const gaps = await withoutLosing(coordinator, () => gapsFrom(context, stream.streamId, starts, next));
       return consumers.map((consumer) => ({
         ...consumer,
         lag: Math.max(0, consumer.lag - (gaps.get(startOf(consumer)) ?? 0)),
       }));
     }
+    const { firstOffset, epoch } = await coordinator.findRuns(stream.streamId, 0, ONE_RUN);
     const oldest = { offset: firstOffset, firstOffset, epoch, exact: false };
     const newest = (await newestRecord(context, stream, oldest, next, {}, new Halt())) ?? firstOffset - 1;
     const range = { firstOffset, nextOffset: newest + 1 };
     return consumers.map((consumer) => ({ ...consumer, lag: lagOf(consumer.offset, range) }));
   } catch (error) {
-    if (isMillraceError(error)) return consumers;
-    throw error;
+    if (!isMillraceError(error)) throw error;
+    onFailure?.();
+    return consumers;
   }
+}
+
+/** Spares streams without gaps a walk over their runs. An earlier `cleanup` or a salvage may have left some anywhere. */
+async function mayHaveGaps(
+  { coordinator }: StreamContext,
+  { streamId, config }: StreamDescription,
+  from: number,
+): Promise<boolean> {
+  if (config.cleanup === 'compact') return true;
+  const near = await coordinator.findRuns(streamId, from, NEAR_RUNS);
+  if (near.firstOffset > from || !near.runs.every(isDense)) return true;
+  if ((near.runs.at(-1)?.endOffset ?? Infinity) >= near.nextOffset) return false;
+  const { firstOffset, nextOffset, records, epoch } = await coordinator.streamTotals(streamId);
+  if (records !== nextOffset - firstOffset) return true;
+  // The totals count a run with gaps whole where a truncation or a trim has cut it.
+  return epoch > 0 || !(await coordinator.findRuns(streamId, 0, ONE_RUN)).runs.every(isDense);
 }
 
 /** For each start that lies in a segment, the offsets without a record from there to `next`. One walk serves all. */

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
 import { Signal } from '../../src/base/signal.ts';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import type { Stream } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
+import { isDense } from '../../src/read/run-counts.ts';
 import { lagsIn } from '../../src/stream/consumer-lag.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { collect, numbered, openStore } from '../support/test-store.ts';
@@ -74,8 +75,13 @@ async function halved(t: TestContext, keys: number) {
 }
 
 test('a trim at any point of a count does not turn gaps into lag', async (t) => {
-  for (const trimAt of [1, 2]) {
+  for (const [cleanup, trimAt] of [
+    ['compact', 1],
+    ['delete', 1],
+    ['delete', 2],
+  ] as const) {
     const { stream, context } = await halved(t, 100);
+    await stream.configure({ cleanup });
     let calls = 0;
     const findRuns: Coordinator['findRuns'] = async (...given) => {
       if (++calls === trimAt) await stream.trim(200);
@@ -130,4 +136,73 @@ test('the metric leaves out the gaps of a stream that is no longer compacted', a
   await stream.configure({ cleanup: 'delete' });
   await until('a survey', async () => /^millrace_consumer_lag_timestamp/m.test(await store.freshMetrics()));
   assert.match(store.metrics(), /"reader"\} 51$/m);
+});
+
+test('gaps behind a run without any are left out when the stream is no longer compacted', async (t) => {
+  const store = await openStore(t, { compaction: { targetBytes: 65_536 } });
+  const stream = await store.stream('table', { cleanup: 'compact' });
+  const { context } = stream.readParts();
+  for (const records of [
+    numbered(500, 'unique').map((key) => ({ key, value: randomBytes(1_000) })),
+    numbered(200).map((value, index) => ({ key: `${index >> 1}`, value })),
+  ]) {
+    await stream.appendMany(records);
+    await store.flush();
+    await store.compact({ force: true });
+  }
+  await stream.configure({ cleanup: 'delete' });
+  await stream.storeOffset('reader', 0);
+  // As if the gaps lay many runs ahead.
+  const findRuns: Coordinator['findRuns'] = (id, from) => context.coordinator.findRuns(id, from, ONE_RUN);
+  const streamTotals = (id: number) => context.coordinator.streamTotals(id);
+  const distant = { ...context, coordinator: { ...context.coordinator, findRuns, streamTotals } };
+  assert.ok((await findRuns(stream.streamId, 0, ONE_RUN)).runs.every(isDense));
+  const check = async (lag: number) => {
+    await store.flush();
+    assert.equal((await stream.lags())[0]?.lag, lag);
+    assert.equal((await lagsIn('records', distant, stream, await stream.offsets()))[0]?.lag, lag);
+  };
+  await check(599);
+  // The totals now have as many records as offsets.
+  await stream.truncate({ after: 599 });
+  await check(549);
+  await stream.truncate({ after: 549 });
+  await check(524);
+  assert.equal((await stream.info()).records, 525);
+});
+
+/** A store whose streams do not change, and a scrape that waits for its survey. */
+async function idle(t: TestContext) {
+  const { store, context } = await halved(t, 100);
+  Object.assign(context.coordinator, { changeRevisions: () => Promise.resolve({ streams: 'same' }) });
+  const scrape = async () => {
+    const now = Date.now();
+    await until('a survey', () => store.freshMetrics().then(() => (store.lagGauge.surveyedAt ?? 0) >= now));
+    return store.lagGauge.largest()[0]?.lag;
+  };
+  return { store, context, scrape };
+}
+
+test('the metric counts again after the coordinator has failed during a count', async (t) => {
+  const { context, scrape } = await idle(t);
+  const findRuns = context.coordinator.findRuns.bind(context.coordinator);
+  const { mock } = t.mock.method(context.coordinator, 'findRuns', (...given: Parameters<typeof findRuns>) => {
+    if (given[1] === 100) throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the connection was lost');
+    return findRuns(...given);
+  });
+  assert.deepEqual([await scrape(), await scrape()], [101, 101]);
+  mock.restore();
+  assert.equal(await scrape(), 51);
+});
+
+test('a segment that stays unreadable does not make each scrape survey the other streams', async (t) => {
+  const { store, context, scrape } = await idle(t);
+  const other = await store.stream('other');
+  t.mock.method(context.segments, 'scan', () => {
+    throw new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', 'a read returned wrong bytes');
+  });
+  assert.deepEqual([await scrape(), await scrape()], [101, 101]);
+  const { mock } = t.mock.method(context.coordinator, 'findRuns');
+  await scrape();
+  assert.equal(mock.calls.filter((call) => call.arguments[0] === other.streamId).length, 0);
 });
