@@ -5,7 +5,7 @@
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { NO_EPOCH } from './leader.ts';
 import { type FetchedPartition, type FetchRequest, NO_RECORDS, type WantedPartition } from './messages.ts';
-import type { Subscriber, WatchedPartition, WatchedPartitions } from './watched-partitions.ts';
+import type { FoundPartition, Subscriber, WatchedPartition, WatchedPartitions } from './watched-partitions.ts';
 
 const UNKNOWN = -1;
 
@@ -25,6 +25,8 @@ export class Interest implements Subscriber, FetchedPartition {
   logStartOffset: number = UNKNOWN;
   /** Only until the response is sent. */
   records: readonly Uint8Array[] = NO_RECORDS;
+  /** There was no record from `offset` to the end. Some clients stay there, and ask for the gap in every fetch. */
+  finalGap: { readonly offset: number; readonly found: FoundPartition } | undefined;
   readonly #owner: Interests;
 
   constructor(topic: string, index: number, owner: Interests, partitions: WatchedPartitions) {

@@ -111,9 +111,11 @@ export class PartitionFetch {
       const message = `partition ${this.wanted.watched.key}: its storage has not answered a read in time`;
       return { error: new MillraceError('ERR_MILLRACE_UNAVAILABLE', message) };
     }
-    const range = this.#partition?.range;
-    if (range === undefined) return { logStartOffset: -1, highWatermark: -1, records: [] };
+    const found = this.#partition;
+    if (found === undefined) return { logStartOffset: -1, highWatermark: -1, records: [] };
+    const { range } = found;
     if (this.#gapEnd > this.#offset && this.#lookingSince === undefined && this.failure === undefined) {
+      if (this.#gapEnd === range.durableOffset) this.wanted.finalGap = { offset: this.#offset, found };
       const { response } = this.#parts;
       const gap = writeGap(this.#offset, this.#gapEnd);
       if (response.bytes === 0 || gap.length <= Math.min(response.room, this.#room)) this.#add(gap);
@@ -136,10 +138,17 @@ export class PartitionFetch {
   }
 
   async #look(): Promise<void> {
+    const { watched, finalGap } = this.wanted;
     try {
-      const found = await this.wanted.watched.find(Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0);
-      if (this.#isClosed) return;
-      this.#adopt(found);
+      if (finalGap?.offset === this.#offset && watched.isUnchangedSince(finalGap.found)) {
+        this.#adopt(finalGap.found);
+        this.#gapEnd = finalGap.found.range.durableOffset;
+      } else {
+        this.wanted.finalGap = undefined;
+        const found = await watched.find(Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0);
+        if (this.#isClosed) return;
+        this.#adopt(found);
+      }
     } catch (error) {
       this.#discard();
       this.#fail(error);

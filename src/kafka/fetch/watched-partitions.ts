@@ -17,6 +17,8 @@ export interface FoundPartition extends LedPartition {
   readonly range: StreamRange;
   /** `WatchedPartition.removals` before the range was asked for. */
   readonly removals: number;
+  /** How often the partition had changed before the lookup. */
+  readonly changes: number;
 }
 
 interface Lookup {
@@ -92,6 +94,10 @@ export class WatchedPartition {
     return this.#watch?.removals ?? 0;
   }
 
+  isUnchangedSince({ changes }: FoundPartition): boolean {
+    return this.known !== undefined && changes === this.#changes;
+  }
+
   /** Consumers that one record wakes at the same position get the same answer. */
   find(position: number): Promise<FoundPartition> {
     const now = this.#clock.monotonic();
@@ -130,7 +136,7 @@ export class WatchedPartition {
       this.#topicId = topic.id;
       // Trouble with partition 0 must not hold up this one. Until it is watched, every fetch looks again.
       if (!this.#isTopicWatched) this.head?.find(0).catch(() => undefined);
-      return { topic, stream, range, removals };
+      return { topic, stream, range, removals, changes };
     } finally {
       this.#lookup = undefined;
       if (!this.isUsed) this.close();

@@ -143,3 +143,59 @@ test('a quiet partition still checks the leader epoch', async (t) => {
     assert.equal(a.errorCode, currentLeaderEpoch === 0 ? CODES.NONE : CODES.UNKNOWN_LEADER_EPOCH);
   }
 });
+
+/** Only offset 0 of 3 has a record. */
+async function endingInGaps(t: TestContext, names: string[]) {
+  const world = await openWorld(t, {}, { compaction: { tombstoneRetention: 0 } });
+  const streams = await Promise.all(names.map((name) => world.store.stream(name, { cleanup: 'compact' })));
+  const records = ['k', 'x', 'x'].map((key, index) => ({ key, value: index < 2 ? 'v' : null, timestamp: index }));
+  await Promise.all(streams.map((stream) => stream.appendMany(records)));
+  await world.store.flush();
+  await until('the tombstones are gone', async () => {
+    await world.store.compact({ force: true });
+    return (await Promise.all(streams.map((stream) => stream.info()))).every((info) => info.records === 1);
+  });
+  return world;
+}
+
+for (const count of [3, 30]) {
+  test(`a consumer that stays in front of ${count} final gaps gets them again without a lookup or a read`, async (t) => {
+    const names = numbered(count, 's');
+    const { client, bucket } = await endingInGaps(t, names);
+    const at = (offset: number) => Object.fromEntries(names.map((name) => [name, offset]));
+    await client.fetch(at(0));
+    const lookups = t.mock.method(RangeWatch.prototype, 'range').mock;
+    const { reads } = bucket;
+    for (const version of [12, 4, 12]) {
+      const answers = await client.fetch(at(1), {}, version);
+      for (const name of names) {
+        assert.deepEqual([answers[name].bytes, answers[name].highWatermark], [version === 4 ? 0 : 61, 3]);
+      }
+    }
+    assert.deepEqual([lookups.callCount(), bucket.reads], [0, reads]);
+  });
+}
+
+test('a remembered gap hides no rewind, append, truncation, trim or new stream', async (t) => {
+  const names = ['rewound', 'grown', 'truncated', 'trimmed', 'replaced'];
+  const world = await endingInGaps(t, names);
+  const { client, store } = world;
+  const offsets = Object.fromEntries(names.map((name) => [name, 1]));
+  await client.fetch(offsets);
+  const records = ['a', 'b'].map((key) => ({ key, value: 'new' }));
+  await (await store.stream('grown')).appendMany(records);
+  const truncated = await store.stream('truncated');
+  await truncated.truncate({ after: 0 });
+  await truncated.appendMany(records);
+  await (await store.stream('trimmed')).trim(2);
+  await store.deleteStream('replaced');
+  await world.filled('replaced', 3);
+  // Another consumer has the ranges looked up again first.
+  await new Client(world).fetch(offsets);
+  const answers = await client.fetch({ ...offsets, rewound: 0 });
+  assert.deepEqual(
+    names.map((name) => answers[name].offsets),
+    [[0], [3, 4], [1, 2], [], [1, 2]],
+  );
+  assert.equal(answers.trimmed.errorCode, CODES.OFFSET_OUT_OF_RANGE);
+});
