@@ -17,6 +17,8 @@ export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean
 }
 
 export class RunCounts {
+  /** By stream id, the epoch in which all its runs were found dense. */
+  readonly denseEpochs: ReturnType<typeof lru<number, number>> = lru(MARKS_MAX);
   readonly #scan: Scan;
   /** The most recently used come last. */
   readonly #marks = lru<string, readonly Mark[]>(MARKS_MAX, { weigh: (marks) => marks.length });

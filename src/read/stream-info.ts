@@ -156,11 +156,14 @@ async function excessOf(
   const isWhole = firstOffset === 0 && epoch === 0;
   const [first] = isWhole ? [] : (await coordinator.findRuns(streamId, firstOffset, ONE_RUN)).runs;
   const hasGaps = first !== undefined && !isDense(first);
-  // A flushed truncation may have cut any run. Streams without gaps must not pay for the walk.
+  // A flushed truncation may have cut any run. Its records can make up for the gaps in the totals, so even a stream
+  // without a sign of gaps is walked once in each epoch.
   const mayHaveGaps = hasGaps || config.cleanup === 'compact' || totals.records !== nextOffset - firstOffset;
-  const start = epoch > 0 && mayHaveGaps ? firstOffset : voidFrom;
+  const walksAll = epoch > 0 && (mayHaveGaps || segments.counts.denseEpochs.get(streamId) !== epoch);
+  const start = walksAll ? firstOffset : voidFrom;
   if (firstOffset === 0 && start >= nextOffset) return excess;
   if (hasGaps) excess.records += await segments.counts.below(first, firstOffset);
+  let areAllDense = true;
   for (let offset = start; offset < nextOffset;) {
     const { runs } = await coordinator.findRuns(streamId, offset, RUNS_AT_ONCE);
     for (const run of runs) {
@@ -170,7 +173,9 @@ async function excessOf(
       offset = run.endOffset;
     }
     if (runs.length === 0) return undefined;
+    areAllDense &&= runs.every(isDense);
   }
+  if (walksAll && areAllDense) segments.counts.denseEpochs.set(streamId, epoch);
   const after = await coordinator.streamTotals(streamId);
   const isSame = (['firstOffset', 'nextOffset', 'epoch', 'records'] as const).every(
     (name) => after[name] === totals[name],

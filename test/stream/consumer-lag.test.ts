@@ -159,6 +159,7 @@ test('gaps behind a run without any are left out when the stream is no longer co
   assert.ok((await findRuns(stream.streamId, 0, ONE_RUN)).runs.every(isDense));
   const check = async (lag: number) => {
     await store.flush();
+    assert.equal((await stream.info()).records, lag + 1);
     assert.equal((await stream.lags())[0]?.lag, lag);
     assert.equal((await lagsIn('records', distant, stream, await stream.offsets()))[0]?.lag, lag);
   };
@@ -168,7 +169,22 @@ test('gaps behind a run without any are left out when the stream is no longer co
   await check(549);
   await stream.truncate({ after: 549 });
   await check(524);
-  assert.equal((await stream.info()).records, 525);
+});
+
+test('info() walks the runs of a stream without gaps once for each truncation', async (t) => {
+  const store = await openStore(t, { compaction: false });
+  const stream = await store.stream('log');
+  await stream.appendMany(numbered(10));
+  await store.flush();
+  const { coordinator } = stream.readParts().context;
+  const { mock } = t.mock.method(coordinator, 'findRuns', coordinator.findRuns.bind(coordinator));
+  for (const after of [7, 4]) {
+    await stream.truncate({ after });
+    await store.flush();
+    mock.resetCalls();
+    for (let call = 0; call < 3; call += 1) assert.equal((await stream.info()).records, after + 1);
+    assert.equal(mock.calls.filter((call) => call.arguments[2] !== ONE_RUN).length, 1);
+  }
 });
 
 /** A store whose streams do not change, and a scrape that waits for its survey. */
