@@ -1,10 +1,11 @@
 /** Counts the records in a part of a run that key compaction has thinned out. No index says where its gaps are. */
 import { lru } from '../base/lru.ts';
-import type { FoundRun } from '../coordinator/coordinator.ts';
+import type { Coordinator, FindLimits, FoundRun } from '../coordinator/coordinator.ts';
 
 /** Answers that are remembered, in all and of one run. One that is forgotten takes a read again. */
 const MARKS_MAX = 65_536;
 export const RUN_MARKS_MAX = 1_024;
+export const RUNS_AT_ONCE: FindLimits = { maxRuns: 256, maxBytes: Infinity };
 
 /** The batches with the run's records from `from` to `to - 1`. */
 type Scan = (run: FoundRun, from: number, to: number) => AsyncIterable<{ readonly length: number }>;
@@ -18,7 +19,7 @@ export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean
 
 export class RunCounts {
   /** By stream id, the epoch in which all its runs were found dense. */
-  readonly denseEpochs: ReturnType<typeof lru<number, number>> = lru(MARKS_MAX);
+  readonly #denseEpochs = lru<number, number>(MARKS_MAX);
   readonly #scan: Scan;
   /** The most recently used come last. */
   readonly #marks = lru<string, readonly Mark[]>(MARKS_MAX, { weigh: (marks) => marks.length });
@@ -40,6 +41,22 @@ export class RunCounts {
       this.#counting.get(key) ?? this.#count(name, run, offset).finally(() => this.#counting.delete(key));
     this.#counting.set(key, counting);
     return counting;
+  }
+
+  /**
+   * Whether a truncation may have cut a run with gaps. The totals count such a run whole, which can make up for the
+   * gaps. A stream without any is walked once in each epoch.
+   */
+  async mayHideGaps(coordinator: Pick<Coordinator, 'findRuns'>, streamId: number, epoch: number): Promise<boolean> {
+    if (epoch === 0 || this.#denseEpochs.get(streamId) === epoch) return false;
+    for (let offset = 0, end = Infinity; offset < end;) {
+      const { runs, nextOffset } = await coordinator.findRuns(streamId, offset, RUNS_AT_ONCE);
+      if (!runs.every(isDense)) return true;
+      end = Math.min(end, nextOffset);
+      offset = runs.at(-1)?.endOffset ?? end;
+    }
+    this.#denseEpochs.set(streamId, epoch);
+    return false;
   }
 
   async #count(name: string, run: FoundRun, offset: number): Promise<number> {

@@ -2,15 +2,15 @@
  * What a stream holds, counted exactly at any moment: in segments, in the ring, and minus what a truncation has voided.
  */
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import { ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
+import { type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
-import { isDense } from './run-counts.ts';
+import { withoutLosing } from './lost-objects.ts';
+import { isDense, RUNS_AT_ONCE } from './run-counts.ts';
 import type { SegmentAccess } from './segment-access.ts';
-
-const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
 
 /** What a stream holds, at the moment of the call. */
 export interface StreamInfo {
@@ -146,39 +146,49 @@ async function currentConfig(
  * meanwhile, count again.
  */
 async function excessOf(
-  { coordinator, segments }: InfoSource,
+  source: InfoSource,
   { streamId, config }: StreamDescription,
   totals: StreamTotals,
   voidFrom: number,
 ): Promise<{ records: number; userBytes: number } | undefined> {
+  const { coordinator, segments } = source;
   const { firstOffset, nextOffset, epoch } = totals;
   const excess = { records: 0, userBytes: 0 };
   const isWhole = firstOffset === 0 && epoch === 0;
   const [first] = isWhole ? [] : (await coordinator.findRuns(streamId, firstOffset, ONE_RUN)).runs;
   const hasGaps = first !== undefined && !isDense(first);
-  // A flushed truncation may have cut any run. Its records can make up for the gaps in the totals, so even a stream
-  // without a sign of gaps is walked once in each epoch.
+  // A flushed truncation may have cut any run.
   const mayHaveGaps = hasGaps || config.cleanup === 'compact' || totals.records !== nextOffset - firstOffset;
-  const walksAll = epoch > 0 && (mayHaveGaps || segments.counts.denseEpochs.get(streamId) !== epoch);
+  const walksAll = epoch > 0 && (mayHaveGaps || (await segments.counts.mayHideGaps(coordinator, streamId, epoch)));
   const start = walksAll ? firstOffset : voidFrom;
   if (firstOffset === 0 && start >= nextOffset) return excess;
   if (hasGaps) excess.records += await segments.counts.below(first, firstOffset);
-  let areAllDense = true;
   for (let offset = start; offset < nextOffset;) {
     const { runs } = await coordinator.findRuns(streamId, offset, RUNS_AT_ONCE);
     for (const run of runs) {
       const from = Math.min(Math.max(voidFrom, run.firstOffset), run.endOffset);
-      excess.records += isDense(run) ? run.endOffset - from : run.records - (await segments.counts.below(run, from));
+      excess.records += isDense(run) ? run.endOffset - from : await truncatedOf(source, run, from);
       if (from === Math.max(run.firstOffset, firstOffset)) excess.userBytes += run.userBytes;
       offset = run.endOffset;
     }
     if (runs.length === 0) return undefined;
-    areAllDense &&= runs.every(isDense);
   }
-  if (walksAll && areAllDense) segments.counts.denseEpochs.set(streamId, epoch);
   const after = await coordinator.streamTotals(streamId);
+  // Appends change nothing that was counted, and a busy stream would never hold still.
+  const grown = voidFrom === Infinity ? after.nextOffset - nextOffset : 0;
+  const expected = { firstOffset, epoch, nextOffset: nextOffset + grown, records: totals.records + grown };
   const isSame = (['firstOffset', 'nextOffset', 'epoch', 'records'] as const).every(
-    (name) => after[name] === totals[name],
+    (name) => after[name] === expected[name],
   );
   return isSame ? excess : undefined;
+}
+
+/** The run's records from `from` on. Once the truncation is flushed, an unreadable run does not fail `info`. */
+async function truncatedOf({ coordinator, segments }: InfoSource, run: FoundRun, from: number): Promise<number> {
+  try {
+    return run.records - (await withoutLosing(coordinator, () => segments.counts.below(run, from)));
+  } catch (error) {
+    if (isMillraceError(error) && from === run.endOffset) return 0;
+    throw error;
+  }
 }

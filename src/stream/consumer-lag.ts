@@ -4,13 +4,12 @@ import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import { isDense } from '../read/run-counts.ts';
+import { isDense, RUNS_AT_ONCE } from '../read/run-counts.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { type ConsumerOffset, lagOf } from '../tracking/consumers.ts';
 import type { StreamContext } from './context.ts';
 import { newestRecord } from './newest-record.ts';
 
-const RUNS_AT_ONCE = { maxRuns: 256, maxBytes: Infinity };
 const NEAR_RUNS = { maxRuns: 16, maxBytes: Infinity };
 
 /** The offsets up to the newest record, or the records that can still be read. */
@@ -56,9 +55,9 @@ export async function lagsIn(
   }
 }
 
-/** Spares streams without gaps a walk over their runs. An earlier `cleanup` or a salvage may have left some anywhere. */
+/** Spares streams without gaps a walk over their runs. An earlier `cleanup` or a salvage can leave some anywhere. */
 async function mayHaveGaps(
-  { coordinator }: StreamContext,
+  { coordinator, segments }: StreamContext,
   { streamId, config }: StreamDescription,
   from: number,
 ): Promise<boolean> {
@@ -68,8 +67,9 @@ async function mayHaveGaps(
   if ((near.runs.at(-1)?.endOffset ?? Infinity) >= near.nextOffset) return false;
   const { firstOffset, nextOffset, records, epoch } = await coordinator.streamTotals(streamId);
   if (records !== nextOffset - firstOffset) return true;
-  // The totals count a run with gaps whole where a truncation or a trim has cut it.
-  return epoch > 0 || !(await coordinator.findRuns(streamId, 0, ONE_RUN)).runs.every(isDense);
+  // The totals count a run with gaps whole where a trim has cut it.
+  const { runs } = await coordinator.findRuns(streamId, 0, ONE_RUN);
+  return !runs.every(isDense) || segments.counts.mayHideGaps(coordinator, streamId, epoch);
 }
 
 /** For each start that lies in a segment, the offsets without a record from there to `next`. One walk serves all. */

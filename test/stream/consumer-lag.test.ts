@@ -7,6 +7,7 @@ import { MillraceError } from '../../src/errors/millrace-error.ts';
 import type { Stream } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { isDense } from '../../src/read/run-counts.ts';
+import { streamInfo } from '../../src/read/stream-info.ts';
 import { lagsIn } from '../../src/stream/consumer-lag.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { collect, numbered, openStore } from '../support/test-store.ts';
@@ -185,6 +186,50 @@ test('info() walks the runs of a stream without gaps once for each truncation', 
     for (let call = 0; call < 3; call += 1) assert.equal((await stream.info()).records, after + 1);
     assert.equal(mock.calls.filter((call) => call.arguments[2] !== ONE_RUN).length, 1);
   }
+});
+
+test('a distant consumer of a truncated stream without gaps costs one walk', async (t) => {
+  const store = await openStore(t, { compaction: false });
+  const stream = await store.stream('log');
+  for (const value of numbered(40)) await stream.append(value).then(() => store.flush());
+  await stream.truncate({ after: 38 });
+  await stream.storeOffset('reader', 0);
+  await store.flush();
+  const { coordinator } = stream.readParts().context;
+  const { mock } = t.mock.method(coordinator, 'findRuns', coordinator.findRuns.bind(coordinator));
+  for (let call = 0; call < 3; call += 1) assert.equal((await stream.lags())[0]?.lag, 38);
+  const answers = await Promise.all(mock.calls.map(async (call) => call.result));
+  assert.equal(answers.filter((found) => found?.runs.length === 39 || found?.runs.length === 38).length, 1);
+});
+
+test('info() does not start again when a truncated stream with gaps only grows', async (t) => {
+  const { store, stream, context } = await halved(t, 100);
+  await stream.truncate({ after: 149 });
+  await store.flush();
+  let appended = 0;
+  const findRuns: Coordinator['findRuns'] = async (...given) => {
+    if (++appended < 10) await stream.append('more').then(() => store.flush());
+    return context.coordinator.findRuns(...given);
+  };
+  const streamTotals = (id: number) => context.coordinator.streamTotals(id);
+  const coordinator = { ...context.coordinator, storesMetadata: false, findRuns, streamTotals };
+  const { records, durableOffset } = await streamInfo({ ...context, coordinator }, stream, {
+    nextOffset: 150,
+    epoch: 1,
+  });
+  assert.deepEqual([records, durableOffset], [75, 150]);
+});
+
+test('info() counts a truncated run in full while it is unreadable', async (t) => {
+  const { store, stream, context } = await halved(t, 100);
+  await stream.truncate({ after: 149 });
+  await store.flush();
+  const { mock } = t.mock.method(context.segments, 'scan', () => {
+    throw new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', 'a read returned wrong bytes');
+  });
+  assert.equal((await stream.info()).records, 100);
+  mock.restore();
+  assert.equal((await stream.info()).records, 75);
 });
 
 /** A store whose streams do not change, and a scrape that waits for its survey. */

@@ -159,7 +159,7 @@ async function endingInGaps(t: TestContext, names: string[]) {
 }
 
 for (const count of [3, 30]) {
-  test(`a consumer that stays in front of ${count} final gaps gets them again without a lookup or a read`, async (t) => {
+  test(`a consumer in front of ${count} final gaps gets them again without a lookup or a read`, async (t) => {
     const names = numbered(count, 's');
     const { client, bucket } = await endingInGaps(t, names);
     const at = (offset: number) => Object.fromEntries(names.map((name) => [name, offset]));
