@@ -1,6 +1,8 @@
 /**
  * What a stream holds, counted exactly at any moment: in segments, in the ring, and minus what a truncation has voided.
  */
+import { finishesWithin } from '../base/bounded-wait.ts';
+import type { Timers } from '../base/timers.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { type FoundRun, ONE_RUN, type StreamTotals } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
@@ -11,6 +13,9 @@ import type { TrackingEntry } from '../record/tracking-format.ts';
 import { withoutLosing } from './lost-objects.ts';
 import { isDense, RUNS_AT_ONCE } from './run-counts.ts';
 import type { SegmentAccess } from './segment-access.ts';
+
+/** Milliseconds to wait for the reads of truncated runs. */
+const PATIENCE = 2_000;
 
 /** What a stream holds, at the moment of the call. */
 export interface StreamInfo {
@@ -71,6 +76,7 @@ export interface InfoSource {
   readonly coordinator: CompleteCoordinator;
   readonly segments: SegmentAccess;
   readonly tail: DurableEnds;
+  readonly timers: Timers;
 }
 
 /** What is durable beyond the segments. */
@@ -163,16 +169,20 @@ async function excessOf(
   const start = walksAll ? firstOffset : voidFrom;
   if (firstOffset === 0 && start >= nextOffset) return excess;
   if (hasGaps) excess.records += await segments.counts.below(first, firstOffset);
+  const cut: FoundRun[] = [];
   for (let offset = start; offset < nextOffset;) {
     const { runs } = await coordinator.findRuns(streamId, offset, RUNS_AT_ONCE);
     for (const run of runs) {
       const from = Math.min(Math.max(voidFrom, run.firstOffset), run.endOffset);
-      excess.records += isDense(run) ? run.endOffset - from : await truncatedOf(source, run, from);
+      if (isDense(run)) excess.records += run.endOffset - from;
+      else if (from < run.endOffset) excess.records += run.records - (await segments.counts.below(run, from));
+      else if (from < run.nextOffset) cut.push(run);
       if (from === Math.max(run.firstOffset, firstOffset)) excess.userBytes += run.userBytes;
       offset = run.endOffset;
     }
     if (runs.length === 0) return undefined;
   }
+  if (cut.length > 0) excess.records += await truncatedOf(source, cut);
   const after = await coordinator.streamTotals(streamId);
   // Appends change nothing that was counted, and a busy stream would never hold still.
   const grown = voidFrom === Infinity ? after.nextOffset - nextOffset : 0;
@@ -183,12 +193,20 @@ async function excessOf(
   return isSame ? excess : undefined;
 }
 
-/** The run's records from `from` on. Once the truncation is flushed, an unreadable run does not fail `info`. */
-async function truncatedOf({ coordinator, segments }: InfoSource, run: FoundRun, from: number): Promise<number> {
-  try {
-    return run.records - (await withoutLosing(coordinator, () => segments.counts.below(run, from)));
-  } catch (error) {
-    if (isMillraceError(error) && from === run.endOffset) return 0;
-    throw error;
-  }
+/**
+ * The records that flushed truncations have cut off the runs. One that is unreadable or slow adds none, because clients
+ * ask for `info` even to append. A slow count goes on, and later calls use it.
+ */
+async function truncatedOf({ coordinator, segments, timers }: InfoSource, runs: readonly FoundRun[]): Promise<number> {
+  let records = 0;
+  const counts = runs.map(async (run) => {
+    try {
+      const kept = await withoutLosing(coordinator, () => segments.counts.below(run, run.endOffset));
+      records += run.records - kept;
+    } catch (error) {
+      if (!isMillraceError(error)) throw error;
+    }
+  });
+  await finishesWithin(Promise.all(counts), PATIENCE, timers, { keepAlive: true });
+  return records;
 }

@@ -1,6 +1,7 @@
 /** What `info()` says is exact at every moment, whatever is being flushed, trimmed or appended. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemTimers } from '../../src/base/timers.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { StreamDescription } from '../../src/record/stream-config.ts';
 import type { SegmentAccess } from '../../src/read/segment-access.ts';
@@ -124,6 +125,7 @@ test('what changes while it counts is in all of the answer or in none of it', as
   const source = {
     coordinator,
     segments: undefined as unknown as SegmentAccess,
+    timers: systemTimers,
     tail: {
       durableNextOffset: () => assigned.nextOffset,
       unflushedTotals: () => ({ records: 0, userBytes: 0, voidFrom: assigned.epoch > 0 ? 15 : Infinity }),

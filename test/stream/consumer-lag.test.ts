@@ -232,6 +232,21 @@ test('info() counts a truncated run in full while it is unreadable', async (t) =
   assert.equal((await stream.info()).records, 75);
 });
 
+test('info() answers while the read of a truncated run hangs, and is exact after it', async (t) => {
+  const { store, stream, context } = await halved(t, 100);
+  await stream.truncate({ after: 149 });
+  await store.flush();
+  const answer = new Signal();
+  const scan = context.segments.scan.bind(context.segments);
+  const { mock } = t.mock.method(context.segments, 'scan', async function* (...given: Parameters<typeof scan>) {
+    await answer.wait();
+    yield* scan(...given);
+  });
+  assert.equal((await stream.info()).records, 100);
+  answer.notify();
+  assert.deepEqual([(await stream.info()).records, mock.callCount()], [75, 1]);
+});
+
 /** A store whose streams do not change, and a scrape that waits for its survey. */
 async function idle(t: TestContext) {
   const { store, context } = await halved(t, 100);
