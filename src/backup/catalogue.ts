@@ -30,27 +30,39 @@ export interface Catalogue {
   readonly marked: ReadonlySet<number>;
 }
 
-/** Only the target of a replica has `terms`: their keys, ascending. */
-export async function readCatalogue(target: ObjectStore): Promise<Catalogue & { readonly terms: string[] }> {
+export interface TargetCatalogue extends Catalogue {
+  /** Only the target of a replica has any. Their keys, ascending. */
+  readonly terms: string[];
+  /** Of all that was listed, by key. */
+  readonly sizes: ReadonlyMap<string, number>;
+}
+
+export async function readCatalogue(target: ObjectStore): Promise<TargetCatalogue> {
+  const sizes = new Map<string, number>();
   const terms: string[] = [];
   const numbers: number[] = [];
   const marked = new Set<number>();
-  for await (const { key } of target.list(BACKUP_PREFIX)) {
+  for await (const { key, bytes } of target.list(BACKUP_PREFIX)) {
+    sizes.set(key, bytes);
     const [number, spared] = [parseBackupKey(key), parseSparedKey(key)];
     if (number !== undefined) numbers.push(number);
     if (spared !== undefined) marked.add(spared);
     if (termNumber(key) > 0) terms.push(key);
   }
-  return { numbers: numbers.sort((left, right) => left - right), marked, terms: terms.sort() };
+  return { numbers: numbers.sort((left, right) => left - right), marked, terms: terms.sort(), sizes };
 }
 
 export async function listBackups(target: ObjectStore): Promise<number[]> {
   return (await readCatalogue(target)).numbers;
 }
 
-export async function readHead({ objects: target, descriptor }: BackupPlace, number: number): Promise<BackupHead> {
+export async function readHead(
+  { objects: target, descriptor }: BackupPlace,
+  number: number,
+  listedSize?: number,
+): Promise<BackupHead> {
   const key = backupKey(number);
-  const size = await target.size(key);
+  const size = listedSize ?? (await target.size(key));
   if (size === undefined) throw backupNotFound(descriptor, `no backup ${number}`);
   return decodeHead(await target.read(key, 0, Math.min(BACKUP_HEAD_BYTES, size)), key, size);
 }

@@ -85,8 +85,8 @@ export function parseBackupKey(key: string): number | undefined {
 }
 
 /** A writer's turn at a replica. Of two with one number, the nonce decides. */
-export function termKey(number: number, nonce: string, storeId: string): string {
-  return `${TERM_PREFIX}${String(number).padStart(NUMBER_DIGITS, '0')}-${nonce}-${storeId}.term`;
+export function termKey(number: number, nonce: string, storeId: string, interval: number): string {
+  return `${TERM_PREFIX}${String(number).padStart(NUMBER_DIGITS, '0')}-${nonce}-${storeId}-${interval}.term`;
 }
 
 /** The number in the key of a term; 0 for anything else. */

@@ -1,12 +1,13 @@
 /** Last work of a thread whose event loop has run empty. One listener serves any number of stores. */
 import { setImmediate } from './event-loop.ts';
 
-const actions = new Set<() => void>();
+/** With whether each is repeated. */
+const actions = new Map<() => void, boolean>();
 
-/** Calls `action` once, when the thread is about to end by itself; the result cancels that. */
-export function beforeExit(action: () => void): () => void {
+/** Calls `action` when the thread is about to end by itself, once or each time; the result cancels that. */
+export function beforeExit(action: () => void, isRepeated: boolean = false): () => void {
   if (actions.size === 0) process.on('beforeExit', runActions);
-  actions.add(action);
+  actions.set(action, isRepeated);
   // The caller may itself be in a `beforeExit` listener: another turn of the loop makes the event come again.
   setImmediate(() => undefined);
   return () => {
@@ -20,8 +21,8 @@ function cancel(action: () => void): void {
 }
 
 function runActions(): void {
-  for (const action of [...actions]) {
-    cancel(action);
+  for (const [action, isRepeated] of [...actions]) {
+    if (!isRepeated) cancel(action);
     action();
   }
 }

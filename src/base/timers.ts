@@ -13,8 +13,8 @@ export interface Timers {
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>;
   /** Keeps the process alive until the result is called. */
   hold(): () => void;
-  /** Calls `action` once, when the process is about to end by itself; the result cancels that. */
-  beforeExit?(action: () => void): () => void;
+  /** Calls `action` when the process is about to end by itself, once or each time; the result cancels that. */
+  beforeExit?(action: () => void, isRepeated?: boolean): () => void;
 }
 
 export const systemTimers: Timers = {

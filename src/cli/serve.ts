@@ -14,7 +14,7 @@ import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
-import { openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
+import { isOutdated, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsGiven, objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
@@ -69,21 +69,32 @@ export function serveCommand(): Command {
       ),
     )
     .action((dir: string | undefined, options: ServeCommandOptions) =>
-      interruptible((signal) => serveStore(dir, options, signal)),
+      interruptible(async (signal) => {
+        for (let next: ServeCommandOptions | undefined = options; next !== undefined && !signal.aborted;)
+          next = await serveStore(dir, next, signal);
+      }),
     );
 }
 
-async function serveStore(dir: string | undefined, options: ServeCommandOptions, signal: AbortSignal): Promise<void> {
+/** Returns the options to start again with, if the store has to catch up with its replica. */
+async function serveStore(
+  dir: string | undefined,
+  options: ServeCommandOptions,
+  signal: AbortSignal,
+): Promise<ServeCommandOptions | undefined> {
   const json = options.json === true;
   if (options.readOnly === true && options.maxBody !== undefined)
     warnIgnored('--max-body', 'with --read-only', options.json);
   if (options.readOnly === true && options.inline === true) warnIgnored('--inline', 'with --read-only', options.json);
   const serveOptions = serveOptionsOf(options);
   const kafka = await kafkaOptionsOf(options, serveOptions);
-  const store = await openFor(dir, options);
+  const store = await openFor(dir, options, signal);
+  if (store === undefined) return undefined;
+  const outdated = new AbortController();
   let hasStopped = false;
   const stopped = (error: unknown): void => {
-    if (hasStopped) return;
+    if (isOutdated(error)) outdated.abort();
+    if (hasStopped || outdated.signal.aborted) return;
     hasStopped = true;
     const reason = error instanceof Error ? error.message : String(error);
     note(`the store has stopped, and rejects appends until this process is restarted: ${reason}`, json);
@@ -105,8 +116,13 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
           : ` with a Kafka listener at ${[broker.address, ...(kafkaExtra ?? [])].join(' and ')}`;
       if (json) await printJson({ ...served, kafka: broker?.address, kafkaExtra });
       else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
-      await untilAborted(signal);
+      await untilAborted(signal, outdated.signal);
+      if (!signal.aborted) {
+        note('another writer has changed the replica: reopening the store to catch up', json);
+        return { ...options, port: options.port || Number(new URL(server.url).port) };
+      }
       note(`${String(signal.reason)}: finishing active requests`, json);
+      return undefined;
     } finally {
       await Promise.all([server.close(), broker?.close()]);
     }
@@ -117,9 +133,14 @@ async function serveStore(dir: string | undefined, options: ServeCommandOptions,
   }
 }
 
-async function openFor(dir: string | undefined, options: ServeCommandOptions): Promise<Store> {
+/** `undefined` if the signal has ended the wait for another writer. */
+async function openFor(
+  dir: string | undefined,
+  options: ServeCommandOptions,
+  signal: AbortSignal,
+): Promise<Store | undefined> {
   const { readOnly, objects, json } = options;
-  const replica = await replicaOptionsOf(dir, options);
+  const replica = await replicaOptionsOf(dir, options, signal);
   if (dir === undefined) return openSharedFor(readOnly === true ? 'read' : 'create', options);
   const where = { dir, ...(await objectsGiven(objects)) };
   if (readOnly === true) return open({ ...where, readOnly });
@@ -130,7 +151,8 @@ async function openFor(dir: string | undefined, options: ServeCommandOptions): P
     const writable = { ...where, requireOwner: options.requireOwner === true };
     return await (replica ? openReplicated({ ...writable, replica }, made, json === true) : openOrMake(writable, made));
   } catch (error) {
-    if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED')) throw error;
+    if (signal.aborted && isMillraceError(error, 'ERR_MILLRACE_ABORTED')) return undefined;
+    if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED') || error.details.reason === 'replica') throw error;
     const message = `${error.message}; "millrace serve ${dir} --read-only" serves its records meanwhile`;
     throw new MillraceError(error.code, message, { details: error.details, cause: error });
   }
@@ -155,9 +177,13 @@ function serveOptionsOf(options: ServeCommandOptions): ServeOptions {
   };
 }
 
-function untilAborted(signal: AbortSignal): Promise<void> {
+function untilAborted(...signals: AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
-    if (signal.aborted) resolve();
-    else signal.addEventListener('abort', () => resolve(), { once: true });
+    const end = (): void => {
+      for (const signal of signals) signal.removeEventListener('abort', end);
+      resolve();
+    };
+    for (const signal of signals) signal.addEventListener('abort', end);
+    if (signals.some(({ aborted }) => aborted)) end();
   });
 }

@@ -9,6 +9,7 @@ import { systemRandom, type Random } from '../base/random.ts';
 import { mapped, visit } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import { isDateMarker } from '../record/tracking-eviction.ts';
 import { hasRoomForDates } from './state/stream-limit.ts';
 import { describeDeadline } from './object-deadline.ts';
 import { commitBatchesSliced } from './commands/commit-batches.ts';
@@ -183,15 +184,15 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   createStream(name: string, config: StreamConfig): Promise<{ stream: StreamDescription; created: boolean }> {
-    return this.#ledger.change((state) => createStream(state, name, config));
+    return this.#ledger.change((state) => createStream(state, name, config), true);
   }
 
   configureStream(streamId: number, change: (config: StreamConfig) => StreamConfig): Promise<StreamDescription> {
-    return this.#ledger.change((state) => configureStream(state, streamId, change));
+    return this.#ledger.change((state) => configureStream(state, streamId, change), true);
   }
 
   deleteStream(streamId: number): Promise<boolean> {
-    return this.#ledger.change((state) => deleteStream(state, streamId));
+    return this.#ledger.change((state) => deleteStream(state, streamId), true);
   }
 
   emptiedStreams(): Promise<number[]> {
@@ -214,7 +215,7 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   declareFeed(name: string, prefix: string): Promise<StreamDescription> {
-    return this.#ledger.change((state) => declareFeedSliced(state, name, prefix));
+    return this.#ledger.change((state) => declareFeedSliced(state, name, prefix), true);
   }
 
   feedJournal(streamId: number, fromPosition: number, maxBytes: number): Promise<FeedJournal> {
@@ -234,11 +235,11 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   commitObject(commit: ObjectCommit): Promise<CommitAnswer> {
-    return this.#ledger.change((state) => commitObjectSliced(state, commit));
+    return this.#ledger.change((state) => commitObjectSliced(state, commit), commit.relative === true);
   }
 
   commitBatches(commit: BatchCommit): Promise<BatchCommitAnswer> {
-    return this.#ledger.change((state) => commitBatchesSliced(state, commit));
+    return this.#ledger.change((state) => commitBatchesSliced(state, commit), true);
   }
 
   abortObject(key: string): Promise<boolean> {
@@ -287,7 +288,8 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   storeOffsets(streamId: number, offsets: ReadonlyMap<string, number | undefined>): Promise<void> {
-    return this.#ledger.change((state): Decision<void> => storeOffsets(state, streamId, offsets));
+    const isEdit = ![...offsets.keys()].every(isDateMarker);
+    return this.#ledger.change((state): Decision<void> => storeOffsets(state, streamId, offsets), isEdit);
   }
 
   trackedOffsets(streamId: number, options?: { readonly belowStart?: boolean }): Promise<TrackedOffsets> {
@@ -311,7 +313,7 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
    * be in no object yet. Until they are, `findRuns` and `streamTotals` may give a log start above the high watermark.
    */
   trimUnflushed(streamId: number, beforeOffset: number, epoch: number): Promise<Trimmed> {
-    return this.#ledger.change((state) => trimUnflushed(state, streamId, beforeOffset, epoch));
+    return this.#ledger.change((state) => trimUnflushed(state, streamId, beforeOffset, epoch), true);
   }
 
   /** By stream id, the latest trim that waits for a flush. */

@@ -7,8 +7,8 @@ import type { State } from './state/state.ts';
 export type Query<Answer> = (state: State, now: number) => Answer;
 
 export interface Ledger {
-  /** Judges a command, and resolves with its answer once its events are durable. */
-  change<Answer>(command: SlicedCommand<Answer>): Promise<Answer>;
+  /** Judges a command, and resolves with its answer once its events are durable. `isEdit`: see `ChangeGate`. */
+  change<Answer>(command: SlicedCommand<Answer>, isEdit?: boolean): Promise<Answer>;
   /** Answers from durable state only. */
   read<Answer>(query: Query<Answer>): Promise<Answer>;
   /** As `read`, for a question whose work grows with the store. Changes wait until it is answered. */

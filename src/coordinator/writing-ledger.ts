@@ -7,12 +7,14 @@
  */
 import { join } from 'node:path';
 import { isError } from '../base/any-error.ts';
+import type { ChangeGate } from '../base/change-gate.ts';
 import type { Clock } from '../base/clock.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
 import { decide, type Decision, judging, type SlicedCommand } from './commands/decision.ts';
+import { changesNothing } from './commands/stream-commands.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
@@ -52,8 +54,8 @@ export interface ManifestExtent {
 }
 
 interface Waiting {
-  /** Judges the command and applies its events; returns what to do once they are durable. */
-  readonly decide: () => Sliced<() => void>;
+  /** Judges the command and applies its events; returns what to do once they are durable, unless it must wait. */
+  readonly decide: () => Sliced<(() => void) | undefined>;
   readonly reject: (error: unknown) => void;
 }
 
@@ -62,6 +64,12 @@ type OpenedManifest = Awaited<ReturnType<typeof openManifest>>;
 export class WritingLedger implements Ledger {
   /** Counts the events since the opening that are more than bookkeeping. */
   revision: number = 0;
+  /** As `LogReplay.revised`, of what is durable. */
+  revised: bigint;
+  /** Of a store with a replica. */
+  editGate: ChangeGate | undefined;
+  /** Set while the first command in the queue waits at that gate. */
+  #admission: Promise<void> | undefined;
   readonly #options: LedgerOptions;
   #state: State;
   #generation: Generation;
@@ -86,6 +94,7 @@ export class WritingLedger implements Ledger {
   private constructor(options: LedgerOptions, opened: OpenedManifest) {
     this.#options = options;
     this.#state = opened.state;
+    this.revised = opened.revised ?? opened.log.end.previous;
     this.#fileNumber = opened.fileNumber;
     this.#generation = { log: opened.log, snapshotBytes: opened.snapshotBytes };
   }
@@ -100,11 +109,11 @@ export class WritingLedger implements Ledger {
     return { fileNumber: this.#fileNumber, snapshotBytes, logBytes: log.durableBytes };
   }
 
-  change<Answer>(command: SlicedCommand<Answer>): Promise<Answer> {
+  change<Answer>(command: SlicedCommand<Answer>, isEdit: boolean = false): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure;
       this.#refuseClosed();
-      this.#queue.push({ decide: () => this.#decide(command, resolve, reject), reject });
+      this.#queue.push({ decide: () => this.#decide(command, isEdit, resolve, reject), reject });
       // Started from a microtask, so that all commands of a tick share the first sync.
       this.#draining ??= Promise.resolve().then(() => this.#drain());
     });
@@ -194,9 +203,10 @@ export class WritingLedger implements Ledger {
 
   *#decide<Answer>(
     command: SlicedCommand<Answer>,
+    isEdit: boolean,
     resolve: (answer: Answer) => void,
     reject: Waiting['reject'],
-  ): Sliced<() => void> {
+  ): Sliced<(() => void) | undefined> {
     let decision: Decision<Answer>;
     try {
       decision = yield* judging(this.#state, command);
@@ -205,6 +215,15 @@ export class WritingLedger implements Ledger {
       return () => reject(error);
     }
     const { events, answer } = decision;
+    const gate = this.editGate;
+    if (gate !== undefined && isEdit && !events.every((event) => changesNothing(this.#state, event))) {
+      if (gate.refusal !== undefined) return () => reject(gate.refusal);
+      if (!gate.isOpen) {
+        this.#admission = gate.ask();
+        return undefined;
+      }
+      gate.edits += 1;
+    }
     for (const event of events) {
       yield* this.#generation.log.add(event);
       yield* applySliced(this.#state, event);
@@ -224,6 +243,8 @@ export class WritingLedger implements Ledger {
         break;
       }
       await this.#replaceLog();
+      if (this.#admission !== undefined) await this.#admission;
+      this.#admission = undefined;
     }
     this.#draining = undefined;
   }
@@ -233,11 +254,12 @@ export class WritingLedger implements Ledger {
     await this.#gate.shut();
     advanceTime(this.#state, this.#now());
     log.begin(this.#state.now);
-    const empty = log.pendingBytes;
+    const [empty, revision] = [log.pendingBytes, this.revision];
     const answers = await inSlices(this.#decideQueued(taken));
     this.#queue = this.#queue.slice(taken.length);
     // Nothing but questions, refusals and replays: they rest on what is durable already.
     if (log.pendingBytes > empty) await log.append();
+    if (this.revision !== revision) this.revised = log.end.previous;
     // The state is durable: answers and reads see exactly it, before the next batch changes it.
     await (callAll(answers)?.then(() => this.#gate.open()) ?? this.#gate.open());
   }
@@ -247,8 +269,10 @@ export class WritingLedger implements Ledger {
     const answers: (() => void)[] = [];
     for (const waiting of this.#queue.slice()) {
       if (this.#generation.log.pendingBytes >= BATCH_BYTES_TARGET) break;
+      const answer = yield* waiting.decide();
+      if (answer === undefined) break;
       taken.push(waiting);
-      answers.push(yield* waiting.decide());
+      answers.push(answer);
       yield 5;
     }
     return answers;
@@ -329,6 +353,7 @@ export class WritingLedger implements Ledger {
     removeOthers(this.#options, this.#fileNumber);
     const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
     this.#generation = next;
+    this.revised = next.log.end.previous;
     this.#state.deadMetadata.erased();
     this.#forgottenRuns = this.#state.runs.freed;
     this.#fileNumber += 1;

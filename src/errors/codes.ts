@@ -78,7 +78,7 @@ export const ERROR_CODES = {
   ERR_MILLRACE_CLOSED: { kind: 'closed', retryable: false },
   /** The caller's `AbortSignal` ended the operation. */
   ERR_MILLRACE_ABORTED: { kind: 'closed', retryable: false },
-  /** Another process, or another `open` in this one, has the store open for writing. */
+  /** Another process, or another `open` in this one, has the store open for writing, or still writes to its replica. */
   ERR_MILLRACE_LOCKED: { kind: 'conflict', retryable: true },
   /**
    * The store cannot prove that it owns its object location, for example because it is a copy. It deletes only objects

@@ -52,12 +52,16 @@ type WarningCode =
   | 'MILLRACE_PRELOAD_SKIPPED'
   /** A [replica](replica.md) cannot be reached and nothing listens to failures, or it lacks changes at `close()`. */
   | 'MILLRACE_REPLICA_BEHIND'
+  /** A directory was behind its [replica](replica.md#an-earlier-disk), and now holds the latest point. */
+  | 'MILLRACE_REPLICA_CAUGHT_UP'
   /** A new [replica](replica.md) begins, although the store has had one, or another store began one in the target. */
   | 'MILLRACE_REPLICA_EMPTY'
   /** The target of a [replica](replica.md#directories) is a mount point, which looks empty without its volume. */
   | 'MILLRACE_REPLICA_MOUNT'
   /** A [replica](replica.md) keeps deleted records for longer than a stream's `deletionDeadline`. */
   | 'MILLRACE_REPLICA_RETAINS'
+  /** `open` waits for the last writer of a [replica](replica.md#waiting-for-the-last-writer). */
+  | 'MILLRACE_REPLICA_WAITING'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
   /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */

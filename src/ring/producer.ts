@@ -5,6 +5,7 @@
  * A filling of a slot is free again only when `release` says so; until then the ring is full and `reserve` answers -1.
  */
 import { assert } from '../base/assert.ts';
+import type { ChangeGate } from '../base/change-gate.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, writeBlockHeader } from './block-format.ts';
@@ -76,6 +77,8 @@ export class RingProducer {
   /** Where the open block is offered next. */
   #offerAt = Infinity;
   #hasHeaders = false;
+  /** While it is set, the WAL worker hears of no block. */
+  #gate: ChangeGate | undefined;
 
   constructor(
     ring: SharedArrayBuffer,
@@ -222,10 +225,24 @@ export class RingProducer {
     this.#position = this.#base + alignUp(this.#position - this.#base, PAGE_BYTES);
     assert(this.#position <= this.#slotLimit, 'a block ends inside its slot');
     this.#blockSequence += 1;
-    this.words.publishClosed(this.#blockSequence);
-    this.#doorbell.ring();
+    if (this.#gate === undefined) this.#publish();
+    else void this.#gate.ask();
     this.#observer.closed(this.#blockSequence, this.logEnd);
     return true;
+  }
+
+  /** Closed blocks stay in the ring until the gate, which is shut, opens. */
+  holdBehind(gate: ChangeGate): void {
+    this.#gate = gate;
+    gate.whenOpened(() => {
+      this.#gate = undefined;
+      this.#publish();
+    });
+  }
+
+  #publish(): void {
+    this.words.publishClosed(this.#blockSequence);
+    this.#doorbell.ring();
   }
 
   /** Ends the current filling; `undefined` when it holds nothing. The next `reserve` opens another. */

@@ -122,7 +122,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     Object.defineProperties(this, { catalogue: { value: this.#streams }, externalConsumers: { value: external } });
     const source = lagSource(context, this.#streams, this.#feeds, external);
     Object.defineProperty(this, 'lagGauge', { value: new LagGauge(source, parts.background) });
-    if (parts.wal !== undefined) parts.wal.producers.openStream = (...request) => this.#feeds.hand(...request);
+    if (parts.wal !== undefined)
+      parts.wal.producers.openStream = (...request) => this.#asEdit(() => this.#feeds.hand(...request));
     if (parts.writer === undefined || parts.shared) {
       this.#refreshing = new Refreshing({ ...parts, removals, watcher: context.watcher });
       this.#refreshing.start(parts.background, () => this.#streams.takeOverConfigs());
@@ -288,7 +289,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#writer();
     await this.#parts.wal?.erasure.catchUp();
     await this.#parts.wal?.dueFlushes.catchUp((request as CompactRequest | null)?.force === true);
-    const summary = await required(this.#upkeep, 'a writable store compacts').compact(request);
+    const summary = await this.#asEdit(() => required(this.#upkeep, 'a writable store compacts').compact(request));
     const deletionError = this.#parts.collector.undeleted;
     await this.#gauge.refresh();
     return deletionError === undefined ? summary : { ...summary, deletionError };
@@ -315,9 +316,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async removeOrphans(options: OrphanOptions = {}): Promise<OrphanReport> {
     this.#check();
-    if ((options as OrphanOptions | null)?.dryRun !== true) this.#writer();
+    const deletes = (options as OrphanOptions | null)?.dryRun !== true;
+    if (deletes) this.#writer();
     const { coordinator, objects, storeId } = this.#parts;
-    this.#orphans = await removeOrphans({ coordinator, objects, storeId, time: this.#steadyTime }, options);
+    const search = (): Promise<OrphanReport> =>
+      removeOrphans({ coordinator, objects, storeId, time: this.#steadyTime }, options);
+    this.#orphans = await (deletes ? this.#asEdit(search) : search());
     return this.#orphans;
   }
 
@@ -476,6 +480,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   #check(): void {
     if (this.#closing !== undefined) throw closed();
+  }
+
+  /** For work that needs the claim on a replica's target, and does not ask for it by itself. */
+  #asEdit<T>(work: () => Promise<T>): Promise<T> {
+    const gate = this.#parts.replica?.gate;
+    return gate === undefined || gate.isOpen ? work() : gate.pass().then(work);
   }
 
   #requireTrimming(): Trimming {

@@ -1,4 +1,5 @@
 /** Tracking with a WAL: deltas go into each stream's log, and the flush asks for snapshots. */
+import type { ChangeGate } from '../base/change-gate.ts';
 import { SteadyTime } from '../base/clock.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
@@ -32,6 +33,8 @@ export class LogTrackers extends Trackers<StreamTracker> {
   readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
   /** Ids of the streams that may need a snapshot as the open filling ends. */
   readonly #logged = new Set<number>();
+  /** While the lane is held behind a gate: the streams that would have begun a filling. */
+  #untouched: Set<number> | undefined;
 
   constructor(
     coordinator: Coordinator,
@@ -58,7 +61,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
     return () => {
       this.changed(stream);
       if (loaded.debt.runs > 0) this.#logged.add(stream.streamId);
-      if (loaded.held) this.#wantSnapshot(tracker);
+      if (loaded.held) this.#wantSnapshot(stream, tracker);
     };
   }
 
@@ -130,7 +133,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
     }
     stream.firstOffset = firstOffset;
     this.find(streamId)?.trimmed(firstOffset);
-    if (held) this.#wantSnapshot(this.of(stream));
+    if (held) this.#wantSnapshot(stream, this.of(stream));
   }
 
   override close(streamId: number): void {
@@ -139,9 +142,19 @@ export class LogTrackers extends Trackers<StreamTracker> {
   }
 
   /** Also of a stream that nobody writes to any more: else what retention lets go would stay on disk for ever. */
-  #wantSnapshot(tracker: StreamTracker): void {
+  #wantSnapshot({ streamId }: TrackedStream, tracker: StreamTracker): void {
     tracker.wantSnapshot();
-    if (this.#lanes.ownIsEmpty()) tracker.touch();
+    if (this.#untouched !== undefined) this.#untouched.add(streamId);
+    else if (this.#lanes.ownIsEmpty()) tracker.touch();
+  }
+
+  /** Upkeep writes nothing to the WAL until the gate opens, because that would ask for it. */
+  holdBehind(gate: ChangeGate): void {
+    const untouched = (this.#untouched = new Set());
+    gate.whenOpened(() => {
+      this.#untouched = undefined;
+      for (const streamId of untouched) if (this.#lanes.ownIsEmpty()) this.find(streamId)?.touch();
+    });
   }
 
   /** A publisher's record is durable in the lane of another thread. */

@@ -3,6 +3,7 @@ import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { systemClock } from '../../src/base/clock.ts';
+import { systemTimers, type Timers } from '../../src/base/timers.ts';
 import {
   backups,
   type OpenOptions,
@@ -29,6 +30,8 @@ export class Scene {
   skew: number = 0;
   /** The same of their wall clock alone. */
   jump: number = 0;
+  /** Called while a newcomer waits. Its pauses move the clock, and take no time. */
+  onPause: (() => unknown) | undefined;
   #restored = 0;
 
   constructor(t: TestContext) {
@@ -36,7 +39,12 @@ export class Scene {
       now: () => systemClock.now() + this.skew + this.jump,
       monotonic: () => systemClock.monotonic() + this.skew,
     };
-    this.folder = new StoreFolder(t, { ...systemEnvironment, clock });
+    const sleep: Timers['sleep'] = async (milliseconds, signal) => {
+      if (signal !== undefined) return systemTimers.sleep(milliseconds, signal);
+      this.skew += milliseconds;
+      await this.onPause?.();
+    };
+    this.folder = new StoreFolder(t, { ...systemEnvironment, clock, timers: { ...systemTimers, sleep } });
     this.target = this.path('target');
   }
 

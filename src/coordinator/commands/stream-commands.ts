@@ -55,6 +55,11 @@ export function configureStream(
   return decide({ streamId, name: stream.name, config: withMetadata(config, metadata) }, ...events);
 }
 
+/** Programs declare the same settings at each start. */
+export function changesNothing(state: State, event: StateEvent): boolean {
+  return event.type === 'streamConfigured' && haveSameSettings(event.config, state.stream(event.streamId).config);
+}
+
 export function deleteStream(state: State, streamId: number): Decision<boolean> {
   if (!state.streams.has(streamId)) return decide(false);
   return decide(true, { type: 'streamDeleted', streamId });

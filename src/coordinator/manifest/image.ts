@@ -105,13 +105,17 @@ export async function decodeImage(source: WindowSource, size: number, place: Ima
   return state;
 }
 
-/** Makes a manifest of a state in an empty directory. `checksums`: those that objects have there, by key. */
+/**
+ * Makes a manifest of a state in an empty directory, and returns its snapshot's checksum. `checksums`: those that
+ * objects have there, by key.
+ */
 export async function writeManifestOf(
   state: State,
   place: ManifestPlace,
   checksums: ReadonlyMap<string, string>,
-): Promise<void> {
+): Promise<bigint> {
   for (const object of state.objects.values()) object.checksum = checksums.get(keyOf(object)) ?? object.checksum;
   const { log } = await writeGeneration(place, 1, state);
   await log.close();
+  return log.end.previous;
 }

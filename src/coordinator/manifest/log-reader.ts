@@ -3,7 +3,7 @@ import type { FileHandle } from '../../base/file-system.ts';
 import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import type { StateGate } from '../state-gate.ts';
 import { advanceTime, applySliced } from '../state/apply.ts';
-import type { StateEvent } from '../state/event.ts';
+import { isBookkeeping, type StateEvent } from '../state/event.ts';
 import type { State } from '../state/state.ts';
 import { findLaterBlock, readBlock } from './block-reader.ts';
 import type { ChainEnd, FileIdentity } from './block-writer.ts';
@@ -32,6 +32,8 @@ export function readBatch(payload: Uint8Array): LogBatch {
 export class LogReplay {
   /** Is told each event once it is applied. */
   applied: ((event: StateEvent) => void) | undefined;
+  /** The checksum of the last block that is more than bookkeeping, or else of the snapshot. */
+  revised: bigint;
   readonly #handle: LogSource;
   readonly #identity: FileIdentity;
   readonly #state: State;
@@ -50,6 +52,7 @@ export class LogReplay {
     this.#identity = identity;
     this.#state = state;
     this.#end = from;
+    this.revised = from.previous;
     this.#lastBlock = from.position;
   }
 
@@ -91,7 +94,7 @@ export class LogReplay {
       if (block === undefined) break;
       if (gate !== undefined) await gate.shut();
       try {
-        await inSlices(this.#apply(block.payload), slicer);
+        await inSlices(this.#apply(block.payload, block.end), slicer);
       } finally {
         if (gate !== undefined) await gate.open();
       }
@@ -124,7 +127,7 @@ export class LogReplay {
     throw corrupt(this.#handle.path, position, problem);
   }
 
-  *#apply(payload: Uint8Array): Sliced<void> {
+  *#apply(payload: Uint8Array, { previous: checksum }: ChainEnd): Sliced<void> {
     const state = this.#state;
     try {
       const reader = new ByteReader(payload);
@@ -136,6 +139,7 @@ export class LogReplay {
       while (reader.remaining > 0) {
         const event = yield* readSliced(stateEvent, reader);
         yield* applySliced(state, event);
+        if (!isBookkeeping(event)) this.revised = checksum;
         this.applied?.(event);
       }
       yield 10;

@@ -129,7 +129,9 @@ async function loadGeneration(
 }
 
 /** Loads for writing; makes an empty manifest where there is none. */
-export async function openManifest(place: ManifestPlace): Promise<Generation & { state: State; fileNumber: number }> {
+export async function openManifest(
+  place: ManifestPlace,
+): Promise<Generation & { state: State; fileNumber: number; revised?: bigint }> {
   if ((await readCurrent(place)) === undefined) return createManifest(place);
   const { fileSystem, directory } = place;
   const { state, fileNumber, snapshotBytes, replay, logHandle } = await loadManifest(place, 'write');
@@ -143,7 +145,7 @@ export async function openManifest(place: ManifestPlace): Promise<Generation & {
     throw writeFailure(logHandle.path, error);
   }
   const log = new LogWriter(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), replay.end);
-  return { state, fileNumber, snapshotBytes, log };
+  return { state, fileNumber, snapshotBytes, log, revised: replay.revised };
 }
 
 async function createManifest(place: ManifestPlace): Promise<Generation & { state: State; fileNumber: number }> {

@@ -8,12 +8,12 @@ import {
   type BackupSource,
   type Instant,
 } from '../../backup/backup.ts';
-import { readCatalogue, readHead, unlessPruned } from '../../backup/catalogue.ts';
+import { readCatalogue } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
+import { readHeads } from '../../backup/head-index.ts';
 import { describeSpared } from '../../backup/retention.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { sideBySide } from '../../base/side-by-side.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../../coordinator/manifest/image.ts';
@@ -169,18 +169,15 @@ function warnOfSpared(numbers: readonly number[]): void {
 export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
   await loadChecksum();
   return withTarget(target, 'read', async (place) => {
-    const found: BackupDescription[] = [];
-    const { numbers, marked, terms } = await readCatalogue(place.objects);
+    const catalogue = await readCatalogue(place.objects);
+    const { marked, terms } = catalogue;
     // The numbers of a replica have gaps, so only this list tells which point to restore instead.
     const unlessCorruptPoint = (error: unknown): undefined => {
       if (terms.length === 0 || !isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
       warn(error.code, error.message);
     };
-    await sideBySide(numbers, async (number) => {
-      const head = await readHead(place, number).catch(unlessPruned).catch(unlessCorruptPoint);
-      if (head !== undefined) found.push({ ...describe(head), ...(marked.has(number) ? { spared: true } : {}) });
-    });
-    return found.sort((left, right) => left.backup - right.backup);
+    const heads = await readHeads(place, catalogue, unlessCorruptPoint);
+    return heads.map((head) => ({ ...describe(head), ...(marked.has(head.number) ? { spared: true } : {}) }));
   });
 }
 

@@ -41,6 +41,8 @@ export interface CapturedLane extends FlushLane {
 export interface Captured {
   /** A private copy. */
   readonly state: State;
+  /** See `LogReplay`. */
+  readonly revised: bigint;
   readonly lanes: readonly CapturedLane[];
   /** Why this is not the whole store at one instant; empty if it is. */
   readonly problems: readonly unknown[];
@@ -88,7 +90,8 @@ class Capture {
       if (isReplaced) await this.#reloadManifest();
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
-    return { state: this.#manifest.state, lanes: await this.#recoverLanes(), problems: this.#problems };
+    const { state, replay } = this.#manifest;
+    return { state, revised: replay.revised, lanes: await this.#recoverLanes(), problems: this.#problems };
   }
 
   async close(): Promise<void> {

@@ -1,15 +1,15 @@
 /**
  * The file `REPLICA`: the checksums of the latest points that this directory wrote, tried to write, or was restored
  * from. A copy of the directory lacks those that came after it was made, and so knows that it is behind. Each target
- * has a section, so that a start with a wrong one does not cost the right one.
+ * has a section, so that a start with a wrong one does not cost the right one. The nonce of its latest term is
+ * among them until that has a point.
  */
 import { join } from 'node:path';
-import { nameOf } from '../../backup/catalogue.ts';
-import { checksumOf } from '../../backup/point-format.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readFileAtSync, replaceFileSync, writeWhole } from '../../base/whole-file.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { REPLICA_FILE } from '../directory/paths.ts';
+import { targetId } from './sent-mark.ts';
 
 const CHECKSUM_BYTES = 8;
 const ENTRIES = 64;
@@ -24,7 +24,7 @@ export class Lineage {
   #next = 0;
 
   constructor(fileSystem: FileSystem, root: string, target: ObjectStoreDescriptor) {
-    this.#target = checksumOf(Buffer.from(nameOf(target)));
+    this.#target = targetId(target);
     this.#fileSystem = fileSystem;
     this.path = join(root, REPLICA_FILE);
   }

@@ -29,16 +29,20 @@ import type { Captured, CapturedLane } from './capture.ts';
 
 export async function recoverPoint(target: ObjectStore, head: BackupHead): Promise<Omit<Captured, 'problems'>> {
   const point = await loadPoint(target, head);
-  const state = await replayManifest(target, head, point);
+  const { state, revised } = await replayManifest(target, head, point);
   const lanes: CapturedLane[] = [];
   for (const last of new Map(point.fillings.map((filling) => [filling.lane, filling])).values()) {
     const fillings = point.fillings.filter(({ lane }) => lane === last.lane);
     lanes.push(await recoverLane(target, head, state, last, fillings));
   }
-  return { state, lanes };
+  return { state, revised, lanes };
 }
 
-async function replayManifest(target: ObjectStore, { storeId, number }: BackupHead, point: Point): Promise<State> {
+async function replayManifest(
+  target: ObjectStore,
+  { storeId, number }: BackupHead,
+  point: Point,
+): Promise<Pick<Captured, 'state' | 'revised'>> {
   const identity = { storeId, fileNumber: point.fileNumber };
   const snapshot = asFile(`the snapshot of backup ${number}`, await readPieces(target, point.snapshot));
   const window = new FileWindow(snapshot, snapshot.sizeSync());
@@ -48,7 +52,7 @@ async function replayManifest(target: ObjectStore, { storeId, number }: BackupHe
   await replay.advance(Infinity);
   // Only durable blocks are sent, so none can be torn.
   if (replay.tornBytes > 0) throw corrupt(log.path, replay.end.position, 'its last block is invalid');
-  return state;
+  return { state, revised: replay.revised };
 }
 
 /** Each chunk becomes one block of a private ring. */

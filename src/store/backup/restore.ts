@@ -30,6 +30,8 @@ import { type BackupTarget, withTarget } from './backup-target.ts';
 import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
 import { occupied, restoreShared, type SharedRestore } from './restore-shared.ts';
+import { targetId, writeSentMark } from './sent-mark.ts';
+import { settleWalFolder } from '../directory/wal-folder.ts';
 import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
 import { listClaims } from '../ownership/claim-objects.ts';
@@ -136,21 +138,32 @@ export async function restore(
   });
 }
 
-/** Restores the point that `read` chooses under the directory's lock, to replace its store. Returns its number. */
+/**
+ * Restores the point that `read` returns under the directory's lock, to replace its store. `isOutdated`: the directory
+ * holds an earlier state, which stays whole until all segments of the point are there.
+ */
 export async function restoreSuccessor(
   place: BackupPlace,
   storeId: Uint8Array,
   options: RestoreOptions,
+  isOutdated: boolean,
   read: () => Promise<ReadPoint>,
-): Promise<number> {
-  let number = 0;
-  await restoreInto(new NodeFileSystem(), options.dir, storeId, true, async (into) => {
-    const point = await read();
-    number = point.head.number;
+): Promise<void> {
+  await whileLocked(new NodeFileSystem(), options.dir, async (locked) => {
+    const { fileSystem, paths } = locked;
+    if (!isOutdated) findMark(fileSystem, paths);
+    const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
     // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
-    await fill({ ...into, ...point, place, options, resumed: true, inherits: options.objects !== undefined });
+    const filling = { ...locked, ...(await read()), storeId, place, options, resumed: true, inherits };
+    if (isOutdated) {
+      await copyObjects({ ...filling, inherits: true });
+      settleWalFolder(fileSystem, paths);
+    }
+    writeMark(fileSystem, paths, storeId);
+    fileSystem.removeSync(join(paths.root, STORE_FILE));
+    fileSystem.syncDirectorySync(paths.root);
+    await fill(filling);
   });
-  return number;
 }
 
 function checked(options: Omit<RestoreOptions, 'dir'>): {
@@ -204,27 +217,39 @@ interface Place {
  * Holds the directory's lock and its mark around `work`. The mark carries the id of the store to be, so that a second
  * attempt knows which objects the first one has made. Returns that id.
  */
-async function restoreInto(
+function restoreInto(
   unfenced: FileSystem,
   dir: string,
   newStoreId: Uint8Array,
   sameStore: boolean,
   work: (place: Place) => Promise<void>,
 ): Promise<Uint8Array> {
+  return whileLocked(unfenced, dir, async (locked) => {
+    const begun = findMark(locked.fileSystem, locked.paths);
+    const resumed = begun !== undefined && !sameStore;
+    const storeId = resumed ? begun : newStoreId;
+    if (!resumed) writeMark(locked.fileSystem, locked.paths, storeId);
+    await work({ ...locked, storeId, resumed });
+    return storeId;
+  });
+}
+
+/** Removes the directory's mark if `work` succeeds. */
+async function whileLocked<T>(
+  unfenced: FileSystem,
+  dir: string,
+  work: (place: Pick<Place, 'fileSystem' | 'fence' | 'paths'>) => Promise<T>,
+): Promise<T> {
   const { paths } = prepareDirectory(unfenced, dir);
   try {
     const lock = await lockStore(paths.root);
     try {
       const { fence } = lock;
       const fileSystem = fencedFileSystem(unfenced, fence);
-      const begun = findMark(fileSystem, paths);
-      const resumed = begun !== undefined && !sameStore;
-      const storeId = resumed ? begun : newStoreId;
-      if (!resumed) writeMark(fileSystem, paths, storeId);
-      await work({ fileSystem, fence, paths, storeId, resumed });
+      const result = await work({ fileSystem, fence, paths });
       fileSystem.removeSync(markPath(paths));
       fileSystem.syncDirectorySync(paths.root);
-      return storeId;
+      return result;
     } finally {
       await lock.release();
     }
@@ -244,11 +269,16 @@ async function fill(filling: Filling): Promise<void> {
   const { fileSystem, paths, head, state, storeId } = filling;
   makeFolders(fileSystem, paths);
   const checksums = await copyObjects(filling);
-  await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
+  const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
-  if (head.point !== undefined && bytesEqual(storeId, head.storeId))
-    new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(head.point);
+  if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
+    const { number, point } = head;
+    const { descriptor } = filling.place;
+    new Lineage(fileSystem, paths.root, descriptor).begin(point);
+    const position = { manifest: String(revised), blocks: 0 };
+    writeSentMark(fileSystem, paths.root, { ...position, target: targetId(descriptor), number, point });
+  }
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
   if (filling.options.objects === undefined) return;
   const owner = fileIdentity(join(paths.root, STORE_FILE));
@@ -274,9 +304,9 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
     await refuseReplica(into);
     const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);
     // A location without segments may still have a claim of the store that this one replaces.
-    // One that cannot be listed is left to a takeover.
+    // One that cannot be listed is left to a takeover, as is one whose owner may still be running.
     const { claims } = await listClaims(into, claimPrefix(newStoreId)).catch(() => ({ claims: [] }));
-    if (claims.length > 0) await into.delete(claims.map(({ key }) => key));
+    if (claims.length > 0 && filling.inherits !== true) await into.delete(claims.map(({ key }) => key));
     const { storeId } = head;
     const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, filling.fence)];
     const jobs = factsOf(state)

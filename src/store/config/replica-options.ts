@@ -12,23 +12,34 @@ export interface ReplicaOptions {
   /** Milliseconds into the past that a restore can reach, or `Infinity`. The latest point stays. Default a day. */
   readonly retain?: number;
   /**
-   * If `dir` holds no store, restores the latest point into it and takes the target over. `open` then rejects unless
-   * the target answers. Default false.
+   * If `dir` holds no store, restores the latest point into it; `open` then rejects unless the target answers. A
+   * directory that is behind the target catches up. The first change takes the target over, and the store stops when
+   * another one does. Default false.
    */
   readonly restoreIfMissing?: boolean;
+  /**
+   * With `restoreIfMissing`: milliseconds that `open` waits while another writer's points still arrive, or `Infinity`.
+   * It then rejects with `ERR_MILLRACE_LOCKED`. Default 60,000.
+   */
+  readonly wait?: number;
+  /** Ends that wait, with `ERR_MILLRACE_ABORTED`. */
+  readonly signal?: AbortSignal;
 }
 
-export type ReplicaSettings = Required<ReplicaOptions>;
+export type ReplicaSettings = Required<Omit<ReplicaOptions, 'signal'>> & Pick<ReplicaOptions, 'signal'>;
 
-const OPTION_NAMES = new Set(['target', 'interval', 'retain', 'restoreIfMissing']);
+const OPTION_NAMES = new Set(['target', 'interval', 'retain', 'restoreIfMissing', 'wait', 'signal']);
 const INTERVAL_DEFAULT = 10_000;
 const RETAIN_DEFAULT = 86_400_000;
+const WAIT_DEFAULT = 60_000;
 
 export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
   if (typeof given !== 'object' || given === null || 'open' in given)
     throw invalid('option replica must be an object with a target');
   checkOptionNames(given, OPTION_NAMES, 'open', 'replica.');
-  const { target } = given;
+  const { target, signal } = given;
+  if (signal !== undefined && typeof (signal as Partial<AbortSignal> | null)?.aborted !== 'boolean')
+    throw invalid('option replica.signal must be an AbortSignal');
   if (!isDirectoryPath(target))
     checkComponent(
       'option replica.target must be a directory path (not a URL), `s3(...)`, or a custom `{ descriptor, open }`',
@@ -37,10 +48,13 @@ export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
   return {
     target,
     interval: whole('replica.interval', given.interval, INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
-    retain:
-      given.retain === Infinity
-        ? Infinity
-        : whole('replica.retain', given.retain, RETAIN_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
+    retain: duration('replica.retain', given.retain, RETAIN_DEFAULT),
     restoreIfMissing: flag('replica.restoreIfMissing', given.restoreIfMissing),
+    wait: duration('replica.wait', given.wait, WAIT_DEFAULT),
+    ...(signal && { signal }),
   };
+}
+
+function duration(name: string, given: number | undefined, usual: number): number {
+  return given === Infinity ? Infinity : whole(name, given, usual, 0, Number.MAX_SAFE_INTEGER);
 }

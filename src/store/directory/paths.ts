@@ -33,6 +33,8 @@ export const OWNER_FILE = 'OWNER';
 export const WRITTEN_FILE = 'WRITTEN';
 /** Says which points of a replica this directory descends from. */
 export const REPLICA_FILE = 'REPLICA';
+/** Says how much of this directory a point of its replica has. */
+export const SENT_FILE = 'SENT';
 
 /** Says that a restore into the directory is under way, or was cut short. */
 export const RESTORE_MARK = 'RESTORING';
@@ -51,6 +53,7 @@ export const STORE_NAMES: ReadonlySet<string> = new Set([
   WRITTEN_FILE + TEMPORARY_SUFFIX,
   REPLICA_FILE,
   REPLICA_FILE + TEMPORARY_SUFFIX,
+  SENT_FILE,
   'manifest',
   'wal',
   'objects',

@@ -1,51 +1,65 @@
 /** What the option `replica` adds to opening. */
 import { resolve } from 'node:path';
 import { required } from '../../base/assert.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import { ChangeGate } from '../../base/change-gate.ts';
+import type { Closer } from '../closing.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
-import type { ReplicaSettings } from '../config/replica-options.ts';
 import { openFailure } from '../directory/birth.ts';
-import { hasIdentity } from '../directory/identity.ts';
-import type { Collector } from '../maintenance/collector.ts';
-import { Replica } from '../replica/replica.ts';
-import { revive } from '../replica/revive.ts';
-import { checkTarget } from '../replica/target.ts';
+import type { StoreParts } from '../parts.ts';
+import { Replica, THREAD_PATIENCE } from '../replica/replica.ts';
+import { originOf, revive } from '../replica/revive.ts';
+import { checkTarget, Target } from '../replica/target.ts';
 import { Tenure } from '../replica/tenure.ts';
-import type { WalStoreWriter } from '../writer/store-writer.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
+import type { OpenedObjects } from './open-objects.ts';
 
 export interface PreparedReplica {
-  /** `restoreIfMissing` found no store, and has asked the target. */
-  readonly wasMissing: boolean;
-  /** The number of the point that it restored. */
-  readonly restored: number | undefined;
-  make(
+  /** The directory was restored from the replica, and has not taken it over yet. */
+  readonly isHeir: boolean;
+  attach(
     jobs: JobContext,
     local: StoreDirectory & OpenedManifest,
-    wal: WalStoreWriter | undefined,
-    collector: Collector,
-  ): Replica;
+    location: OpenedObjects,
+    parts: Pick<StoreParts, 'writer' | 'wal' | 'collector'>,
+  ): Promise<Replica>;
 }
 
-/** Before the directory is opened, which would create a store in it. */
+/** Before the directory is opened, which would create a store in it. `opened` is for an opening that fails. */
 export async function prepareReplica(
-  { fileSystem, random }: StoreEnvironment,
+  environment: StoreEnvironment,
   dir: string,
   settings: Settings,
-  replica: ReplicaSettings,
-): Promise<PreparedReplica> {
+  opened: Closer[],
+): Promise<PreparedReplica | undefined> {
+  const [{ replica }, root] = [settings, resolve(dir)];
+  if (replica === undefined) return undefined;
   checkTarget(replica.target, dir, settings.objects);
-  const tenure = new Tenure(random);
-  const make: PreparedReplica['make'] = (jobs, { paths, ledger }, wal, collector) => {
-    const source = { ...jobs, paths, wal, collector, ledger: required(ledger, 'a store with a replica is writable') };
-    return new Replica(replica, source, tenure, jobs.background);
-  };
+  const [target, tenure] = [new Target(replica, settings.objects?.descriptor), new Tenure(environment, replica)];
+  for (const end of [(): Promise<void> => target.close(), (): Promise<void> => tenure.leave(target)])
+    opened.push(() => finishesWithin(end(), THREAD_PATIENCE, environment.timers, { keepAlive: true }));
   try {
-    const wasMissing = replica.restoreIfMissing && !hasIdentity(fileSystem, resolve(dir));
-    return { make, wasMissing, restored: wasMissing ? await revive(dir, settings, replica.target, tenure) : undefined };
+    const revival = { environment, settings, replica, root, target, tenure };
+    const revived = replica.restoreIfMissing ? await revive(revival) : undefined;
+    const isHeir = revived !== undefined && originOf(environment, root) === 'restored';
+    const attach: PreparedReplica['attach'] = (jobs, { paths, ledger }, { guard, objects }, parts) => {
+      const source = {
+        ...jobs,
+        paths,
+        wal: parts.wal,
+        collector: parts.collector,
+        writer: required(parts.writer, 'a store with a replica is writable'),
+        ledger: required(ledger, 'a store with a replica is writable'),
+        gate: new ChangeGate(),
+        inheritance: isHeir && guard !== undefined ? { guard, objects } : undefined,
+      };
+      return Replica.attach({ settings: replica, source, target, tenure, background: jobs.background, revived });
+    };
+    return { isHeir, attach };
   } catch (error) {
-    throw openFailure(resolve(dir), error);
+    throw openFailure(root, error);
   }
 }

@@ -141,10 +141,12 @@ async function openStore(environment: StoreEnvironment, settings: Settings): Pro
   const { dir, coordinator, readOnly, diskless } = settings;
   if (coordinator !== undefined) return assemble(environment, settings, undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');
-  const replica = settings.replica && (await prepareReplica(environment, dir, settings, settings.replica));
-  const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
-  if (readOnly) return withReadOnlyDirectory(environment, dir, use);
-  return withLockedDirectory(environment, dir, diskless === undefined, use);
+  return closingOnFailure(async (opened) => {
+    const replica = await prepareReplica(environment, dir, settings, opened);
+    const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
+    if (readOnly) return withReadOnlyDirectory(environment, dir, use);
+    return withLockedDirectory(environment, dir, diskless === undefined, use);
+  });
 }
 
 /** `directory` is absent in a shared store, whose coordinator is a service. */
@@ -161,7 +163,7 @@ function assemble(
     opened.push(() => unwatched.close());
     const { storeId } = manifest ?? unwatched;
     const fence = manifest?.lock?.fence;
-    const parts = { environment, settings, coordinator: unwatched, directory };
+    const parts = { environment, settings, coordinator: unwatched, directory, isHeir: prepared?.isHeir };
     const location = await openObjects(parts, manifest?.paths ?? sharedPaths(environment, settings));
     const { objects, guard, cache, blocks, descriptor, chunkCacheBytes } = location;
     opened.push(() => objects.close());
@@ -189,12 +191,12 @@ function assemble(
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
-    const replica = local && jobs && prepared?.make(jobs, local, writing.wal, garbage.collector);
+    const working = { ...writing, collector: garbage.collector };
+    const replica = local && jobs && prepared && (await prepared.attach(jobs, local, location, working));
     const store = new Store({
-      ...writing,
+      ...working,
       replica,
       followed: local && log && !jobs ? await follow(local, log, followers, { segments, timers }) : undefined,
-      collector: garbage.collector,
       room: garbage,
       ...common,
       clockTrust,
@@ -213,7 +215,7 @@ function assemble(
       journals: jobs && journalMovesOf(jobs, location, garbage),
     });
     await store.ready();
-    if (prepared !== undefined) await replica?.start(prepared);
+    if (replica !== undefined) await replica.start();
     guard?.announceTo(announcer);
     return store;
   });

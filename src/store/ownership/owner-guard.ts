@@ -49,6 +49,8 @@ export interface GuardParts {
   readonly coordinator: CompleteCoordinator;
   /** Absent in a shared store. */
   readonly directory: GuardedDirectory | undefined;
+  /** It was restored from a replica, and leaves the location to its predecessor until `inherit`. */
+  readonly isHeir?: boolean | undefined;
 }
 
 /** `undefined` for a store that claims nothing: read-only, self-contained, or with metadata that has no identity. */
@@ -142,13 +144,16 @@ export class OwnerGuard implements DeletionRights {
   #isTold = false;
   /** The keys that a new store reserves while it looks for another store's segments. */
   #earlyKeys: Set<string> | undefined;
+  /** The doubt of an heir, which neither checks, claims nor deletes. */
+  #deferral: MillraceError | undefined;
 
   constructor(
     ownership: Ownership,
     own: OwnObjects,
     objects: ObjectStore,
-    { environment, settings, coordinator, directory }: GuardParts,
+    { environment, settings, coordinator, directory, isHeir }: GuardParts,
   ) {
+    if (isHeir === true && !settings.takeOver) this.#deferral = deferral();
     this.#ownership = ownership;
     this.#own = own;
     this.#objects = objects;
@@ -161,7 +166,7 @@ export class OwnerGuard implements DeletionRights {
 
   /** Why the store does not count as the owner; `undefined` if it does, or has not found out yet. */
   get doubt(): MillraceError | undefined {
-    return this.#ownership.doubt;
+    return this.#deferral ?? this.#ownership.doubt;
   }
 
   get isShared(): boolean {
@@ -184,6 +189,7 @@ export class OwnerGuard implements DeletionRights {
 
   /** What an outage leaves open is settled before the first job or deletion. */
   async admit(descriptor: ObjectStoreDescriptor): Promise<void> {
+    if (this.#deferral !== undefined) return;
     void this.#warnIfOccupied(descriptor);
     await this.#checkAtOpen(descriptor);
     if (this.#mustOwn) this.#ownership.refuseInDoubt();
@@ -222,6 +228,16 @@ export class OwnerGuard implements DeletionRights {
     // Only a directory renews a claim that is complete.
     else if (this.#atOpen === 'held' && this.#directory === undefined) this.#claiming = Promise.resolve();
     if (this.#mustOwn) this.#ownership.refuseInDoubt();
+  }
+
+  /** Ends an heir's wait. Unless it `takesOver`, it needs proof from now on, as any other store does. */
+  async inherit(takesOver: boolean): Promise<void> {
+    if (this.#deferral === undefined) return;
+    if (takesOver) {
+      await this.#turns.take(() => this.#ownership.takeOver());
+      this.#claiming = Promise.resolve();
+    }
+    this.#deferral = undefined;
   }
 
   /** Never rejects: a store on a full disk opens. */
@@ -273,6 +289,7 @@ export class OwnerGuard implements DeletionRights {
   }
 
   async #checkForRemoval(deletes: boolean): Promise<void> {
+    if (this.#deferral !== undefined) return;
     if (!this.#isOpen) {
       if (this.#atOpen === undefined) throw unanswered();
       return;
@@ -291,7 +308,7 @@ export class OwnerGuard implements DeletionRights {
 
   /** Once for each loss of ownership. A program that listens to nothing would otherwise fill its disk unawares. */
   #tell(): void {
-    const { doubt: error } = this;
+    const { doubt: error } = this.#ownership;
     if (this.#announcer === undefined || this.#isTold === (error !== undefined)) return;
     this.#isTold = error !== undefined;
     if (error === undefined) return;
@@ -318,6 +335,11 @@ export class OwnerGuard implements DeletionRights {
     if (!(await finishesWithin(work, PATIENCE, this.#timers))) throw unanswered();
     return work;
   }
+}
+
+function deferral(): MillraceError {
+  const message = 'a store that was restored from its replica deletes no objects before its first change, or compact()';
+  return new MillraceError('ERR_MILLRACE_NOT_OWNER', message);
 }
 
 function unanswered(): MillraceError {

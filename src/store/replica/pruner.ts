@@ -1,10 +1,15 @@
-/** Removes the points that have expired, oldest first, and then what only they needed. It lists nothing. */
+/**
+ * Removes the points that have expired, oldest first, and then what only they needed. It also keeps the indexes of
+ * their heads. It lists nothing.
+ */
 import { type BackupPlace, readHead, unlessCorrupt } from '../../backup/catalogue.ts';
-import { backupKey } from '../../backup/format.ts';
+import { backupKey, type BackupHead } from '../../backup/format.ts';
+import { INDEXED_POINTS, indexKey, writeIndex } from '../../backup/head-index.ts';
 import { loadPoint, type Point } from '../../backup/point-format.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
+import type { PointHead, Survey } from './tenure.ts';
 
 /** The next point waits for a step, and adds only one. */
 const POINTS_AT_ONCE = 64;
@@ -23,22 +28,42 @@ export class Pruner {
   readonly #numbers: number[];
   /** Of the oldest points; `undefined` for one that is missing or corrupt. */
   readonly #facts = new Map<number, Facts | undefined>();
+  /** Keys. */
+  readonly #indexes: Set<string>;
+  /** Of the newest points, until they are in an index. */
+  readonly #heads = new Map<number, BackupHead>();
 
-  constructor(place: BackupPlace, numbers: readonly number[], retain: number) {
+  constructor(place: BackupPlace, { numbers, indexes }: Survey, retain: number) {
     this.#place = place;
     this.#numbers = [...numbers];
+    this.#indexes = new Set(indexes);
     this.#retain = retain;
   }
 
-  add(number: number, facts: Facts): void {
-    if (this.#numbers.push(number) <= POINTS_AT_ONCE) this.#facts.set(number, facts);
+  add(head: PointHead, links: Pick<Point, 'previous' | 'released'>): void {
+    if (this.#numbers.push(head.number) <= POINTS_AT_ONCE) this.#facts.set(head.number, { ...head, ...links });
+    this.#heads.set(head.number, head).delete(head.number - 2 * INDEXED_POINTS);
+  }
+
+  /** Writes the newest index that is complete and missing, as those of release 0.4.0 are. Each is tried once. */
+  async index(): Promise<void> {
+    const numbers = this.#numbers;
+    const latest = numbers.at(-1) ?? 0;
+    if (numbers.length < INDEXED_POINTS / 4) return;
+    for (let end = latest - (latest % INDEXED_POINTS); end > (numbers[0] as number); end -= INDEXED_POINTS) {
+      if (this.#indexes.has(indexKey(end - 1))) continue;
+      this.#indexes.add(indexKey(end - 1));
+      const covered = numbers.filter((number) => number < end && number >= end - INDEXED_POINTS);
+      if (covered.length > 0) return writeIndex(this.#place, covered, this.#heads);
+    }
   }
 
   /**
-   * Only right after the latest point was confirmed. Every later writer descends from it, so a deletion does no harm
+   * Only if the latest point was confirmed. Every later writer descends from it, so a deletion does no harm
    * however late it arrives. A point expires `retain` after the next one was taken: until then it is the store's state.
    */
   async step(now: number, needed: ReadonlySet<string>): Promise<void> {
+    if (this.#retain === Infinity) return;
     const cutoff = now - this.#retain;
     const [, second] = await this.#oldest(2, now);
     if (second !== undefined && second.createdAt > cutoff - Math.min(this.#retain / 10, SLACK_MAX)) return;
@@ -63,6 +88,9 @@ export class Pruner {
     for (const number of this.#numbers.splice(0, expired)) this.#facts.delete(number);
     const first = oldest[expired];
     this.#facts.set(this.#numbers[0] as number, first && { ...first, released: [] });
+    const emptied = [...this.#indexes].filter((key) => key < indexKey(this.#numbers[0] as number));
+    await this.#delete(emptied);
+    for (const key of emptied) this.#indexes.delete(key);
   }
 
   async #oldest(count: number, now: number): Promise<(Facts | undefined)[]> {

@@ -1,8 +1,8 @@
 /** The background task that keeps a replica up to date, and those who wait for it. */
-import type { BackupPlace } from '../../backup/catalogue.ts';
 import { messageOf } from '../../base/any-error.ts';
 import type { Background, Task } from '../../base/background.ts';
 import { backoff } from '../../base/backoff.ts';
+import type { ChangeGate } from '../../base/change-gate.ts';
 import { SteadyTime } from '../../base/clock.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { streamRules } from '../../coordinator/queries/due-queries.ts';
@@ -12,95 +12,145 @@ import { warn } from '../../errors/warnings.ts';
 import { isLostUpload } from '../../object/object-errors.ts';
 import { S3_MODULE } from '../../object/own-modules.ts';
 import { retryIf } from '../../object/retry.ts';
-import { descriptorOf } from '../backup/backup-target.ts';
 import { Lineage } from '../backup/lineage.ts';
 import type { ReplicaSettings } from '../config/replica-options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { ReplicaStats } from '../stats/stats.ts';
-import { CopyPool } from '../threads/pool.ts';
+import { Admission } from './admission.ts';
+import { Progress } from './progress.ts';
+import { originOf, type Revived } from './revive.ts';
 import { Shipper } from './shipper.ts';
-import { type ReplicaSource, revisionOf } from './source.ts';
-import { openTarget } from './target.ts';
+import { editsOf, type ReplicaSource } from './source.ts';
+import { Standby } from './standby.ts';
+import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
 /** Closing gives up on the last point once nothing has arrived for so long. */
 const CLOSE_PATIENCE = 10_000;
-/** A thread that hangs in a mount cannot be ended. */
-const THREAD_PATIENCE = 2_000;
+/** For the note that a term is closed. A thread that hangs in a mount cannot be ended either. */
+export const THREAD_PATIENCE = 2_000;
 /** An attempt that does not get on for so long is an outage, although it has not failed. */
 const STALL_TIME = 60_000;
 /** An outage is tried again after this, doubling up to the maximum, unless a tick comes first. */
 const RETRY_FIRST = 250;
 const RETRY_MAX = 10_000;
 const RACES_MAX = 3;
+/** How often a store with `restoreIfMissing` looks, in memory, for the first edit after a quiet interval. */
+const LOOK_INTERVAL = 100;
+/** Such a store with unsent edits asks at least this often whether it was replaced, however long its interval is. */
+const CHECK_INTERVAL = 10_000;
+
+/** `needed`: after `open` or for the first edit. `any`: at a tick or for a caller. `last`: at `close()` or exit. */
+type Occasion = 'needed' | 'any' | 'last';
 
 interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
+export interface ReplicaParts {
+  readonly settings: ReplicaSettings;
+  readonly source: ReplicaSource;
+  readonly target: Target;
+  readonly tenure: Tenure;
+  readonly background: Background;
+  /** Only with `restoreIfMissing`. */
+  readonly revived: Revived | undefined;
+}
+
 export class Replica {
-  /** The last point of `close` did not arrive. */
+  /** The store was closed with edits that the target lacks. */
   wasLeftBehind: boolean = false;
+  readonly gate: ChangeGate;
   readonly #settings: ReplicaSettings;
   readonly #source: ReplicaSource;
+  readonly #target: Target;
   readonly #tenure: Tenure;
   readonly #lineage: Lineage;
+  readonly #progress: Progress;
+  readonly #revived: Revived | undefined;
+  readonly #admission: Admission | undefined;
   readonly #background: Background;
   readonly #task: Task;
   /** A clock that jumps ahead must not expire the history. */
   readonly #time: SteadyTime;
-  readonly #pool: CopyPool;
   readonly #steps = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   readonly #ending = new AbortController();
   readonly #waiters = new Set<Waiter>();
   readonly #counters = { points: 0, sentBytes: 0 };
-  #restored: number | undefined;
-  #place: BackupPlace | undefined;
+  readonly #cancels: ((() => void) | undefined)[] = [];
+  /** Until the target is claimed. */
+  #standby: Standby | undefined;
   #shipper: Shipper | undefined;
-  #shipped: Awaited<ReturnType<Shipper['ship']>> | undefined;
+  #point: number | undefined;
   /** The target has all that was acknowledged before this monotonic time. */
   #currentAt: number;
   /** Of passes in a row. */
   #failures = 0;
+  /** The last pass had nothing to send. */
+  #isQuiet = false;
+  /** As the process was last about to end. */
+  #editsAtExit: string | undefined;
   #cancelRetry: (() => void) | undefined;
   #cancelWatch: (() => void) | undefined;
   #hasWarnedOfDeadline = false;
 
-  constructor(settings: ReplicaSettings, source: ReplicaSource, tenure: Tenure, background: Background) {
+  private constructor({ settings, source, target, tenure, background, revived }: ReplicaParts) {
+    const { environment, paths, gate } = source;
+    const lineage = new Lineage(environment.fileSystem, paths.root, target.descriptor);
+    this.gate = source.ledger.editGate = gate;
     this.#settings = settings;
     this.#source = source;
+    this.#target = target;
     this.#tenure = tenure;
-    this.#lineage = new Lineage(source.environment.fileSystem, source.paths.root, descriptorOf(settings.target));
-    this.#pool = new CopyPool({ source: source.objects });
+    this.#lineage = lineage;
+    this.#progress = new Progress(source, target.descriptor);
+    this.#revived = revived;
     this.#background = background;
     this.#task = background.task('replica', 'replica');
     this.#time = new SteadyTime(background.clock);
     this.#currentAt = background.clock.monotonic();
+    if (revived === undefined) return;
+    const { sight, wasMissing, restored } = revived;
+    const origin = originOf(environment, paths.root);
+    this.#standby = new Standby({ source, target, tenure, lineage, origin, retain: settings.retain }, sight);
+    const isNewcomer = restored !== undefined || (wasMissing && sight?.terms.last !== undefined);
+    const claim = (): void => void this.#task.attempt(() => this.#pass('needed'));
+    this.#admission = new Admission(source, target.descriptor, { isNewcomer, hasFailed: sight === undefined }, claim);
   }
 
-  /** `open` waits for the first attempt only if it has asked the target anyway. Else its caller gets time to listen. */
-  async start({
-    wasMissing,
-    restored,
-  }: {
-    readonly wasMissing: boolean;
-    readonly restored: number | undefined;
-  }): Promise<void> {
-    this.#restored = restored;
-    this.#task.every(this.#settings.interval, () => this.#pass());
-    if (wasMissing) await this.#task.attempt(() => this.#pass());
-    else this.#wakeAfter(0);
+  /** After recovery, and before anything else changes the store. */
+  static async attach(parts: ReplicaParts): Promise<Replica> {
+    const [replica, { source, revived }] = [new Replica(parts), parts];
+    if (revived === undefined) source.gate.open();
+    else {
+      source.wal?.holdBehind(source.gate);
+      await replica.#progress.resume(revived.wasMissing && revived.restored === undefined);
+    }
+    return replica;
+  }
+
+  /** `open` waits for the first attempt only if the store was missing. Else its caller gets time to listen. */
+  async start(): Promise<void> {
+    const [{ timers }, { interval, restoreIfMissing }] = [this.#background, this.#settings];
+    const first = (): Promise<void> => this.#task.attempt(() => this.#pass('needed'));
+    this.#task.every(interval, () => this.#pass('any'));
+    this.#cancels.push(timers.beforeExit?.(() => void this.#exit(), true));
+    if (restoreIfMissing) this.#cancels.push(timers.every(LOOK_INTERVAL, () => this.#look()));
+    if (restoreIfMissing && interval > CHECK_INTERVAL)
+      this.#cancels.push(timers.every(CHECK_INTERVAL, () => this.#checkTerm()));
+    if (this.#revived?.wasMissing === true) await first();
+    else this.#cancelRetry = timers.after(0, () => void first());
   }
 
   stats(): ReplicaStats {
     const lag = this.#isCurrent() ? 0 : this.#background.clock.monotonic() - this.#currentAt;
-    return { ...this.#counters, lag, point: this.#shipped?.number, restored: this.#restored };
+    return { ...this.#counters, lag, point: this.#point, restored: this.#revived?.restored };
   }
 
   /** Waits through outages, and rejects on any other failure. */
   async replicated(signal: AbortSignal | undefined): Promise<void> {
-    if (this.#isCurrent() && this.#task.turns.isIdle) return;
+    if (this.#point !== undefined && this.#progress.isCurrent && this.#task.turns.isIdle) return;
     if (this.#ending.signal.aborted) throw closed();
     const release = this.#background.timers.hold();
     let waiter: Waiter | undefined;
@@ -117,58 +167,141 @@ export class Replica {
     }
   }
 
+  /** As closing begins: edits that wait for the claim must not hold it up for all of an outage. */
+  hurry(): void {
+    this.#cancels.push(this.#background.timers.every(CLOSE_PATIENCE, () => this.#admission?.giveUp(closed())));
+  }
+
   /** After the writer has closed. Attempts a last point. */
-  async close(): Promise<void> {
+  async sendLast(): Promise<void> {
     this.#task.stop();
-    const last = this.#task.attempt(() => this.#pass());
+    this.wasLeftBehind = !(await this.#lastPass('was closed'));
+    this.#admission?.giveUp(closed());
+    this.#ending.abort();
+    for (const cancel of [...this.#cancels, this.#cancelWatch, this.#cancelRetry]) cancel?.();
+    this.#source.collector.pinned.clear();
+    for (const { resolve, reject } of this.#waiters)
+      if (this.wasLeftBehind) reject(closed());
+      else resolve();
+  }
+
+  /** After the manifest has closed. */
+  async close(): Promise<void> {
+    await this.#leave();
+    await this.#background.finish(() => this.#target.close(), THREAD_PATIENCE);
+  }
+
+  /** The program may go on after all, so this ends nothing. It has work only once for the same edits. */
+  async #exit(): Promise<void> {
+    const edits = editsOf(this.#source);
+    if (edits === this.#editsAtExit || this.#task.signal.aborted) return;
+    this.#editsAtExit = edits;
+    await this.#lastPass('is left at exit');
+    await this.#leave();
+  }
+
+  /** Returns whether the target has all edits. What it lacks of upkeep, the next writer does again. */
+  async #lastPass(how: string): Promise<boolean> {
+    const edits = editsOf(this.#source);
+    const last = this.#task.attempt(() => this.#pass('last'));
     for (let steps = NaN; steps !== Atomics.load(this.#steps, 0);) {
       steps = Atomics.load(this.#steps, 0);
       await this.#background.finish(() => last, CLOSE_PATIENCE);
     }
-    this.#ending.abort();
-    this.#cancelWatch?.();
-    this.#cancelRetry?.();
-    this.#source.collector.pinned.clear();
-    if (this.#isCurrent()) for (const { resolve } of this.#waiters) resolve();
-    else {
-      for (const { reject } of this.#waiters) reject(closed());
-      this.wasLeftBehind = true;
-      warn('MILLRACE_REPLICA_BEHIND', `${this.#source.paths.root} was closed with changes that its replica lacks`);
-    }
-    const ended = Promise.allSettled([this.#pool.destroy(), this.#place?.objects.close()]);
-    await this.#background.finish(() => ended, THREAD_PATIENCE);
+    if (!this.#progress.hasUnsentEdits) return true;
+    // At exit, later edits get another pass.
+    if (this.#task.signal.aborted || edits === editsOf(this.#source))
+      warn('MILLRACE_REPLICA_BEHIND', `${this.#source.paths.root} ${how} with changes that its replica lacks`);
+    return false;
+  }
+
+  async #leave(): Promise<void> {
+    const { turns } = this.#task;
+    this.#progress.record();
+    const leave = async (): Promise<unknown> => this.#progress.hasUnsentEdits || this.#tenure.leave(this.#target);
+    if (this.#tenure.isPresent) await this.#background.finish(() => turns.take(leave), THREAD_PATIENCE);
+  }
+
+  /** A newcomer takes a quiet writer for gone, so it must learn of the next edit before it has one of its own. */
+  #look(): void {
+    this.#progress.record();
+    if (!this.#isQuiet || !this.#progress.hasUnsentEdits) return;
+    this.#isQuiet = false;
+    this.#task.wake();
+  }
+
+  #checkTerm(): void {
+    if (!this.#tenure.isReady || !this.gate.isOpen || !this.#task.turns.isIdle || !this.#progress.hasUnsentEdits)
+      return;
+    void this.#task.attempt(async () => {
+      await this.#watch(this.#tenure.check(this.#target)).catch((error: unknown) => this.#fail(error, []));
+      return 'skipped';
+    });
   }
 
   #isCurrent(): boolean {
-    return this.#shipped?.revision === revisionOf(this.#source);
+    if (this.#standby === undefined) return this.#progress.isCurrent;
+    return this.#failures === 0 && !this.#progress.hasUnsentEdits;
   }
 
-  async #pass(): Promise<void> {
+  async #pass(occasion: Occasion): Promise<void> {
     const { clock } = this.#background;
     const [waiters, begunAt] = [[...this.#waiters], clock.monotonic()];
     this.#cancelRetry?.();
     this.#cancelRetry = undefined;
-    const shipper = this.#isCurrent()
-      ? undefined
-      : await this.#watch(retryIf(isRace, RACES_MAX, () => this.#ship())).catch((error: unknown) =>
-          this.#fail(error, waiters),
-        );
+    this.#isQuiet = false;
+    const send = async (): Promise<boolean> => {
+      const isDue = await this.#isDue(occasion, waiters.length > 0);
+      if (isDue) await retryIf(isRace, RACES_MAX, () => this.#ship());
+      return isDue;
+    };
+    const hasSent = await this.#watch(send()).catch((error: unknown) => this.#fail(error, waiters));
     this.#currentAt = begunAt;
     this.#failures = 0;
-    if (shipper !== undefined) {
-      await Promise.all([this.#watch(shipper.prune(this.#time.now())), this.#warnOfDeadline()]).catch(
-        this.#task.failed,
-      );
-      // The runner leaves out the ticks that a long upload covers.
-      if (clock.monotonic() - begunAt >= this.#settings.interval) this.#task.wake();
-    }
+    this.#isQuiet = !hasSent && occasion !== 'needed' && waiters.length === 0;
+    this.#admission?.succeeded();
+    const warns = hasSent || occasion === 'needed';
+    await Promise.all([this.#watch(this.#prune(occasion)), warns && this.#warnOfDeadline()]).catch(this.#task.failed);
+    // The runner leaves out the ticks that a long upload covers.
+    if (hasSent && clock.monotonic() - begunAt >= this.#settings.interval) this.#task.wake();
     for (const { resolve } of waiters) resolve();
+  }
+
+  /** Whether to send a point. Only edits are a reason to replace another writer, or to leave a standby behind. */
+  async #isDue(occasion: Occasion, isAwaited: boolean): Promise<boolean> {
+    const [progress, standby] = [this.#progress, this.#standby];
+    throwIfAborted(this.#ending.signal);
+    if (standby !== undefined && this.gate.refusal !== undefined) {
+      if (isAwaited || progress.hasUnsentEdits) throw this.#admission?.cause;
+      return false;
+    }
+    if (progress.hasUnsentEdits || this.gate.isAsked) return true;
+    if (standby !== undefined) {
+      if (occasion === 'last') return false;
+      if (this.#tenure.hasTried || (isAwaited && progress.point === undefined)) return true;
+      await this.#target.open(!this.#lineage.isOfTarget);
+      const wants = isAwaited || (occasion === 'any' && (standby.isOld || !progress.isCurrent));
+      return standby.shouldClaim(progress.point, wants, () => progress.forget());
+    }
+    if (this.#point === undefined) return true;
+    if (progress.isCurrent && (isAwaited || occasion !== 'any' || (await this.#shipper?.isStale()) !== true))
+      return false;
+    if (isAwaited || !this.#settings.restoreIfMissing) return true;
+    return !this.#tenure.seesStandby(await this.#tenure.check(this.#target));
+  }
+
+  /** A start that fails prunes nothing of a running writer, whose `retain` may be longer. */
+  async #prune(occasion: Occasion): Promise<void> {
+    const standby = this.#standby;
+    if (this.gate.refusal !== undefined) return;
+    if (standby === undefined) await this.#shipper?.prune(this.#time.now());
+    else if (occasion === 'any' || (occasion === 'needed' && standby.isAlone)) await standby.prune(this.#time.now());
   }
 
   /** A mount or a custom object store may never answer. The work is not given up, because more of it would pile up. */
   #watch<T>(work: Promise<T>): Promise<T> {
     // Its requests time out by themselves, and a slow link takes long over what its writers buffer.
-    if (descriptorOf(this.#settings.target).module === S3_MODULE) return work;
+    if (this.#target.descriptor.module === S3_MODULE) return work;
     const { clock, timers } = this.#background;
     let [seen, since] = [Atomics.load(this.#steps, 0), clock.monotonic()];
     this.#cancelWatch = timers.every(Math.min(this.#settings.interval, RETRY_MAX), () => {
@@ -186,27 +319,31 @@ export class Replica {
     return work.finally(this.#cancelWatch);
   }
 
-  async #ship(): Promise<Shipper> {
+  async #ship(): Promise<void> {
     const { signal } = this.#ending;
+    const [source, tenure, lineage] = [this.#source, this.#tenure, this.#lineage];
     throwIfAborted(signal);
-    const { target, retain, restoreIfMissing: warnsOfMount } = this.#settings;
-    const place = (this.#place ??= await openTarget(target, this.#pool, {
-      warnsOfMount,
-      mayCreate: !this.#lineage.isOfTarget,
-    }));
-    if (signal.aborted) await place.objects.close();
-    throwIfAborted(signal);
-    const parts = { source: this.#source, tenure: this.#tenure, lineage: this.#lineage, counters: this.#counters };
-    const shipping = { ...parts, place, retain, signal, runner: this.#pool, steps: this.#steps };
-    if (this.#shipper?.isUsable !== true) this.#shipper = await Shipper.open(shipping, this.#shipper);
-    this.#shipped = await this.#shipper.ship();
+    const place = await this.#target.open(!lineage.isOfTarget);
+    // Its term was closed at an exit that did not happen.
+    if (this.#shipper !== undefined && !tenure.isReady) this.#shipper.isUsable = false;
+    if (this.#shipper?.isUsable !== true) {
+      const survey = await tenure.enter(place, source.storeId, lineage);
+      await this.#standby?.takeObjects(survey.latest !== undefined);
+      this.#standby = undefined;
+      this.gate.open();
+      const parts = { source, tenure, lineage, place, signal, counters: this.#counters, steps: this.#steps };
+      this.#shipper = await Shipper.open({ ...parts, retain: this.#settings.retain }, survey, this.#shipper);
+    }
+    const [standing, head] = await this.#shipper.ship();
+    this.#progress.sent(standing, head);
+    this.#point = head.number;
     this.#counters.points += 1;
-    return this.#shipper;
   }
 
   #fail(cause: unknown, waiters: readonly Waiter[]): never {
     throwIfAborted(this.#ending.signal);
     const error = openFailure(this.#source.paths.root, cause);
+    this.#admission?.failed(error, this.#progress.hasUnsentEdits);
     if (isMillraceError(error) && error.retryable) {
       this.#warnOfOutage(error);
       this.#wakeAfter(backoff(this.#failures, RETRY_FIRST, RETRY_MAX));

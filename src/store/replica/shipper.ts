@@ -2,7 +2,7 @@
  * Writes points, and remembers what the target holds. After a failure that is uncertain, so the shipper is dropped,
  * and the next one lists the target again.
  */
-import { type BackupPlace, unlessCorrupt } from '../../backup/catalogue.ts';
+import { unlessCorrupt } from '../../backup/catalogue.ts';
 import { copyAll } from '../../backup/copier.ts';
 import { type CopyJob, type CopyRunner, runCopyJob } from '../../backup/copy-job.ts';
 import { backupKey, encodeHead, SEGMENT_PREFIX } from '../../backup/format.ts';
@@ -28,8 +28,10 @@ import { SegmentReader } from '../../segment/reader.ts';
 import type { Lineage } from '../backup/lineage.ts';
 import { sendManifest, type SentManifest } from './manifest-files.ts';
 import { Pruner } from './pruner.ts';
-import { type ReplicaInstant, type ReplicaSource, takeInstant } from './source.ts';
+import { type ReplicaInstant, type ReplicaSource, type Standing, takeInstant } from './source.ts';
+import type { Target } from './target.ts';
 import { type PointHead, randomId, type Survey, type Tenure } from './tenure.ts';
+import { standbyTime, type Terms } from './terms.ts';
 import type { Filling } from './unflushed.ts';
 
 const PIECES_AT_ONCE = 2;
@@ -38,10 +40,9 @@ const COPIED_HERE_BYTES_MAX: number = 256 * KIB;
 
 export interface Shipping {
   readonly source: ReplicaSource;
-  readonly place: BackupPlace;
+  readonly place: Target;
   readonly tenure: Tenure;
   readonly lineage: Lineage;
-  readonly runner: Pick<CopyRunner, 'copy'>;
   readonly retain: number;
   readonly signal: AbortSignal;
   readonly counters: { sentBytes: number };
@@ -65,25 +66,25 @@ export class Shipper {
   readonly #unvouched = new Map<string, number>();
   #manifest: SentManifest | undefined;
   #fillings: readonly Filling[] = [];
-  #formerTerms: readonly string[] = [];
+  /** As its first point found them, until they are tidied. */
+  #terms: Terms | undefined;
 
-  private constructor(shipping: Shipping, { numbers, latest }: Survey) {
+  private constructor(shipping: Shipping, survey: Survey) {
+    const { numbers, latest } = survey;
     this.#shipping = shipping;
-    this.#pruner = new Pruner(shipping.place, numbers, shipping.retain);
+    this.#pruner = new Pruner(shipping.place, survey, shipping.retain);
     this.#number = (numbers.at(-1) ?? 0) + 1;
     this.#latest = latest;
   }
 
-  static async open(shipping: Shipping, failed: Shipper | undefined): Promise<Shipper> {
-    const { tenure, place, source, lineage } = shipping;
-    const survey = await tenure.enter(place, source.storeId, lineage);
+  static async open(shipping: Shipping, survey: Survey, failed: Shipper | undefined): Promise<Shipper> {
     const shipper = new Shipper(shipping, survey);
     await shipper.#takeStock(failed);
     return shipper;
   }
 
   /** Writes a point of the store as it is now. */
-  async ship(): Promise<{ readonly number: number; readonly revision: string }> {
+  async ship(): Promise<readonly [Standing, PointHead]> {
     const { source } = this.#shipping;
     // First, so that an outage costs no copy and keeps no segment from being deleted.
     await this.#checkTarget();
@@ -97,20 +98,33 @@ export class Shipper {
       this.#manifest = manifest;
       await this.#sendSegments(instant.segments);
       await sideBySide([...instant.contents], (entry) => this.#put(...entry), PIECES_AT_ONCE);
-      return { number: await this.#commit(instant, manifest), revision: instant.revision };
+      return [instant, await this.#commit(instant, manifest)];
     } finally {
       pinned.clear();
     }
   }
 
-  /** Only right after `ship`. A failure leaves the shipper usable. */
+  /** Does nothing unless its last point was confirmed. A failure leaves the shipper usable. */
   async prune(now: number): Promise<void> {
-    const { place } = this.#shipping;
-    await this.#pruner.step(now, this.#needed);
-    if (this.#formerTerms.length === 0) return;
-    // A policy that is limited to a prefix forbids the search for the uploads of killed writers.
-    await Promise.allSettled([place.objects.removeUnfinished(now)]);
-    await place.objects.delete(this.#formerTerms);
+    if (!this.isUsable || this.#needed.size === 0) return;
+    const [{ place, tenure }, terms] = [this.#shipping, this.#terms];
+    this.#terms = undefined;
+    if (terms !== undefined) await tenure.tidy(place, terms, now);
+    await this.#pruner.index().finally(() => this.#pruner.step(now, this.#needed));
+  }
+
+  /**
+   * Whether a quiet store owes another point, because the target would otherwise keep erased data for ever: in WAL
+   * frames that have been flushed since, in a manifest that has been replaced, or in leftovers.
+   */
+  async isStale(): Promise<boolean> {
+    const { source, retain } = this.#shipping;
+    const now = source.environment.clock.now();
+    if (retain === Infinity || Math.abs(now - (this.#latest?.createdAt ?? now)) < standbyTime(retain)) return false;
+    if (this.#isSweepDue(now) || this.#manifest?.fileNumber !== source.ledger.extent.fileNumber) return true;
+    return source.ledger.read(({ lanes }) =>
+      this.#fillings.some(({ lane, slotSequence }) => slotSequence <= (lanes.get(lane)?.slotSequence ?? -1)),
+    );
   }
 
   /** A failure that lasts must not send the manifest and the WAL again and again. */
@@ -135,6 +149,10 @@ export class Shipper {
       this.#listed.add(key);
       if (modifiedAt >= vouchedUntil) this.#unvouched.set(key, bytes);
     }
+  }
+
+  #isSweepDue(now: number): boolean {
+    return this.#listed.size > 0 && Math.abs(now - this.#sweptAt) >= this.#shipping.retain;
   }
 
   #lacks(key: string): boolean {
@@ -180,13 +198,13 @@ export class Shipper {
   }
 
   readonly #copy: CopyRunner['copy'] = async (job) => {
-    const { runner, place } = this.#shipping;
-    if (job.from.module !== DIRECTORY_MODULE || job.bytes > COPIED_HERE_BYTES_MAX) return runner.copy(job);
+    const { place } = this.#shipping;
+    if (job.from.module !== DIRECTORY_MODULE || job.bytes > COPIED_HERE_BYTES_MAX) return place.pool.copy(job);
     const from = await openDescriptor(job.from);
     return runCopyJob(job, from, place.objects).finally(() => from.close());
   };
 
-  async #commit({ head: facts, segments, fillings }: ReplicaInstant, manifest: SentManifest): Promise<number> {
+  async #commit({ head: facts, segments, fillings }: ReplicaInstant, manifest: SentManifest): Promise<PointHead> {
     const { source, place, tenure, lineage, signal } = this.#shipping;
     const pieces = [...manifest.snapshot, ...manifest.log, ...fillings.flatMap((filling) => filling.pieces)];
     const needed = new Set([...segments.map(({ key }) => key), ...pieces.map(pieceKey)]);
@@ -204,20 +222,22 @@ export class Shipper {
     throwIfAborted(signal);
     // First: after a crash, the directory must recognize the point.
     await lineage.add(head.point, this.#latest?.point);
-    this.#formerTerms = await tenure.commit(place, () => this.#write(backupKey(head.number), [encodeHead(head), body]));
-    this.#pruner.add(head.number, { ...head, ...links });
+    const terms = await tenure.commit(place, () => this.#write(backupKey(head.number), [encodeHead(head), body]));
+    if (this.#needed.size === 0) this.#terms = terms;
+    this.#pruner.add(head, links);
     this.#latest = head;
     this.#needed = needed;
     this.#fillings = fillings;
     this.isUsable = true;
-    return this.#number++;
+    this.#number += 1;
+    return head;
   }
 
   /** Earlier points have released most of a listing, so it is named once in `retain`, and not after each opening. */
   #release(needed: ReadonlySet<string>, now: number): string[] {
     if (this.#needed.size === 0) for (const key of needed) this.#listed.delete(key);
     const released = [...this.#needed].filter((key) => !needed.has(key));
-    if (this.#listed.size === 0 || Math.abs(now - this.#sweptAt) < this.#shipping.retain) return released;
+    if (!this.#isSweepDue(now)) return released;
     const leftovers = [...this.#listed].filter((key) => !needed.has(key));
     this.#listed.clear();
     this.#sweptAt = Math.max(0, now);

@@ -1,14 +1,19 @@
 /** Opens the target of a replica. Terms keep other writers out, so a directory is not locked. */
 import { join, resolve, sep } from 'node:path';
 import type { BackupPlace } from '../../backup/catalogue.ts';
+import { required } from '../../base/assert.ts';
 import { invalid } from '../../errors/argument-checks.ts';
-import { unpackError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
-import type { ObjectStore, ObjectStoreComponent } from '../../object/object-store.ts';
+import type { ObjectStore, ObjectStoreComponent, ObjectStoreDescriptor } from '../../object/object-store.ts';
+import { openDescriptor } from '../../object/open-descriptor.ts';
+import { S3_MODULE } from '../../object/own-modules.ts';
+import { writeObject } from '../../object/write-object.ts';
 import { refuseSamePlace } from '../backup/backup.ts';
 import { type BackupTarget, descriptorOf } from '../backup/backup-target.ts';
+import type { ReplicaSettings } from '../config/replica-options.ts';
 import type { DirectoryCalls, DirectoryResult } from '../threads/directory-job.ts';
-import type { CopyPool } from '../threads/pool.ts';
+import { CopyPool } from '../threads/pool.ts';
 
 type Call = <Name extends keyof DirectoryCalls>(
   name: Name,
@@ -26,8 +31,76 @@ export function isWithin(path: string, directory: string): boolean {
   return (resolve(path) + sep).startsWith(join(resolve(directory), sep));
 }
 
-/** Only `pool` touches a directory. `mayCreate`: that it is missing is no sign of a volume with a replica on it. */
-export async function openTarget(
+/** One connection for the opening of a store and all its life. */
+export class Target implements BackupPlace {
+  /** Only it touches a directory. */
+  readonly pool: CopyPool;
+  readonly #settings: ReplicaSettings;
+  #place: BackupPlace | undefined;
+  #opening: Promise<void> | undefined;
+  #isClosed = false;
+
+  /** `source`: where the store's objects are, unless that is its directory. */
+  constructor(settings: ReplicaSettings, source: ObjectStoreDescriptor | undefined) {
+    this.#settings = settings;
+    this.pool = new CopyPool(source === undefined ? {} : { source });
+  }
+
+  get objects(): ObjectStore {
+    return required(this.#place, 'the target is open').objects;
+  }
+
+  get descriptor(): ObjectStoreDescriptor {
+    return this.#place?.descriptor ?? descriptorOf(this.#settings.target);
+  }
+
+  /** Unless it is open. `mayCreate`: that a directory is missing is no sign of a volume with a replica on it. */
+  async open(mayCreate: boolean): Promise<this> {
+    const { target, restoreIfMissing: warnsOfMount } = this.#settings;
+    if (this.#place !== undefined) return this;
+    await (this.#opening ??= openTarget(target, this.pool, { mayCreate, warnsOfMount })
+      .then((place) => this.#use(place))
+      .finally(() => (this.#opening = undefined)));
+    return this;
+  }
+
+  /**
+   * Writes a term or a note, whose key says it all. One precedes every other write, so it also finds out that a bucket
+   * has no conditional writes, which a replica can do without.
+   */
+  async writeNote(key: string): Promise<void> {
+    try {
+      await writeObject(this.objects, key, [Buffer.from('millrace\n')]);
+    } catch (error) {
+      // An earlier attempt has lost its answer.
+      if (isMillraceError(error, 'ERR_MILLRACE_OBJECT_EXISTS')) return;
+      const { module, options } = this.descriptor;
+      const isConditional = module === S3_MODULE && options['conditionalWrites'] !== false;
+      if (!isConditional || !isMillraceError(error, 'ERR_MILLRACE_UNSUPPORTED')) throw error;
+      const descriptor = { ...this.descriptor, options: { ...options, conditionalWrites: false } };
+      await this.#use({ descriptor, objects: await openDescriptor(descriptor) });
+      await this.writeNote(key);
+    }
+  }
+
+  /** Never rejects, but a thread that hangs in a mount cannot be ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled([this.pool.destroy(), this.#place?.objects.close()]);
+  }
+
+  async #use(place: BackupPlace): Promise<void> {
+    if (this.#isClosed) {
+      await place.objects.close();
+      throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
+    }
+    const former = this.#place;
+    this.#place = place;
+    await former?.objects.close();
+  }
+}
+
+async function openTarget(
   target: BackupTarget,
   pool: CopyPool,
   { mayCreate, warnsOfMount }: { readonly mayCreate: boolean; readonly warnsOfMount?: boolean },

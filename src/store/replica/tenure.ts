@@ -4,14 +4,19 @@
  * number of its first point, which is above any that may still be on its way, so no point is ever written twice.
  */
 import { type BackupPlace, nameOf, readCatalogue, readHead } from '../../backup/catalogue.ts';
-import { type BackupHead, SEGMENT_PREFIX, TERM_PREFIX, termKey, termNumber } from '../../backup/format.ts';
+import { type BackupHead, SEGMENT_PREFIX, termKey, termNumber } from '../../backup/format.ts';
+import { isIndexKey } from '../../backup/head-index.ts';
 import { bytesEqual } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import type { ObjectEntry } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
-import { writeObject } from '../../object/write-object.ts';
 import type { Lineage } from '../backup/lineage.ts';
+import type { ReplicaSettings } from '../config/replica-options.ts';
+import type { Target } from './target.ts';
+import { closedKey, readTerms, standbyKey, standbyTime, type Terms } from './terms.ts';
 
 /** Pruning looks for so many of the skipped points. Others are found by the next listing. */
 const SKIPPED_PRUNED_MAX = 8;
@@ -25,6 +30,8 @@ export interface Survey {
   readonly latest: PointHead | undefined;
   /** Keys, ascending. */
   readonly terms: readonly string[];
+  /** Keys of the indexes of heads. */
+  readonly indexes: readonly string[];
 }
 
 export function randomId(random: Random): string {
@@ -33,6 +40,8 @@ export function randomId(random: Random): string {
 
 export class Tenure {
   readonly #nonce: string;
+  readonly #settings: ReplicaSettings;
+  readonly #clock: Clock;
   /** The terms that this writer has sent, whatever the answer was. */
   readonly #sent = new Set<string>();
   /** Former writers may still complete these points, but they then find this term, and tell nobody that one is safe. */
@@ -41,9 +50,52 @@ export class Tenure {
   /** False while the next number may have been used. */
   #isReady = false;
   #hasWritten = false;
+  #isStandby = false;
+  /** The last term that a standby may replace. A later one's writer may have acknowledged edits without a point yet. */
+  #predecessor: string | undefined;
 
-  constructor(random: Random) {
+  constructor({ random, clock }: { readonly random: Random; readonly clock: Clock }, settings: ReplicaSettings) {
     this.#nonce = randomId(random);
+    this.#settings = settings;
+    this.#clock = clock;
+  }
+
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  /** Whether a term of this writer may be in the target. */
+  get hasTried(): boolean {
+    return this.#sent.size > 0;
+  }
+
+  /** Whether `leave` has anything to do. */
+  get isPresent(): boolean {
+    return this.#isStandby || this.#isReady;
+  }
+
+  /** Asks the holder to send no point for upkeep alone, which would leave this store behind. */
+  async standBy(target: Target): Promise<void> {
+    if (!this.#isStandby) await target.writeNote(standbyKey(this.#nonce));
+    this.#isStandby = true;
+  }
+
+  seesStandby({ notes }: Terms): boolean {
+    return notes.some((note) => this.#isOfOtherStandby(note));
+  }
+
+  /** The first claim is refused if another term follows these. */
+  succeed({ last }: Terms): void {
+    this.#predecessor = last?.key ?? '';
+  }
+
+  /** Throws `ERR_MILLRACE_NOT_OWNER` if another writer is ahead of this directory. */
+  refuseBehind(place: BackupPlace, { latest, terms }: Pick<Survey, 'latest' | 'terms'>, lineage: Lineage): void {
+    if (latest !== undefined && !lineage.has(latest.point))
+      throw notOwner(place, `has point ${latest.number}, which this copy of the store lacks`);
+    const predecessor = this.#predecessor;
+    if (predecessor !== undefined && terms.some((key) => key > predecessor && !key.includes(this.#nonce)))
+      throw notOwner(place, 'was taken over by another writer');
   }
 
   /** Changes nothing. Refuses a target that holds anything but a replica. `storeId` is absent before a restore. */
@@ -51,13 +103,14 @@ export class Tenure {
     // Pruning would take that store's segments for leftovers.
     for await (const { key } of place.objects.list('owners/'))
       throw foreign(place, `the objects of a store, as ${key} shows`);
-    const { numbers: listed, terms } = await readCatalogue(place.objects);
+    const { numbers: listed, terms, sizes } = await readCatalogue(place.objects);
+    const indexes = [...sizes.keys()].filter(isIndexKey);
     const skipped = [...this.#skipped].slice(-SKIPPED_PRUNED_MAX);
     const numbers = [...new Set([...listed, ...skipped])].sort((left, right) => left - right);
     const number = listed.findLast((each) => !this.#skipped.has(each));
     if (number === undefined) {
       if (terms.length === 0) await refuseSegments(place);
-      return { numbers, terms, latest: undefined };
+      return { numbers, terms, indexes, latest: undefined };
     }
     const { point, ...head } = await readHead(place, number);
     if (point === undefined) throw foreign(place, 'backups that were taken with backup()');
@@ -66,20 +119,20 @@ export class Tenure {
         place,
         `the replica of store ${hex(head.storeId)}, which restoreIfMissing restores into an empty directory`,
       );
-    return { numbers, terms, latest: { ...head, point } };
+    return { numbers, terms, indexes, latest: { ...head, point } };
   }
 
   /** Fences every other writer. The result has all that they were ever told is replicated. */
-  async claim(place: BackupPlace, storeId: Uint8Array, before: Survey): Promise<Survey> {
+  async #claim(place: Target, storeId: Uint8Array, before: Survey): Promise<Survey> {
     const number = freeNumber(before);
-    const term = termKey(number, this.#nonce, hex(storeId));
+    const term = termKey(number, this.#nonce, hex(storeId), this.#settings.interval);
     this.#sent.add(term);
-    await writeObject(place.objects, term, [Buffer.from('millrace\n')]);
+    await place.writeNote(term);
     this.#isClaimed = true;
     const survey = await this.survey(place, storeId);
     const terms = this.#formerOf(place, survey.terms);
     // Another writer went on meanwhile. It is fenced now.
-    if (freeNumber({ ...survey, terms }) > number) return this.claim(place, storeId, survey);
+    if (freeNumber({ ...survey, terms }) > number) return this.#claim(place, storeId, survey);
     const superseded = terms.filter((key) => this.#sent.has(key));
     if (superseded.length > 0)
       for (const key of await place.objects.delete(superseded).catch(() => [])) this.#sent.delete(key);
@@ -91,33 +144,37 @@ export class Tenure {
   }
 
   /** Claims the target unless this writer has before. Throws `ERR_MILLRACE_NOT_OWNER` if it may not write. */
-  async enter(place: BackupPlace, storeId: Uint8Array, lineage: Lineage): Promise<Survey> {
+  async enter(place: Target, storeId: Uint8Array, lineage: Lineage): Promise<Survey> {
     const unlessBehind = (survey: Survey): Survey => {
-      if (survey.latest === undefined || lineage.has(survey.latest.point)) return survey;
-      throw notOwner(place, `has point ${survey.latest.number}, which this copy of the store lacks`);
+      this.refuseBehind(place, survey, lineage);
+      return survey;
     };
     if (this.#isClaimed) await this.check(place);
     try {
       const survey = unlessBehind(await this.survey(place, storeId));
       if (this.#isClaimed) this.#formerOf(place, survey.terms);
       else if (survey.latest === undefined && this.#sent.size === 0) questionEmpty(place, survey, storeId, lineage);
-      return this.#isReady ? survey : unlessBehind(await this.claim(place, storeId, survey));
+      // After a crash, the directory must not wait for its own term.
+      if (!this.#isReady && survey.latest !== undefined) await lineage.add(this.#nonce, survey.latest.point);
+      const claimed = this.#isReady ? survey : unlessBehind(await this.#claim(place, storeId, survey));
+      this.#predecessor = undefined;
+      return claimed;
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER') || isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE'))
-        await this.withdraw(place);
+        await this.#withdraw(place);
       throw error;
     }
   }
 
-  /** Throws unless this writer still holds the last term. Returns the keys of earlier ones. */
-  async check(place: BackupPlace): Promise<string[]> {
-    const terms: string[] = [];
-    for await (const { key } of place.objects.list(TERM_PREFIX)) if (termNumber(key) > 0) terms.push(key);
-    return this.#formerOf(place, terms.sort());
+  /** Throws unless this writer still holds the last term. */
+  async check(place: BackupPlace): Promise<Terms> {
+    const terms = await readTerms(place);
+    this.#formerOf(place, terms.keys);
+    return terms;
   }
 
   /** Writes a point, and then does as `check`: every later writer descends from that point. */
-  async commit(place: BackupPlace, write: () => Promise<void>): Promise<string[]> {
+  async commit(place: BackupPlace, write: () => Promise<void>): Promise<Terms> {
     this.#hasWritten = true;
     // A request that fails may still arrive, and must not overwrite a later point.
     this.#isReady = false;
@@ -127,8 +184,32 @@ export class Tenure {
     return this.check(place);
   }
 
+  /** After a confirmed point, with its terms. Never rejects: what stays, as without permission, does no harm. */
+  async tidy({ objects }: BackupPlace, { keys, notes }: Terms, now: number): Promise<void> {
+    const over = [...keys.slice(0, -1), ...notes.filter((note) => !this.#isOfOtherStandby(note)).map(({ key }) => key)];
+    this.#isStandby = false;
+    // A policy that is limited to a prefix forbids the search for the uploads of killed writers.
+    if (keys.length > 1) await Promise.allSettled([objects.removeUnfinished(now)]);
+    if (over.length > 0) await Promise.allSettled([objects.delete(over)]);
+  }
+
+  /** Tells the next writer that it need not wait. A later point needs a new term. Never rejects. */
+  async leave(target: Target): Promise<void> {
+    const [wasStandby, wasReady] = [this.#isStandby, this.#isReady];
+    this.#isStandby = this.#isReady = false;
+    await Promise.allSettled([
+      wasStandby && target.objects.delete([standbyKey(this.#nonce)]),
+      wasReady && this.check(target).then(({ last }) => last && target.writeNote(closedKey(last.key))),
+    ]);
+  }
+
+  #isOfOtherStandby({ key, modifiedAt }: ObjectEntry): boolean {
+    const isFresh = Math.abs(this.#clock.now() - modifiedAt) < standbyTime(this.#settings.retain);
+    return isFresh && key.endsWith('.standby') && key !== standbyKey(this.#nonce);
+  }
+
   /** Lets the former writer go on, if this one has sent no point. Never rejects. */
-  async withdraw({ objects }: BackupPlace): Promise<void> {
+  async #withdraw({ objects }: BackupPlace): Promise<void> {
     if (this.#sent.size === 0 || this.#hasWritten) return;
     await Promise.allSettled([objects.delete([...this.#sent])]);
     this.#sent.clear();
@@ -183,8 +264,8 @@ function foreign({ descriptor }: BackupPlace, what: string): MillraceError {
 function notOwner({ descriptor }: BackupPlace, what: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_NOT_OWNER',
-    `this store is not replicated, because ${nameOf(descriptor)} ${what}: restore from that target, or give this ` +
-      'store a new one',
+    `this store is not replicated, because ${nameOf(descriptor)} ${what}: keep its directory, which may have ` +
+      'records that the target lacks, and give it a new target or copy them out with "millrace read"',
   );
 }
 

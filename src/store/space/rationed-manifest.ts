@@ -137,6 +137,8 @@ function rationedConfigs(
     let bytes = 0;
     const admit = (metadata: string | undefined): void => {
       if (metadata === undefined) return;
+      // A change may be judged twice.
+      pendingBytes -= bytes;
       bytes = Buffer.byteLength(metadata);
       pendingBytes += bytes;
       if (reserve.isFull(pendingBytes)) throw full();

@@ -1,7 +1,8 @@
 /** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
 import type { Lane } from '../../append/lane.ts';
+import type { ChangeGate } from '../../base/change-gate.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { ONE_RUN } from '../../coordinator/coordinator.ts';
+import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
 import type { UnflushedRecords } from '../../read/batch-cursor.ts';
@@ -16,6 +17,8 @@ export interface CommittedTailParts {
   readonly lane: Lane | undefined;
   /** Throws in a read-only store. */
   readonly trimming: () => Trimming;
+  /** Of a store with a replica. */
+  readonly gate?: ChangeGate | undefined;
 }
 
 const NOTHING_ASSIGNED: StoredEnd = { nextOffset: -1, epoch: 0 };
@@ -29,7 +32,7 @@ const NO_RECORDS: UnflushedRecords = {
   readBefore: () => undefined,
 };
 
-export function committedTail({ coordinator, lane, trimming }: CommittedTailParts): StreamTail {
+export function committedTail({ coordinator, lane, trimming, gate }: CommittedTailParts): StreamTail {
   async function endBeyond(stream: StreamState, offset: number): Promise<number> {
     if (stream.committedEnd <= offset) {
       const journal = isIndexName(stream.name) ? await coordinator.feedJournal(stream.streamId, 0, 0) : undefined;
@@ -37,6 +40,14 @@ export function committedTail({ coordinator, lane, trimming }: CommittedTailPart
       stream.committedEnd = Math.max(stream.committedEnd, nextOffset);
     }
     return stream.committedEnd;
+  }
+  /** The coordinator cannot tell a caller's trim from one of retention. */
+  async function trimAsEdit(through: ChangeGate, streamId: number, beforeOffset: number): Promise<Trimmed> {
+    const moves = (await coordinator.findRuns(streamId, 0, ONE_RUN)).firstOffset < beforeOffset;
+    if (moves) await through.pass();
+    const trimmed = await coordinator.trim(streamId, beforeOffset);
+    if (moves) through.edits += 1;
+    return trimmed;
   }
   return {
     unflushed: NO_RECORDS,
@@ -56,7 +67,10 @@ export function committedTail({ coordinator, lane, trimming }: CommittedTailPart
       });
       // It is awaited only after the stream's earlier trims.
       ready.catch(() => undefined);
-      return trimming().trim(stream.streamId, () => coordinator.trim(stream.streamId, beforeOffset), ready);
+      const { streamId } = stream;
+      const move = (): Promise<Trimmed> =>
+        gate ? trimAsEdit(gate, streamId, beforeOffset) : coordinator.trim(streamId, beforeOffset);
+      return trimming().trim(streamId, move, ready);
     },
     truncator: ({ name }) => {
       throw new MillraceError(

@@ -5,6 +5,7 @@
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { finishesWithin } from '../../base/bounded-wait.ts';
+import type { ChangeGate } from '../../base/change-gate.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { memoryBehind } from '../../base/page-memory.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -238,6 +239,11 @@ export class LocalWriter implements WalStoreWriter {
 
   get hasStrandedLanes(): boolean {
     return this.#options.stranded !== undefined;
+  }
+
+  holdBehind(gate: ChangeGate): void {
+    this.lane.producer.holdBehind(gate);
+    this.trackers.holdBehind(gate);
   }
 
   laneFor(streamId: number): Lane {

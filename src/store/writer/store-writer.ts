@@ -1,4 +1,6 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
+import type { ChangeGate } from '../../base/change-gate.ts';
+import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
@@ -30,6 +32,8 @@ export interface StoreWriter {
   onCommitted: () => void;
   /** Moves everything appended so far into segments. */
   flushAll(): Promise<void>;
+  /** Appends are refused from now on. */
+  fail(error: MillraceError): void;
   /** Flushes, then stops. */
   close(): Promise<void>;
 }
@@ -58,6 +62,8 @@ export interface WalStoreWriter extends StoreWriter {
   /** How the WAL is written; `starting` until its worker has probed its files. */
   readonly mode: 'starting' | 'direct' | 'buffered';
   readonly compression: CompressionState;
+  /** The store's own lane writes nothing to the WAL until the gate, which is shut, opens. */
+  holdBehind(gate: ChangeGate): void;
   /** As `flushAll` for the store's own lane: it waits for no other thread. */
   flushOwn(): Promise<void>;
 }

@@ -1,0 +1,65 @@
+/** Whether a closed directory holds anything that a target's history lacks. It only reads, and in doubt says yes. */
+import { type BackupPlace, readCatalogue, readHead, unlessCorrupt, unlessPruned } from '../../backup/catalogue.ts';
+import { readHeads } from '../../backup/head-index.ts';
+import { loadPoint } from '../../backup/point-format.ts';
+import { required } from '../../base/assert.ts';
+import { capture, type Captured } from '../backup/capture.ts';
+import { Lineage } from '../backup/lineage.ts';
+import { recoverPoint } from '../backup/point-recovery.ts';
+import { blocksOf, isAt, type Position, readSentMark, type SentMark, targetId } from '../backup/sent-mark.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
+import { hasLog, readIdentity } from '../directory/identity.ts';
+import { storePaths } from '../directory/paths.ts';
+import type { PointHead } from './tenure.ts';
+
+export async function hasOwnChanges(
+  { fileSystem, clock }: StoreEnvironment,
+  root: string,
+  place: BackupPlace,
+  latest: PointHead,
+): Promise<boolean> {
+  const { manifest: directory, wal: walDirectory } = storePaths(root);
+  const storeId = required(readIdentity(fileSystem, root), 'the directory holds a store');
+  const rings = hasLog(fileSystem, root) ? undefined : new Map<number, SharedArrayBuffer>();
+  const found = await capture({ manifest: { fileSystem, directory, storeId }, walDirectory, clock, rings });
+  if (found.problems.length > 0) return true;
+  const [position, mark] = [positionOf(found), readSentMark(fileSystem, root)];
+  if (mark !== undefined && isAt(mark, position) && (await isInHistory(place, mark, latest))) return false;
+  return !isAt(await lastSent(place, new Lineage(fileSystem, root, place.descriptor)), position);
+}
+
+/** For the error of a store that holds such changes. */
+export function rescueAdvice(root: string): string {
+  return (
+    `keep ${root}, which has the only copy of them; compare its streams ("millrace ls ${root}") with the current ` +
+    `store's, read the missing records ("millrace read ${root} STREAM --json", or open it with \`readOnly: true\`), ` +
+    'and append them there'
+  );
+}
+
+function positionOf({ revised, state, lanes }: Omit<Captured, 'problems'>): Position {
+  const ends = lanes.map(({ lane, recovered }) => [lane, recovered.start.blockSequence] as const);
+  return { manifest: String(revised), blocks: blocksOf(state, ends) };
+}
+
+/** A marked point was confirmed, so all later ones descend from it, unless the target has begun anew. */
+async function isInHistory(place: BackupPlace, mark: SentMark, latest: PointHead): Promise<boolean> {
+  if (mark.point === undefined) return true;
+  const head = await readHead(place, mark.number).catch(unlessPruned);
+  if (head !== undefined) return head.point === mark.point;
+  const [oldest = 0] = (await readCatalogue(place.objects)).numbers;
+  return mark.target === targetId(place.descriptor) && mark.number < Math.min(oldest, latest.number);
+}
+
+/**
+ * Without a mark, as after release 0.4.0: the position of the directory's last point, if another descends from it.
+ * A point does not tell how many blocks its unflushed frames were, so this matches only where it had none.
+ */
+async function lastSent(place: BackupPlace, lineage: Lineage): Promise<Position | undefined> {
+  const heads = await readHeads(place, await readCatalogue(place.objects), unlessCorrupt);
+  const index = heads.findLastIndex(({ point }) => point !== undefined && lineage.has(point));
+  const [own, next] = [heads[index], heads[index + 1]];
+  if (own === undefined || next === undefined) return undefined;
+  if ((await loadPoint(place.objects, next)).previous !== own.point) return undefined;
+  return positionOf({ ...(await recoverPoint(place.objects, own)), lanes: [] });
+}
