@@ -1,9 +1,12 @@
 /** `serve --replica` and `restore --at`. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import { after, test, type TestContext } from 'node:test';
 import { backups } from '../../src/index.ts';
+import { serve } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { StoreFolder, texts } from '../support/test-store.ts';
@@ -61,6 +64,49 @@ test('a server whose last point does not arrive exits with 1', async (t) => {
   const { code, stderr } = await finished(server);
   assert.equal(code, 1);
   assert.match(stderr, /changes that its replica lacks/);
+});
+
+test('a server waits for its predecessor, takes nothing over if it fails, and catches up by itself', async (t) => {
+  const folder = new StoreFolder(t);
+  const target = join(folder.parent, 'replica');
+  const old = await folder.open({ replica: { target, interval: 100, restoreIfMissing: true } });
+  const orders = await old.stream('orders');
+  const http = await serve(old, { host: '127.0.0.1', port: 0 });
+  atEnd(t, () => http.close());
+  await old.replicated();
+  const flags = ['--replica', target, '--replica-interval', '100ms', '--host', '127.0.0.1', '--kafka', '0', '--json'];
+  const start = (name: string, port: string): CliProcess => {
+    const server = startCli('serve', join(folder.parent, name), '--port', port, ...flags);
+    atEnd(t, () => server.kill('SIGKILL'));
+    return server;
+  };
+  assert.notEqual((await finished(start('failed', new URL(http.url).port))).code, 0);
+  const next = start('next', '0');
+  const lines = createInterface(next.stdout)[Symbol.asyncIterator]();
+  const nextUrl = async (): Promise<string> => (JSON.parse(String((await lines.next()).value)) as { url: string }).url;
+  const url = await nextUrl();
+  await orders.append('to the old one');
+  await old.replicated();
+  assert.equal(await nextUrl(), url);
+  assert.equal((await host.run(['ingest', url, 'orders'], 'to the new one')).code, 0);
+  assert.match((await host.run(['read', url, 'orders'])).stdout, /to the old one\n.*to the new one/);
+  await orders.append('too late');
+  await until('the old one is not ready', async () => (await fetch(new URL('/readyz', http.url))).status === 503);
+});
+
+test('a server that waits says so, and ends at a signal or after --replica-wait', async (t) => {
+  const folder = new StoreFolder(t);
+  const target = join(folder.parent, 'replica');
+  const old = await folder.open({ replica: { target, restoreIfMissing: true } });
+  const args = ['serve', join(folder.parent, 'next'), '--replica', target, '--host', '127.0.0.1', '--port', '0'];
+  assert.match((await host.run([...args, '--replica-wait', '100ms'])).stderr, /another writer .* wait of 0.1 s/);
+  await old.stream('busy');
+  await old.replicated();
+  const server = startCli(...args);
+  atEnd(t, () => server.kill('SIGKILL'));
+  assert.match(String(await once(server.stderr, 'data')), /waiting up to 60 s for the last writer/);
+  server.kill('SIGTERM');
+  assert.equal((await finished(server)).code, 0);
 });
 
 test('wrong uses of --replica and --at are explained', async (t) => {

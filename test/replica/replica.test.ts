@@ -13,11 +13,7 @@ import { stateOf } from '../support/state-of.ts';
 import { steered } from '../support/steered-object-store.ts';
 import { coded, listing, numbered, texts } from '../support/test-store.ts';
 import { play, stepsOf } from './model.ts';
-import { HOUR, ROOMY, Scene } from './scene.ts';
-
-function outage(): never {
-  throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the target is down');
-}
+import { HOUR, outage, ROOMY, Scene } from './scene.ts';
 
 function flipLastBit(path: string): void {
   const bytes = readFileSync(path);
@@ -112,7 +108,7 @@ suite('a replica', () => {
     assert.deepEqual(await texts((await copy.stream('large')).read()), [String(large), 'small']);
   });
 
-  test('ticks by itself, and sends no request while the store is idle, flushes or closes', async (t) => {
+  test('ticks by itself, and sends no request while the store is idle or flushes', async (t) => {
     const scene = new Scene(t);
     const store = await scene.open('store', { interval: 5 });
     await (await store.stream('s')).append('one');
@@ -122,8 +118,9 @@ suite('a replica', () => {
     await store.flush();
     const now = Date.now();
     await until('more ticks', async () => store.stats().background!['replica']!.lastSuccessAt! > now + 20);
-    await store.close();
     assert.deepEqual(scene.requests, []);
+    await store.close();
+    assert.match(scene.requests.join(), /^list backups\/terms\/,create [^,]+closed,committed [^,]+$/);
     assert.equal((await verifyBackup(scene.target)).records, 1);
   });
 
@@ -353,7 +350,13 @@ suite('a replica', () => {
   test('refuses bad options', async (t) => {
     const scene = new Scene(t);
     const invalid = coded('ERR_MILLRACE_INVALID_ARGUMENT');
-    const mistakes = [{ interval: 0 }, { retain: -1 }, { target: 's3://bucket' }, { target: scene.path('store/in') }];
+    const mistakes = [
+      { interval: 0 },
+      { wait: -1 },
+      { retain: -1 },
+      { target: 's3://bucket' },
+      { target: scene.path('store/in') },
+    ];
     for (const replica of mistakes) await assert.rejects(scene.open('store', replica), invalid);
     await assert.rejects(scene.open('store', { target: scene.target }, { objects: scene.target }), invalid);
     const shared = { wal: false as const, coordinator: { open: outage } };

@@ -6,23 +6,26 @@ import { backups, MillraceError, restore, type Store, verifyBackup } from '../..
 import { steered } from '../support/steered-object-store.ts';
 import { coded, listing } from '../support/test-store.ts';
 import { play, stepsOf } from './model.ts';
-import { HOUR, ROOMY, Scene } from './scene.ts';
+import { fenced, HOUR, ROOMY, Scene } from './scene.ts';
 
 const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER');
 const FOREIGN = coded('ERR_MILLRACE_FOREIGN_FILE');
+/** Such a store claims its target as it opens, and takes appends whatever becomes of that. */
+const PLAIN = { restoreIfMissing: false };
 
 suite('the history of a replica', () => {
   test('is closed to a former writer, though pruning has freed its next number', async (t) => {
     const scene = new Scene(t);
-    const first = await scene.open('first', { retain: 0 });
+    const first = await scene.open('first', { ...PLAIN, retain: 0 });
     await play(first, 0, 4, () => first.replicated());
     const second = await scene.open('second', { retain: 0 });
     await play(second, 4, 8, () => second.replicated());
     const before = listing(scene.target);
     await play(first, 4, 12);
     await assert.rejects(first.replicated(), NOT_OWNER);
+    await play(first, 12, 14);
     await first.close();
-    await assert.rejects((await scene.open('first')).replicated(), NOT_OWNER);
+    await assert.rejects((await scene.open('first', PLAIN)).replicated(), NOT_OWNER);
     assert.deepEqual(listing(scene.target), before);
     assert.deepEqual(await scene.history(), [8]);
   });
@@ -36,7 +39,7 @@ suite('the history of a replica', () => {
     await play(store, 3, 4, () => store.replicated());
     const before = listing(scene.target);
     for (const name of ['snapshot', 'moved']) {
-      const older = await scene.open(name, { retain: 0 }, ROOMY);
+      const older = await scene.open(name, { ...PLAIN, retain: 0 }, ROOMY);
       await play(older, 3, 12);
       await assert.rejects(older.replicated(), NOT_OWNER);
     }
@@ -55,7 +58,9 @@ suite('the history of a replica', () => {
     scene.steer = async (call, key) => {
       if (call !== 'create' || !key.endsWith('.backup')) return;
       scene.steer = undefined;
-      second = await scene.open('second', { retain: HOUR });
+      await (await scene.open('second')).close();
+      second = await scene.open('second', { ...PLAIN, retain: HOUR });
+      await second.replicated();
     };
     await assert.rejects(first.replicated(), NOT_OWNER);
     assert.deepEqual(
@@ -82,11 +87,15 @@ suite('the history of a replica', () => {
         await action();
       };
     };
-    once('.term', async () => {
-      await play(first, 1, 3, () => first.replicated());
-      once('.backup', async () => (third = await scene.open('third')));
+    once('.term', () => play(first, 1, 3, () => first.replicated()));
+    await assert.rejects((await scene.open('second')).stream('early'), fenced('outdated'));
+    once('.backup', async () => {
+      third = await scene.open('third');
+      await third.stream('claimed');
+      await third.replicated();
     });
-    await assert.rejects((await scene.open('second')).replicated(), NOT_OWNER);
+    await first.stream('late');
+    await assert.rejects(first.replicated(), NOT_OWNER);
     await play(third!, 3, 4);
     once('.backup', () => Promise.reject(new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'it may still arrive')));
     await third!.replicated();

@@ -1,4 +1,5 @@
 /** A store whose replica sends points only when asked, to a target whose requests a test sees and may fail. */
+import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
@@ -6,6 +7,7 @@ import { systemClock } from '../../src/base/clock.ts';
 import { systemTimers, type Timers } from '../../src/base/timers.ts';
 import {
   backups,
+  MillraceError,
   type OpenOptions,
   type ReplicaOptions,
   restore,
@@ -13,8 +15,9 @@ import {
   type Store,
 } from '../../src/index.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
+import { until } from '../support/child-processes.ts';
 import { type Steer, steered } from '../support/steered-object-store.ts';
-import { StoreFolder } from '../support/test-store.ts';
+import { coded, StoreFolder, texts } from '../support/test-store.ts';
 import { stepsOf } from './model.ts';
 
 export const HOUR = 3_600_000;
@@ -32,6 +35,7 @@ export class Scene {
   jump: number = 0;
   /** Called while a newcomer waits. Its pauses move the clock, and take no time. */
   onPause: (() => unknown) | undefined;
+  readonly #timers = new Set<readonly [number, () => void]>();
   #restored = 0;
 
   constructor(t: TestContext) {
@@ -44,8 +48,21 @@ export class Scene {
       this.skew += milliseconds;
       await this.onPause?.();
     };
-    this.folder = new StoreFolder(t, { ...systemEnvironment, clock, timers: { ...systemTimers, sleep } });
+    const every: Timers['every'] = (...timer) => {
+      const cancel = systemTimers.every(...timer);
+      this.#timers.add(timer);
+      return () => {
+        cancel();
+        this.#timers.delete(timer);
+      };
+    };
+    this.folder = new StoreFolder(t, { ...systemEnvironment, clock, timers: { ...systemTimers, sleep, every } });
     this.target = this.path('target');
+  }
+
+  /** Runs the stores' timers that have this period now. */
+  fire(milliseconds: number): void {
+    for (const [period, action] of [...this.#timers]) if (period === milliseconds) action();
   }
 
   path(name: string): string {
@@ -82,4 +99,35 @@ export class Scene {
     for (const { backup } of await backups(this.target)) steps.push(await stepsOf(await this.restored({ backup })));
     return steps;
   }
+}
+
+export function outage(): never {
+  throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the target is down');
+}
+
+export function fenced(replica: string, ...mentions: string[]): (error: unknown) => true {
+  return (error) => {
+    coded('ERR_MILLRACE_WRITE_FAILED', ...mentions)(error);
+    const { details } = error as MillraceError;
+    assert.deepEqual([details.reason, details['replica']], ['fenced', replica]);
+    return true;
+  };
+}
+
+export async function append(store: Store, value: string): Promise<number> {
+  return (await store.stream('s')).append(value);
+}
+
+export async function valuesOf(store: Store): Promise<unknown[]> {
+  return texts((await store.stream('s')).read());
+}
+
+/** Lets the replica's task run until a whole pass has followed the call. */
+export async function ticks(scene: Scene, store: Store): Promise<void> {
+  const ends = new Set<unknown>();
+  await until('two passes', async () => {
+    if (ends.add(store.stats().background?.['replica']?.lastSuccessAt).size > 2) return true;
+    scene.fire(HOUR);
+    return false;
+  });
 }

@@ -106,7 +106,7 @@ export async function decodeImage(source: WindowSource, size: number, place: Ima
 }
 
 /**
- * Makes a manifest of a state in an empty directory, and returns its snapshot's checksum. `checksums`: those that
+ * Makes a manifest of a state in an empty directory, and returns its `LogReplay.revised`. `checksums`: those that
  * objects have there, by key.
  */
 export async function writeManifestOf(

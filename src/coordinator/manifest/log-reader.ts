@@ -32,8 +32,8 @@ export function readBatch(payload: Uint8Array): LogBatch {
 export class LogReplay {
   /** Is told each event once it is applied. */
   applied: ((event: StateEvent) => void) | undefined;
-  /** The checksum of the last block that is more than bookkeeping, or else of the snapshot. */
-  revised: bigint;
+  /** The checksum of the last block that is more than bookkeeping, or else of the opening block. */
+  revised: bigint = 0n;
   readonly #handle: LogSource;
   readonly #identity: FileIdentity;
   readonly #state: State;
@@ -52,7 +52,6 @@ export class LogReplay {
     this.#identity = identity;
     this.#state = state;
     this.#end = from;
-    this.revised = from.previous;
     this.#lastBlock = from.position;
   }
 
@@ -134,6 +133,7 @@ export class LogReplay {
       const now = reader.unsigned();
       if (now < state.now) throw new PayloadError(`time goes back from ${state.now} to ${now}`);
       advanceTime(state, now);
+      if (this.#end.sequence === 0) this.revised = checksum;
       this.#isLastEmpty = reader.remaining === 0;
       // One at a time: the decoded events of a whole block would outweigh the state that they make.
       while (reader.remaining > 0) {

@@ -51,8 +51,8 @@ export class Standby {
   }
 
   /**
-   * Whether the store should claim the target without an edit: because that `lacks` its `point`, or because it `wants` to
-   * and is alone. Throws `ERR_MILLRACE_NOT_OWNER` if another writer has gone on.
+   * Whether the store should claim the target without an edit: because that `lacks` its `point`, or because it
+   * `wants` to and is alone. Throws `ERR_MILLRACE_NOT_OWNER` if another writer has gone on.
    */
   async shouldClaim(point: string | undefined, wants: boolean, lacks: () => void): Promise<boolean> {
     const { target, tenure, lineage, source } = this.#parts;

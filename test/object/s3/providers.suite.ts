@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { PutBucketPolicyCommand } from '@aws-sdk/client-s3';
+import { SeededRandom } from '../../../src/base/random.ts';
 import { backups, type OrphanReport, restore, verifyBackup } from '../../../src/index.ts';
 import { PART_BYTES_MIN, type S3Options } from '../../../src/object/s3/options.ts';
 import { S3ObjectStore } from './loaded-store.ts';
@@ -111,6 +112,18 @@ export function s3ProviderSuite(server: () => S3Server): void {
       const direct = freshOptions(server());
       const { options } = await behind(t, direct, quirks.limitedTo(direct.prefix ?? ''), quirks.unsortedPages());
       assert.match((await liveThrough(t, options)).unfinishedSkipped ?? '', /AccessDenied/);
+    });
+
+    test('as a replica, which finds out by itself that there are no conditional writes', async (t) => {
+      const { options } = await behind(t, freshOptions(server()), quirks.withoutConditions);
+      for (const offset of [0, 1]) {
+        const store = await new StoreFolder(t).open({
+          wal: {},
+          replica: { target: s3(options), restoreIfMissing: true },
+        });
+        assert.equal(await (await store.stream('s')).append(new SeededRandom(1).bytes(300_000)), offset);
+        await store.close();
+      }
     });
 
     test('without multi-object delete and conditional writes', async (t) => {

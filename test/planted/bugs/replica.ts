@@ -3,13 +3,15 @@ import { type PlantedBug, test } from '../bug.ts';
 
 const TENURE = 'src/store/replica/tenure.ts';
 const RIVALS = 'replica/rivals';
+const DEPLOYS = 'replica/deploys';
+const deploys = 'a deploy loses no acknowledged change';
 const breaks = 'a second writer or an older copy cannot damage the history of a replica';
 
 export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'an older copy may continue a replica',
     file: TENURE,
-    source: `lineage.has(survey.latest.point)`,
+    source: `lineage.has(latest.point)`,
     replacement: `lineage.exists`,
     breaks,
     caughtBy: test(RIVALS, 'is closed to an older copy'),
@@ -18,7 +20,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     name: 'a point is confirmed without a look at the terms',
     file: TENURE,
     source: `return this.check(place);`,
-    replacement: `return [];`,
+    replacement: `return readTerms(place);`,
     breaks,
     caughtBy: test(RIVALS, 'survives a point that arrives after the takeover'),
   },
@@ -37,5 +39,29 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     replacement: `this.#isClaimed ? survey`,
     breaks,
     caughtBy: test(RIVALS, 'needs no conditional write'),
+  },
+  {
+    name: 'the WAL is written before the target is claimed',
+    file: 'src/store/writer/local-writer.ts',
+    source: `this.lane.producer.holdBehind(gate);`,
+    replacement: ``,
+    breaks: deploys,
+    caughtBy: test(DEPLOYS, 'acknowledges and stores no edit without the claim, with a WAL'),
+  },
+  {
+    name: 'a newcomer replaces a writer whose first point is on its way',
+    file: TENURE,
+    source: `key > predecessor &&`,
+    replacement: `false &&`,
+    breaks: deploys,
+    caughtBy: test(DEPLOYS, 'yields to another whose first point'),
+  },
+  {
+    name: 'a disk with unsent records is overwritten',
+    file: 'src/store/backup/sent-mark.ts',
+    source: ` && mark.blocks === blocks`,
+    replacement: ``,
+    breaks: deploys,
+    caughtBy: test(DEPLOYS, 'is refused and left as it is'),
   },
 ];

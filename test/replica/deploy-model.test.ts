@@ -1,0 +1,131 @@
+/** Random series of overlapping, failed and reverted deploys, with idle and busy writers, held against the model. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { SeededRandom } from '../../src/base/random.ts';
+import { type OpenOptions, type ReplicaOptions, type Store, verifyBackup } from '../../src/index.ts';
+import { SEED } from '../support/seed.ts';
+import { coded, listing } from '../support/test-store.ts';
+import { play, stepsOf } from './model.ts';
+import { fenced, ROOMY, Scene } from './scene.ts';
+
+class Fleet {
+  live!: Store;
+  disk = '';
+  /** That the store must have, whichever instance serves it. */
+  steps = 0;
+  /** Disks whose changes are all in the target. */
+  readonly retired: string[] = [];
+  readonly scene: Scene;
+  readonly random: SeededRandom;
+  readonly #options: OpenOptions;
+  #disks = 0;
+
+  constructor(scene: Scene, random: SeededRandom, options: OpenOptions) {
+    this.scene = scene;
+    this.random = random;
+    this.#options = options;
+  }
+
+  newDisk(): string {
+    return `disk-${++this.#disks}`;
+  }
+
+  start(disk: string, replica: Partial<ReplicaOptions> = {}): Promise<Store> {
+    return this.scene.open(disk, replica, this.#options);
+  }
+
+  /** At least two steps, as the first trim changes nothing. */
+  async work(store = this.live): Promise<void> {
+    await play(store, this.steps, (this.steps += 2 + this.random.below(4)));
+    if (this.random.below(3) === 0) await store.flush();
+    await store.replicated();
+  }
+
+  async retire(): Promise<void> {
+    await this.live.close();
+    this.retired.push(this.disk);
+  }
+
+  async switchTo(disk: string, store?: Store): Promise<void> {
+    [this.disk, this.live] = [disk, store ?? (await this.start(disk))];
+    assert.equal(await stepsOf(this.live), this.steps);
+  }
+}
+
+const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
+  'stop, then start': async (fleet) => {
+    await fleet.retire();
+    await fleet.switchTo(fleet.newDisk());
+  },
+  'overlap with a busy writer': async (fleet) => {
+    await fleet.work();
+    let pauses = 0;
+    fleet.scene.onPause = () => (++pauses < 3 ? fleet.work() : fleet.retire());
+    await fleet.switchTo(fleet.newDisk());
+    assert.equal(pauses, 3);
+  },
+  'overlap with an idle writer': async (fleet) => {
+    const disk = fleet.newDisk();
+    const next = await fleet.start(disk);
+    if (fleet.random.below(2) === 0) await fleet.work(next);
+    await fleet.retire();
+    await fleet.switchTo(disk, next);
+  },
+  'overlap with a writer that wakes up': async (fleet) => {
+    const disk = fleet.newDisk();
+    const next = await fleet.start(disk);
+    await fleet.work();
+    await assert.rejects((await next.stream('cut')).append('refused'), fenced('outdated'));
+    await assert.rejects(next.stream('refused'), fenced('outdated'));
+    await Promise.all([next.close(), fleet.retire()]);
+    await fleet.switchTo(disk);
+  },
+  'overlap in which both write': async (fleet) => {
+    await fleet.work();
+    const [{ live: old, disk: oldDisk, steps }, disk] = [fleet, fleet.newDisk()];
+    await fleet.switchTo(disk);
+    await fleet.work();
+    await play(old, steps, steps + 2);
+    await assert.rejects(old.replicated(), coded('ERR_MILLRACE_NOT_OWNER'));
+    await assert.rejects(old.stream('refused'), fenced('replaced'));
+    await old.close();
+    const before = listing(fleet.scene.path(oldDisk));
+    await assert.rejects(fleet.start(oldDisk), coded('ERR_MILLRACE_NOT_OWNER', 'millrace read'));
+    assert.deepEqual(listing(fleet.scene.path(oldDisk)), before);
+  },
+  'fail beside an idle writer': async (fleet) => {
+    const failed = await fleet.start(fleet.newDisk());
+    assert.equal(await stepsOf(failed), fleet.steps);
+    await failed.close();
+  },
+  'give up beside a busy writer': async (fleet) => {
+    await fleet.work();
+    fleet.scene.onPause = () => fleet.work();
+    await assert.rejects(fleet.start(fleet.newDisk(), { wait: 500 }), coded('ERR_MILLRACE_LOCKED'));
+  },
+  revert: async (fleet) => {
+    await fleet.retire();
+    await fleet.switchTo(fleet.retired.splice(fleet.random.below(fleet.retired.length), 1)[0]!);
+  },
+};
+
+for (const [index, where] of ['its directory', 'a shared location'].entries()) {
+  test(`deploys lose nothing that was replicated, and fork no history, with objects in ${where}`, async (t) => {
+    const [scene, random] = [new Scene(t), new SeededRandom(SEED + index)];
+    const fleet = new Fleet(scene, random, { ...ROOMY, ...(index === 1 && { objects: scene.path('objects') }) });
+    t.mock.method(process, 'emitWarning', () => undefined);
+    await fleet.switchTo(fleet.newDisk());
+    await play(fleet.live, 0, (fleet.steps = 8));
+    await fleet.work();
+    for (const left = [...Object.keys(DEPLOYS), 'revert', 'revert']; left.length > 0;) {
+      const [name = ''] = left.splice(random.below(left.length), 1);
+      t.diagnostic(name);
+      await DEPLOYS[name]!(fleet);
+      scene.onPause = undefined;
+      if (random.below(2) === 0) await fleet.work();
+    }
+    await fleet.work();
+    assert.equal(await stepsOf(await scene.restored()), fleet.steps);
+    assert.deepEqual((await verifyBackup(scene.target)).problems, []);
+  });
+}

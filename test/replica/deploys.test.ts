@@ -1,0 +1,261 @@
+/** When a store with `restoreIfMissing` claims its target, waits for it, loses it, and catches up with it. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { existsSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite, test, type TestContext } from 'node:test';
+import { attachProducer, backups, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
+import { filesBelow } from '../golden/fixtures.ts';
+import { until } from '../support/child-processes.ts';
+import { stateOf } from '../support/state-of.ts';
+import { coded, listing, texts } from '../support/test-store.ts';
+import { append, fenced, HOUR, outage, Scene, ticks, valuesOf } from './scene.ts';
+
+const DISKLESS = { wal: false as const, diskless: { interval: 1 } };
+const REFUSED = coded('ERR_MILLRACE_NOT_OWNER', 'keep ', 'millrace read');
+
+/** A writer whose only record is replicated. */
+async function withWriter(t: TestContext, options: OpenOptions = {}): Promise<[Scene, Store]> {
+  const scene = new Scene(t);
+  const old = await scene.open('old', {}, options);
+  await append(old, 'a');
+  await old.replicated();
+  return [scene, old];
+}
+
+const EDITS: Record<string, (store: Store, stream: Stream) => Promise<unknown>> = {
+  append: (_, stream) => stream.append('x'),
+  batch: (store, stream) => store.batch().append(stream, ['x']).commit(),
+  offset: (_, stream) => stream.storeOffset('reader', 0, { durable: true }),
+  trim: (_, stream) => stream.trim(1),
+  settings: (_, stream) => stream.configure({ metadata: { x: 1 } }),
+  creation: (store) => store.stream('x'),
+  deletion: (store) => store.deleteStream('s'),
+  feed: (store) => store.feed('x', { prefix: 's' }),
+  compaction: (store) => store.compact(),
+};
+const WAL_EDITS: typeof EDITS = {
+  truncation: (_, stream) => stream.truncate({ after: -1 }),
+  producer: async (store) => {
+    const producer = await attachProducer(await store.producer());
+    await producer.stream('s').finally(() => producer.close());
+  },
+};
+
+suite('a newcomer', () => {
+  for (const options of [{}, DISKLESS]) {
+    test(`acknowledges and stores no edit without the claim, ${options === DISKLESS ? 'diskless' : 'with a WAL'}`, async (t) => {
+      const [scene, old] = await withWriter(t, options);
+      for (const [name, edit] of Object.entries({ ...EDITS, ...(options !== DISKLESS && WAL_EDITS) })) {
+        // It catches up each time, so the refused edit has left nothing.
+        const next = await scene.open('next', {}, options);
+        assert.deepEqual(await valuesOf(next), await valuesOf(old));
+        await append(old, name);
+        await old.replicated();
+        await assert.rejects(edit(next, await next.stream('s')), coded('ERR_MILLRACE_WRITE_FAILED', 'catch up'), name);
+        await next.close();
+      }
+    });
+  }
+
+  test('takes nothing over by its declarations, its retention or replicated()', async (t) => {
+    const [scene, old] = await withWriter(t);
+    const settings = { retention: { maxAge: HOUR } };
+    await (await old.stream('s', settings)).storeOffset('reader', 0);
+    await old.replicated();
+    const before = filesBelow(scene.target);
+    scene.skew += 2 * HOUR;
+    for (const expected of [['a'], []]) {
+      const next = await scene.open('next', { interval: 5 }, { compaction: {} });
+      assert.deepEqual(await texts((await next.stream('s', settings)).read()), expected);
+      await Promise.all([next.replicated(), ticks(scene, next)]);
+      await next.close();
+    }
+    assert.deepEqual(filesBelow(scene.target), before);
+    await append(old, 'b');
+    await old.replicated();
+  });
+
+  test('leaves shared objects to their owner until its first edit, and replaces what that has deleted', async (t) => {
+    const scene = new Scene(t);
+    const options = { objects: scene.path('objects'), requireOwner: true, compaction: { deleteGrace: 0 } };
+    const old = await scene.open('old', {}, options);
+    for (const value of ['a', 'b']) await append(old, value).then(() => old.flush());
+    await old.replicated();
+    const owners = listing(scene.path('objects/owners'));
+    await (await scene.open('failed', {}, options)).close();
+    const next = await scene.open('next', {}, options);
+    assert.deepEqual(listing(scene.path('objects/owners')), owners);
+    await old.compact({ force: true });
+    await old.close();
+    assert.equal(filesBelow(scene.path('objects/segments')).length, 1);
+    await append(next, 'c');
+    assert.deepEqual(await valuesOf(next), ['a', 'b', 'c']);
+    await next.close();
+    assert.deepEqual(await valuesOf(await scene.open('next', {}, options)), ['a', 'b', 'c']);
+  });
+
+  test('waits two intervals of a silent writer, less than 30 s, and not at all after a close', async (t) => {
+    const scene = new Scene(t);
+    const warnings = t.mock.method(process, 'emitWarning', () => undefined);
+    const pausesOf = async (name: string, interval: number): Promise<[number, Store]> => {
+      const { skew } = scene;
+      const store = await scene.open(name, { interval });
+      await append(store, name);
+      await store.replicated();
+      return [scene.skew - skew, store];
+    };
+    await pausesOf('first', 9_000);
+    const [[short], [long, third]] = [await pausesOf('second', HOUR), await pausesOf('third', 5_000)];
+    assert.ok(short > 0 && short <= 18_000 && long > 0 && long < 30_000, `${short} and ${long} ms`);
+    assert.deepEqual(JSON.stringify(warnings.mock.calls.map((call) => call.arguments)).match(/no point for \d+/g), [
+      'no point for 18',
+      'no point for 25',
+    ]);
+    await third.close();
+    assert.equal((await pausesOf('fourth', HOUR))[0], 0);
+    scene.skew += 30_000;
+    assert.equal((await pausesOf('fifth', HOUR))[0], 0);
+  });
+
+  test('gives up or is aborted without a trace', async (t) => {
+    const [scene] = await withWriter(t);
+    const before = filesBelow(scene.target);
+    await assert.rejects(scene.open('next', { wait: 1_000 }), coded('ERR_MILLRACE_LOCKED', 'wait of 1 s'));
+    await assert.rejects(scene.open('next', { signal: AbortSignal.abort() }), coded('ERR_MILLRACE_ABORTED'));
+    assert.deepEqual([filesBelow(scene.target), existsSync(scene.path('next'))], [before, false]);
+  });
+
+  test('holds its first edit through an outage', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.close();
+    const next = await scene.open('next');
+    scene.steer = outage;
+    const appended = append(next, 'b');
+    await until('two attempts', async () => scene.failures.length > 1);
+    assert.equal(await stateOf(appended), 'pending');
+    scene.steer = undefined;
+    assert.equal(await appended, 1);
+  });
+
+  test('yields to another whose first point is still on its way', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.close();
+    const [left, right] = [await scene.open('left'), await scene.open('right')];
+    let refused: Promise<void> | undefined;
+    scene.steer = (call, key) => {
+      if (call !== 'create' || !key.endsWith('.piece') || refused !== undefined) return undefined;
+      return (refused = assert.rejects(append(right, 'x'), fenced('outdated')));
+    };
+    await append(left, 'b');
+    await left.replicated();
+    await refused;
+    assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
+  });
+
+  test('notices without an edit of its own that the writer has gone on', async (t) => {
+    const [scene, old] = await withWriter(t);
+    const failed = once(await scene.open('next', { interval: 5 }), 'failed');
+    await append(old, 'b');
+    await old.replicated();
+    await until('the failure', async () => scene.failures.length > 0);
+    fenced('outdated')((await failed)[0]);
+  });
+});
+
+suite('a writer that was replaced', () => {
+  for (const isQuiet of [true, false]) {
+    test(`finds out ${isQuiet ? 'at its first edit after a quiet interval' : 'within a long interval'}`, async (t) => {
+      const [scene, old] = await withWriter(t);
+      if (isQuiet) scene.fire(HOUR);
+      await append(await scene.open('next'), 'b');
+      await append(old, 'unsent');
+      if (!isQuiet) scene.fire(10_000);
+      await until('the stop', async () => old.failure !== undefined);
+      await assert.rejects(append(old, 'x'), fenced('replaced', `millrace read ${scene.path('old')}`));
+      await old.close();
+      const reader = await scene.folder.open({ dir: scene.path('old'), readOnly: true, wal: {} });
+      assert.deepEqual(await valuesOf(reader), ['a', 'unsent']);
+    });
+  }
+});
+
+suite('an earlier disk', () => {
+  async function goOn(scene: Scene, retain = HOUR): Promise<void> {
+    const next = await scene.open('next', { retain });
+    await append(next, 'b');
+    await next.close();
+  }
+
+  test('catches up after a kill or a close, also if its point was pruned', async (t) => {
+    const [scene, old] = await withWriter(t);
+    scene.copy('old', 'killed');
+    await old.close();
+    await goOn(scene, 0);
+    for (const name of ['killed', 'old']) {
+      const back = await scene.open(name);
+      assert.deepEqual(await valuesOf(back), ['a', 'b']);
+      assert.equal(back.stats().replica?.restored, (await backups(scene.target)).at(-1)?.backup);
+      assert.equal(filesBelow(scene.path(`${name}/objects`)).length, (await back.objects()).length);
+    }
+  });
+
+  test('catches up without a mark, as release 0.4.0 has closed it', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.stream('last');
+    await old.close();
+    rmSync(scene.path('old/SENT'));
+    await goOn(scene);
+    assert.deepEqual(await valuesOf(await scene.open('old')), ['a', 'b']);
+  });
+
+  test('is refused and left as it is with a change of its own, whoever has made that', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.close();
+    await goOn(scene);
+    for (const name of ['append', 'offset', 'trim', 'settings']) {
+      scene.copy('old', name);
+      const plain = await scene.folder.open({ dir: scene.path(name) });
+      await EDITS[name]!(plain, await plain.stream('s'));
+      scene.copy(name, `${name}-killed`);
+      await plain.close();
+      const before = listing(scene.folder.parent);
+      for (const disk of [name, `${name}-killed`]) await assert.rejects(scene.open(disk), REFUSED, disk);
+      assert.deepEqual(listing(scene.folder.parent), before);
+    }
+  });
+
+  test('is refused if its last point came too late to be continued', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await append(old, 'late');
+    scene.steer = async (call, key) => {
+      if (call !== 'create' || !key.endsWith('.backup')) return;
+      scene.steer = undefined;
+      await goOn(scene);
+    };
+    await old.close();
+    await assert.rejects(scene.open('old'), REFUSED);
+  });
+
+  test('stays whole if the latest point cannot be restored', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.close();
+    await goOn(scene);
+    renameSync(join(scene.target, 'segments'), scene.path('aside'));
+    await assert.rejects(scene.open('old'), coded('ERR_MILLRACE_OBJECT_NOT_FOUND'));
+    assert.deepEqual(await valuesOf(await scene.folder.open({ dir: scene.path('old') })), ['a']);
+  });
+
+  test('opens and takes edits in an outage, and stops when the target is back', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.close();
+    await goOn(scene);
+    scene.steer = outage;
+    const back = await scene.open('old');
+    await append(back, 'unsent');
+    scene.steer = undefined;
+    await assert.rejects(back.replicated(), coded('ERR_MILLRACE_NOT_OWNER'));
+    await assert.rejects(append(back, 'x'), fenced('replaced'));
+    assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
+  });
+});
