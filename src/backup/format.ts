@@ -85,8 +85,14 @@ export function parseBackupKey(key: string): number | undefined {
 }
 
 /** A writer's turn at a replica. Of two with one number, the nonce decides. */
-export function termKey(number: number, nonce: string, storeId: string, interval: number): string {
-  return `${TERM_PREFIX}${String(number).padStart(NUMBER_DIGITS, '0')}-${nonce}-${storeId}-${interval}.term`;
+export function termKey(
+  number: number,
+  nonce: string,
+  storeId: string,
+  { interval, retain }: { readonly interval: number; readonly retain: number },
+): string {
+  const times = `${interval}-${Math.min(retain, Number.MAX_SAFE_INTEGER)}`;
+  return `${TERM_PREFIX}${String(number).padStart(NUMBER_DIGITS, '0')}-${nonce}-${storeId}-${times}.term`;
 }
 
 /** The number in the key of a term; 0 for anything else. */

@@ -7,6 +7,7 @@ import { Signal } from './signal.ts';
 export class ChangeGate {
   /** Counts the edits that bypass the WAL. */
   edits: number = 0;
+  hasOpened: boolean = false;
   /** Called when the first edit has to wait. */
   onAsked: () => void = () => undefined;
   readonly #settled = new Signal();
@@ -43,16 +44,21 @@ export class ChangeGate {
     if (this.refusal !== undefined) throw this.refusal;
   }
 
-  /** Calls `action` when the gate opens, without asking for that. */
+  /** Calls `action` each time that the gate opens, without asking for that. */
   whenOpened(action: () => void): void {
     this.#actions.push(action);
   }
 
   open(): void {
-    if (this.refusal !== undefined) return;
+    if (this.isOpen || this.refusal !== undefined) return;
     this.#state = 'open';
-    for (const action of this.#actions.splice(0)) action();
+    this.hasOpened = true;
+    for (const action of this.#actions) action();
     this.#settled.notify();
+  }
+
+  shut(): void {
+    if (this.isOpen) this.#state = 'shut';
   }
 
   /** Final, also for a gate that was open. */

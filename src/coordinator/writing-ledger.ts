@@ -68,8 +68,8 @@ export class WritingLedger implements Ledger {
   revised: bigint;
   /** Of a store with a replica. */
   editGate: ChangeGate | undefined;
-  /** Set while the first command in the queue waits at that gate. */
-  #admission: Promise<void> | undefined;
+  /** The edits that wait at that gate, in their order. Upkeep goes on meanwhile. */
+  readonly #parked: Waiting[] = [];
   readonly #options: LedgerOptions;
   #state: State;
   #generation: Generation;
@@ -132,6 +132,11 @@ export class WritingLedger implements Ledger {
     return query(this.#state, this.#now());
   }
 
+  /** Resolves when no command is under way. */
+  async drained(): Promise<void> {
+    await this.#draining;
+  }
+
   async refresh(): Promise<void> {
     this.#refuseClosed();
   }
@@ -152,6 +157,7 @@ export class WritingLedger implements Ledger {
 
   async #finish(): Promise<void> {
     await this.#draining;
+    for (const { reject } of this.#parked.splice(0)) reject(closed());
     try {
       if (this.#failure !== undefined) return;
       await this.#markEnd(this.#generation.log);
@@ -207,6 +213,7 @@ export class WritingLedger implements Ledger {
     resolve: (answer: Answer) => void,
     reject: Waiting['reject'],
   ): Sliced<(() => void) | undefined> {
+    if (isEdit && this.#parked.length > 0) return undefined;
     let decision: Decision<Answer>;
     try {
       decision = yield* judging(this.#state, command);
@@ -219,7 +226,7 @@ export class WritingLedger implements Ledger {
     if (gate !== undefined && isEdit && !events.every((event) => changesNothing(this.#state, event))) {
       if (gate.refusal !== undefined) return () => reject(gate.refusal);
       if (!gate.isOpen) {
-        this.#admission = gate.ask();
+        void gate.ask().then(() => void (this.#draining ??= Promise.resolve().then(() => this.#drain())));
         return undefined;
       }
       gate.edits += 1;
@@ -233,7 +240,7 @@ export class WritingLedger implements Ledger {
   }
 
   async #drain(): Promise<void> {
-    while (this.#queue.length > 0 && this.#failure === undefined) {
+    while (this.#hasQueued()) {
       const taken: Waiting[] = [];
       try {
         if (this.#swapUnsynced && !(await this.#awaitSwap())) continue;
@@ -243,10 +250,17 @@ export class WritingLedger implements Ledger {
         break;
       }
       await this.#replaceLog();
-      if (this.#admission !== undefined) await this.#admission;
-      this.#admission = undefined;
     }
+    if (this.#failure !== undefined) for (const { reject } of this.#parked.splice(0)) reject(this.#failure);
     this.#draining = undefined;
+  }
+
+  /** Between batches. Edits that the gate no longer holds come first. */
+  #hasQueued(): boolean {
+    if (this.#failure !== undefined) return false;
+    if (this.#parked.length > 0 && this.editGate?.isAsked !== true)
+      this.#queue = this.#parked.splice(0).concat(this.#queue);
+    return this.#queue.length > 0;
   }
 
   async #commitBatch(taken: Waiting[]): Promise<void> {
@@ -269,10 +283,10 @@ export class WritingLedger implements Ledger {
     const answers: (() => void)[] = [];
     for (const waiting of this.#queue.slice()) {
       if (this.#generation.log.pendingBytes >= BATCH_BYTES_TARGET) break;
-      const answer = yield* waiting.decide();
-      if (answer === undefined) break;
       taken.push(waiting);
-      answers.push(answer);
+      const answer = yield* waiting.decide();
+      if (answer === undefined) this.#parked.push(waiting);
+      else answers.push(answer);
       yield 5;
     }
     return answers;

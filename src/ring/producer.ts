@@ -77,7 +77,7 @@ export class RingProducer {
   /** Where the open block is offered next. */
   #offerAt = Infinity;
   #hasHeaders = false;
-  /** While it is set, the WAL worker hears of no block. */
+  /** While it is shut, the WAL worker hears of no block. */
   #gate: ChangeGate | undefined;
 
   constructor(
@@ -225,19 +225,16 @@ export class RingProducer {
     this.#position = this.#base + alignUp(this.#position - this.#base, PAGE_BYTES);
     assert(this.#position <= this.#slotLimit, 'a block ends inside its slot');
     this.#blockSequence += 1;
-    if (this.#gate === undefined) this.#publish();
+    if (this.#gate === undefined || this.#gate.isOpen) this.#publish();
     else void this.#gate.ask();
     this.#observer.closed(this.#blockSequence, this.logEnd);
     return true;
   }
 
-  /** Closed blocks stay in the ring until the gate, which is shut, opens. */
+  /** Closed blocks stay in the ring while the gate is shut. */
   holdBehind(gate: ChangeGate): void {
     this.#gate = gate;
-    gate.whenOpened(() => {
-      this.#gate = undefined;
-      this.#publish();
-    });
+    gate.whenOpened(() => this.#publish());
   }
 
   #publish(): void {

@@ -12,6 +12,7 @@ export function getHealth(exchange: Exchange): void {
 /** Whether requests should come here: not while the server stops, and not once the store refuses appends. */
 export function getReadiness(exchange: Exchange): void {
   const { store, stopping } = exchange.context;
+  store.replicaControl?.probe();
   const failure = stopping.aborted ? undefined : (store.stats().wal?.failure ?? store.failure?.code);
   // The message names the database, and this route takes no token.
   const why = store.failure?.details.reason === 'rolled back' ? { reason: 'rolled back' } : {};

@@ -51,6 +51,7 @@ import type { Trimming } from './maintenance/trimming.ts';
 import { Upkeep } from './maintenance/upkeep.ts';
 import { type VerifyOptions, verifyStore, type VerifyReport } from './maintenance/verify.ts';
 import type { ProducerHandle, ProducerOptions } from './producers/handle.ts';
+import type { Replica } from './replica/replica.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 
 const FLUSH_OPTIONS: ReadonlySet<string> = new Set(['signal']);
@@ -418,6 +419,11 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   /** @internal Whether it was closed with changes that its replica lacks. */
   get hasLeftReplicaBehind(): boolean {
     return this.#parts.replica?.wasLeftBehind === true;
+  }
+
+  /** @internal What the servers need of its replica. */
+  get replicaControl(): Pick<Replica, 'isStandby' | 'probe'> | undefined {
+    return this.#parts.replica;
   }
 
   /** @internal Why the store has to be reopened, if it has. */

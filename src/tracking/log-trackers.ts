@@ -148,12 +148,13 @@ export class LogTrackers extends Trackers<StreamTracker> {
     else if (this.#lanes.ownIsEmpty()) tracker.touch();
   }
 
-  /** Upkeep writes nothing to the WAL until the gate opens, because that would ask for it. */
+  /** Upkeep writes nothing to the WAL until the gate first opens, because that would ask for it. */
   holdBehind(gate: ChangeGate): void {
     const untouched = (this.#untouched = new Set());
     gate.whenOpened(() => {
       this.#untouched = undefined;
       for (const streamId of untouched) if (this.#lanes.ownIsEmpty()) this.find(streamId)?.touch();
+      untouched.clear();
     });
   }
 

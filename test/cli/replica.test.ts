@@ -90,7 +90,6 @@ test('a server waits for its predecessor, takes nothing over if it fails, and ca
   assert.equal(await nextUrl(), url);
   assert.equal((await host.run(['ingest', url, 'orders'], 'to the new one')).code, 0);
   assert.match((await host.run(['read', url, 'orders'])).stdout, /to the old one\n.*to the new one/);
-  await orders.append('too late');
   await until('the old one is not ready', async () => (await fetch(new URL('/readyz', http.url))).status === 503);
 });
 

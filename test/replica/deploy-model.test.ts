@@ -35,10 +35,10 @@ class Fleet {
   }
 
   /** At least two steps, as the first trim changes nothing. */
-  async work(store = this.live): Promise<void> {
+  async work(store = this.live, isSent = true): Promise<void> {
     await play(store, this.steps, (this.steps += 2 + this.random.below(4)));
     if (this.random.below(3) === 0) await store.flush();
-    await store.replicated();
+    if (isSent) await store.replicated();
   }
 
   async retire(): Promise<void> {
@@ -60,7 +60,7 @@ const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
   'overlap with a busy writer': async (fleet) => {
     await fleet.work();
     let pauses = 0;
-    fleet.scene.onPause = () => (++pauses < 3 ? fleet.work() : fleet.retire());
+    fleet.scene.onPause = () => (++pauses < 3 ? fleet.work(fleet.live, pauses === 1) : fleet.retire());
     await fleet.switchTo(fleet.newDisk());
     assert.equal(pauses, 3);
   },
@@ -83,9 +83,9 @@ const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
   'overlap in which both write': async (fleet) => {
     await fleet.work();
     const [{ live: old, disk: oldDisk, steps }, disk] = [fleet, fleet.newDisk()];
+    await play(old, steps, steps + 2);
     await fleet.switchTo(disk);
     await fleet.work();
-    await play(old, steps, steps + 2);
     await assert.rejects(old.replicated(), coded('ERR_MILLRACE_NOT_OWNER'));
     await assert.rejects(old.stream('refused'), fenced('replaced'));
     await old.close();

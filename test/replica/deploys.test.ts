@@ -4,10 +4,15 @@ import { once } from 'node:events';
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
-import { attachProducer, backups, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
+import kafkajs from 'kafkajs';
+import { Signal } from '../../src/base/signal.ts';
+import { attachProducer, backups, MillraceError, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
+import { serveKafka } from '../../src/kafka/index.ts';
 import { filesBelow } from '../golden/fixtures.ts';
+import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { stateOf } from '../support/state-of.ts';
+import { steered } from '../support/steered-object-store.ts';
 import { coded, listing, texts } from '../support/test-store.ts';
 import { append, fenced, HOUR, outage, Scene, ticks, valuesOf } from './scene.ts';
 
@@ -98,6 +103,7 @@ suite('a newcomer', () => {
   test('waits two intervals of a silent writer, less than 30 s, and not at all after a close', async (t) => {
     const scene = new Scene(t);
     const warnings = t.mock.method(process, 'emitWarning', () => undefined);
+    const begun = Date.now();
     const pausesOf = async (name: string, interval: number): Promise<[number, Store]> => {
       const { skew } = scene;
       const store = await scene.open(name, { interval });
@@ -107,7 +113,12 @@ suite('a newcomer', () => {
     };
     await pausesOf('first', 9_000);
     const [[short], [long, third]] = [await pausesOf('second', HOUR), await pausesOf('third', 5_000)];
-    assert.ok(short > 0 && short <= 18_000 && long > 0 && long < 30_000, `${short} and ${long} ms`);
+    // Real time counts too.
+    const real = Date.now() - begun;
+    assert.ok(
+      short + real >= 18_000 && short <= 18_000 && long + real >= 25_000 && long < 30_000,
+      `${short} and ${long} ms`,
+    );
     assert.deepEqual(JSON.stringify(warnings.mock.calls.map((call) => call.arguments)).match(/no point for \d+/g), [
       'no point for 18',
       'no point for 25',
@@ -126,16 +137,67 @@ suite('a newcomer', () => {
     assert.deepEqual([filesBelow(scene.target), existsSync(scene.path('next'))], [before, false]);
   });
 
-  test('holds its first edit through an outage', async (t) => {
+  for (const down of ['target', 'objects']) {
+    test(`holds its first edit, but neither upkeep nor the writer, while it cannot reach the ${down}`, async (t) => {
+      const scene = new Scene(t);
+      let isDown = false;
+      const old = await scene.open('old', {}, { objects: steered(scene.path('objects')) });
+      await (await old.stream('s', { retention: { maxAge: HOUR } })).append('a');
+      await old.replicated();
+      const [target, objects] = ['target', 'objects'].map((name) =>
+        steered(scene.path(name), () => (isDown && name === down ? outage() : undefined)),
+      );
+      const options = down === 'objects' ? { objects: objects! } : {};
+      await (await scene.open('next', { target: target! }, options)).close();
+      const next = await scene.open('next', { target: target! }, options);
+      isDown = true;
+      const created = next.stream('new');
+      await until('two attempts', async () => scene.failures.length > 1);
+      await until('one term', async () => filesBelow(scene.target).filter((key) => key.endsWith('.term')).length === 1);
+      scene.skew += 2 * HOUR;
+      scene.fire(10_000);
+      await until('retention', async () => (await next.objects()).length === 0);
+      assert.equal(await stateOf(created), 'pending');
+      isDown = false;
+      await created;
+    });
+  }
+
+  test('stops if the target refuses its claim, or is down at close', async (t) => {
     const [scene, old] = await withWriter(t);
     await old.close();
+    for (const code of ['ERR_MILLRACE_REFUSED', 'ERR_MILLRACE_UNAVAILABLE'] as const) {
+      scene.steer = undefined;
+      const next = await scene.open(code);
+      const stream = await next.stream('s');
+      scene.steer = () => Promise.reject(new MillraceError(code, 'no'));
+      const refused = assert.rejects(stream.append('x'), fenced('unclaimed'));
+      await until('the attempt', async () => scene.failures.splice(0).length > 0);
+      const closed = Promise.allSettled([next.close()]);
+      scene.fire(10_000);
+      await Promise.all([refused, closed]);
+    }
+  });
+
+  test('takes nothing over by starting a Kafka listener beside an occupied group', async (t) => {
+    const [scene, old] = await withWriter(t);
+    const broker = await serveKafka(old, { host: '127.0.0.1', port: 0 });
+    atEnd(t, () => broker.close());
+    const consumer = new kafkajs.Kafka({ brokers: [broker.address], logLevel: 0 }).consumer({
+      groupId: 'g',
+      maxWaitTimeInMs: 50,
+    });
+    atEnd(t, () => consumer.disconnect());
+    await consumer.subscribe({ topic: 's', fromBeginning: true });
+    await consumer.run({ autoCommit: false, eachMessage: () => Promise.resolve() });
+    await consumer.commitOffsets([{ topic: 's', partition: 0, offset: '1' }]);
+    await old.replicated();
     const next = await scene.open('next');
-    scene.steer = outage;
-    const appended = append(next, 'b');
-    await until('two attempts', async () => scene.failures.length > 1);
-    assert.equal(await stateOf(appended), 'pending');
-    scene.steer = undefined;
-    assert.equal(await appended, 1);
+    await (await serveKafka(next, { host: '127.0.0.1', port: 0 })).close();
+    await next.close();
+    await append(old, 'b');
+    await old.replicated();
+    assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
   });
 
   test('yields to another whose first point is still on its way', async (t) => {
@@ -163,21 +225,62 @@ suite('a newcomer', () => {
   });
 });
 
-suite('a writer that was replaced', () => {
-  for (const isQuiet of [true, false]) {
-    test(`finds out ${isQuiet ? 'at its first edit after a quiet interval' : 'within a long interval'}`, async (t) => {
-      const [scene, old] = await withWriter(t);
-      if (isQuiet) scene.fire(HOUR);
-      await append(await scene.open('next'), 'b');
-      await append(old, 'unsent');
-      if (!isQuiet) scene.fire(10_000);
-      await until('the stop', async () => old.failure !== undefined);
-      await assert.rejects(append(old, 'x'), fenced('replaced', `millrace read ${scene.path('old')}`));
-      await old.close();
-      const reader = await scene.folder.open({ dir: scene.path('old'), readOnly: true, wal: {} });
-      assert.deepEqual(await valuesOf(reader), ['a', 'unsent']);
-    });
-  }
+suite('a writer', () => {
+  test('that was replaced while it was quiet acknowledges nothing more', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await ticks(scene, old);
+    await append(await scene.open('next'), 'b');
+    await assert.rejects(append(old, 'x'), fenced('replaced'));
+    await old.close();
+    assert.equal((await valuesOf(await scene.open('old'))).includes('x'), false);
+  });
+
+  test('that was quiet sends its next edit at once, and does not wait for a target that hangs', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await ticks(scene, old);
+    const answers = new Signal();
+    scene.steer = () => answers.wait();
+    await append(old, 'b');
+    scene.steer = undefined;
+    answers.notify();
+    await until('the point', async () => (await backups(scene.target)).at(-1)?.records === 2);
+  });
+
+  test('that was replaced within a long interval stops, and keeps its unsent records', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await append(old, 'unsent');
+    await append(await scene.open('next'), 'b');
+    scene.fire(10_000);
+    await until('the stop', async () => old.failure !== undefined);
+    await assert.rejects(append(old, 'x'), fenced('replaced', `millrace read ${scene.path('old')}`));
+    await old.close();
+    const reader = await scene.folder.open({ dir: scene.path('old'), readOnly: true, wal: {} });
+    assert.deepEqual(await valuesOf(reader), ['a', 'unsent']);
+  });
+
+  test('goes on if its point arrives during a claim', async (t) => {
+    const [scene, old] = await withWriter(t);
+    const next = await scene.open('next');
+    const [claimed, noticed] = [new Signal(), new Signal()];
+    let refused: Promise<void> | undefined;
+    scene.steer = async (call, key) => {
+      if (call === 'create' && key.endsWith('.backup')) {
+        refused = assert.rejects(append(next, 'x'), fenced('outdated'));
+        await claimed.wait();
+      } else if (call === 'committed' && key.endsWith('.term')) {
+        claimed.notify();
+        await noticed.wait();
+      }
+    };
+    scene.onPause = () => {
+      scene.steer = undefined;
+      noticed.notify();
+      return refused;
+    };
+    await append(old, 'b');
+    await old.replicated().finally(() => noticed.notify());
+    assert.equal(await append(old, 'c'), 2);
+  });
 });
 
 suite('an earlier disk', () => {
@@ -234,6 +337,18 @@ suite('an earlier disk', () => {
       await goOn(scene);
     };
     await old.close();
+    await assert.rejects(scene.open('old'), REFUSED);
+  });
+
+  test('is refused if an older copy has begun the replica anew', async (t) => {
+    const [scene, old] = await withWriter(t);
+    scene.copy('old', 'older');
+    await append(old, 'only here');
+    await old.close();
+    rmSync(scene.target, { recursive: true });
+    const older = await scene.open('older', { retain: 0 });
+    for (let point = 0; point < 6; point += 1) await append(older, 'b').then(() => older.replicated());
+    await older.close();
     await assert.rejects(scene.open('old'), REFUSED);
   });
 

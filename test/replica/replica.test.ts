@@ -322,7 +322,7 @@ suite('a replica', () => {
       below('segments/'),
       (await store.objects()).map(({ key }) => key),
     );
-    assert.equal(below('backups/').length, 2, 'a point and a term');
+    assert.equal(below('backups/').length, 3, 'a point, a term and the name of the history');
   });
 
   test('refuses damage, in the target and in the manifest that it sends', async (t) => {

@@ -55,15 +55,17 @@ suite('a replica, by itself,', () => {
     });
   }
 
-  test('is pruned by a newcomer that takes no write after a crash', async (t) => {
+  test('is pruned by a newcomer that takes no write, as far as the last writer would', async (t) => {
     const scene = new Scene(t);
-    const lost = await scene.open('lost', { retain: Infinity });
+    const lost = await scene.open('lost', { retain: 3 * HOUR, interval: 2 * HOUR });
     await append(lost, 'a');
     await lost.replicated();
-    const latest = (await backups(scene.target)).slice(-1);
-    scene.skew += 2 * HOUR;
-    await ticks(scene, await scene.open('next', { retain: HOUR }));
-    assert.deepEqual(await backups(scene.target), latest);
+    const [all, next] = [await backups(scene.target), await scene.open('next', { retain: HOUR })];
+    for (const left of [all, all.slice(-1)]) {
+      scene.skew += 2 * HOUR;
+      await ticks(scene, next);
+      assert.deepEqual(await backups(scene.target), left);
+    }
   });
 
   test('is not left behind by upkeep during the last upload', async (t) => {

@@ -147,7 +147,17 @@ test('a closed store refuses every call, and closing again is fine', async (t) =
   await refusesEverything(stream, 'ERR_MILLRACE_CLOSED');
   await assert.rejects(publisher.append(1, 'x'), refused);
   // Whatever is added to a store is asked as well. `ready` is for the opening, and a batch is refused by `commit`.
-  const open = ['constructor', 'close', 'ready', 'batch', 'id', 'directory', 'failure', 'hasLeftReplicaBehind'];
+  const open = [
+    'constructor',
+    'close',
+    'ready',
+    'batch',
+    'id',
+    'directory',
+    'failure',
+    'hasLeftReplicaBehind',
+    'replicaControl',
+  ];
   await assert.rejects(store.batch().commit(), refused);
   const names = Object.getOwnPropertyNames(Object.getPrototypeOf(store)).filter((name) => !open.includes(name));
   const sync = ['stats', 'metrics', 'pauseCompaction', 'resumeCompaction'];

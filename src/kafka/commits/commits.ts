@@ -129,12 +129,17 @@ export class Commits {
   /** Call it before the members are dismissed, so that their groups stay on record as occupied. */
   async close(): Promise<void> {
     const { store, timers, shared } = this.#parts.context;
-    const last = this.#inTurn((ledger) => ledger.repair()).catch(() => undefined);
+    const last = this.#inTurn(async (ledger) => (this.#isStandby ? undefined : ledger.repair())).catch(() => undefined);
     if (this.#ledger !== undefined && !shared) lastWrites.set(store, last);
     this.#isClosed = true;
     this.#cancelTimer?.();
     await finishesWithin(last, PATIENCE, timers);
     if (store.externalConsumers.source === this.#ledger?.table) store.externalConsumers.source = undefined;
+  }
+
+  /** A write that no client has asked for must not take a replica over from a running server. */
+  get #isStandby(): boolean {
+    return this.#parts.context.store.replicaControl?.isStandby === true;
   }
 
   #loaded(): Ledger {
@@ -180,10 +185,11 @@ export class Commits {
   async #tend(): Promise<void> {
     const { timers, settings } = this.#parts.context;
     if (this.#ledger === undefined) await this.#load();
-    await this.#inTurn((ledger) => ledger.sweep()).catch(() => undefined);
+    const waits = this.#ledger === undefined || this.#isStandby;
+    if (!waits) await this.#inTurn((ledger) => ledger.sweep()).catch(() => undefined);
     if (this.#isClosed) return;
     const interval = Math.max(SWEEP_INTERVAL_MIN, Math.min(settings.offsetsRetention / 2, SWEEP_INTERVAL_MAX));
-    this.#cancelTimer = timers.after(this.#ledger === undefined ? RELOAD_DELAY : interval, () => void this.#tend());
+    this.#cancelTimer = timers.after(waits ? RELOAD_DELAY : interval, () => void this.#tend());
   }
 
   async #load(): Promise<void> {

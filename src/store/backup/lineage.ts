@@ -5,11 +5,12 @@
  * among them until that has a point.
  */
 import { join } from 'node:path';
+import { nameOf } from '../../backup/catalogue.ts';
+import { checksumOf } from '../../backup/point-format.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readFileAtSync, replaceFileSync, writeWhole } from '../../base/whole-file.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { REPLICA_FILE } from '../directory/paths.ts';
-import { targetId } from './sent-mark.ts';
 
 const CHECKSUM_BYTES = 8;
 const ENTRIES = 64;
@@ -24,7 +25,7 @@ export class Lineage {
   #next = 0;
 
   constructor(fileSystem: FileSystem, root: string, target: ObjectStoreDescriptor) {
-    this.#target = targetId(target);
+    this.#target = checksumOf(Buffer.from(nameOf(target)));
     this.#fileSystem = fileSystem;
     this.path = join(root, REPLICA_FILE);
   }

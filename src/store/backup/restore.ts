@@ -7,6 +7,7 @@ import type { BackupPlace } from '../../backup/catalogue.ts';
 import { type CopyOptions, copyAll } from '../../backup/copier.ts';
 import { checksumText, type CopyJob } from '../../backup/copy-job.ts';
 import { SEGMENT_PREFIX, TERM_PREFIX } from '../../backup/format.ts';
+import { readTerms } from '../../backup/terms.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { fileIdentity, NodeFileSystem } from '../../base/node-file-system.ts';
@@ -30,7 +31,7 @@ import { type BackupTarget, withTarget } from './backup-target.ts';
 import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
 import { occupied, restoreShared, type SharedRestore } from './restore-shared.ts';
-import { targetId, writeSentMark } from './sent-mark.ts';
+import { writeSentMark } from './sent-mark.ts';
 import { settleWalFolder } from '../directory/wal-folder.ts';
 import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
@@ -274,10 +275,10 @@ async function fill(filling: Filling): Promise<void> {
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
   if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
     const { number, point } = head;
-    const { descriptor } = filling.place;
-    new Lineage(fileSystem, paths.root, descriptor).begin(point);
+    const { history } = await readTerms(filling.place);
+    new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
     const position = { manifest: String(revised), blocks: 0 };
-    writeSentMark(fileSystem, paths.root, { ...position, target: targetId(descriptor), number, point });
+    writeSentMark(fileSystem, paths.root, { ...position, history, number, point });
   }
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
   if (filling.options.objects === undefined) return;

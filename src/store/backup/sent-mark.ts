@@ -4,13 +4,11 @@
  * only makes the directory seem to have changes of its own, and so it is overwritten in place.
  */
 import { join } from 'node:path';
-import { nameOf } from '../../backup/catalogue.ts';
 import { checksumOf } from '../../backup/point-format.ts';
 import type { Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
 import type { State } from '../../coordinator/state/state.ts';
-import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { SENT_FILE } from '../directory/paths.ts';
 
 const FILE_BYTES = 512;
@@ -25,17 +23,13 @@ export interface Position {
 }
 
 export interface SentMark extends Position {
-  /** See `targetId`. */
-  readonly target: string;
+  /** See `Terms`. */
+  readonly history: string | undefined;
   /** The point and its checksum; 0 and none for a new store that has had no edit. */
   readonly number: number;
   readonly point: string | undefined;
   /** Identifies the directory that wrote the point; absent in one that was restored from it. */
   readonly writer?: Facts | undefined;
-}
-
-export function targetId(target: ObjectStoreDescriptor): string {
-  return checksumOf(Buffer.from(nameOf(target)));
 }
 
 /** `ends`: by lane, one past the last block, where that may be unflushed. */

@@ -1,79 +1,106 @@
-/** What becomes of the edits of a store with `restoreIfMissing`, as its claim succeeds, fails or is lost. */
+/**
+ * Works the gate of a store with `restoreIfMissing`. It is shut until the target is claimed, and again after a quiet
+ * interval, in which another writer may have taken this one for gone. The store stops when one has.
+ */
 import { nameOf } from '../../backup/catalogue.ts';
 import { messageOf } from '../../base/any-error.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { rescueAdvice } from './own-changes.ts';
+import type { Progress } from './progress.ts';
 import type { ReplicaSource } from './source.ts';
+import type { Target } from './target.ts';
+import type { Tenure } from './tenure.ts';
 
-/** How long the first edit of an existing store waits for a target that does not answer. */
+/** How long an edit waits for a target that does not answer: for the claim, and after a quiet interval. */
 const CLAIM_PATIENCE = 5_000;
+const CHECK_PATIENCE = 1_000;
+
+export interface AdmissionParts {
+  readonly source: ReplicaSource;
+  readonly target: Target;
+  readonly tenure: Tenure;
+  readonly progress: Progress;
+  /** It has come in the place of another writer, which may be alive, so it takes no edit without the claim. */
+  readonly isNewcomer: boolean;
+  /** Starts an attempt, which opens the gate or calls `failed`. */
+  readonly claim: () => void;
+  readonly report: (error: unknown) => void;
+}
 
 export class Admission {
   /** Why the store has stopped. */
   cause: unknown;
-  readonly #source: ReplicaSource;
-  readonly #target: ObjectStoreDescriptor;
-  /** It has come in the place of another writer, which may be alive, so it takes no edit without the claim. */
-  readonly #isNewcomer: boolean;
-  #hasFailed: boolean;
+  /** Whether the last attempt has failed. Only a newcomer's edits wait for the next. */
+  isDown: boolean = false;
+  readonly #parts: AdmissionParts;
+  #checking: Promise<void> | undefined;
 
-  constructor(
-    source: ReplicaSource,
-    target: ObjectStoreDescriptor,
-    { isNewcomer, hasFailed }: { readonly isNewcomer: boolean; readonly hasFailed: boolean },
-    claim: () => void,
-  ) {
-    this.#source = source;
-    this.#target = target;
-    this.#isNewcomer = isNewcomer;
-    this.#hasFailed = hasFailed;
-    const { gate, environment } = source;
-    gate.onAsked = () => {
-      const ends = [environment.timers.hold()];
-      if (!isNewcomer) ends.push(environment.timers.after(this.#hasFailed ? 0 : CLAIM_PATIENCE, () => gate.open()));
-      void gate.ask().then(() => ends.map((end) => end()));
-      claim();
+  constructor(parts: AdmissionParts) {
+    this.#parts = parts;
+    parts.source.gate.onAsked = () => void this.#admit();
+  }
+
+  get #needsClaim(): boolean {
+    return this.#parts.isNewcomer && !this.#parts.source.gate.hasOpened;
+  }
+
+  /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
+  check(): Promise<void> {
+    const { source, tenure, target, report } = this.#parts;
+    const look = async (): Promise<void> => {
+      if (source.gate.refusal === undefined) await tenure.check(target);
     };
+    return (this.#checking ??= look()
+      .catch((error: unknown) => {
+        if (!isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) return;
+        this.#replaced(error);
+        report(error);
+      })
+      .finally(() => (this.#checking = undefined)));
   }
 
-  /** The target has answered. */
-  succeeded(): void {
-    this.#hasFailed = false;
+  /** An attempt has failed. */
+  failed(error: unknown): void {
+    this.isDown = true;
+    const isOvertaken = this.#needsClaim && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
+    if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
+    else if (!this.#needsClaim || !isMillraceError(error) || !error.retryable) this.giveUp(error);
   }
 
-  /** An attempt has failed. `hasUnsent`: the directory may hold edits that the target lacks. */
-  failed(error: unknown, hasUnsent: boolean): void {
-    const { gate } = this.#source;
-    this.#hasFailed = true;
-    const isOvertaken = this.#isNewcomer && !gate.isOpen && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
-    if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error, hasUnsent);
-    else if (gate.isAsked && !this.#isNewcomer) gate.open();
-    else if (!isMillraceError(error) || !error.retryable) this.giveUp(error);
-  }
-
-  /** Refuses the edits that wait for the claim, if there are any. */
+  /** Ends the wait of the edits at the gate, if there are any. */
   giveUp(cause: unknown): void {
-    if (!this.#source.gate.isAsked) return;
-    const what = `${nameOf(this.#target)} could not be claimed (${messageOf(cause)})`;
-    this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
+    const { source, target } = this.#parts;
+    if (!source.gate.isAsked) return;
+    const what = `${nameOf(target.descriptor)} could not be claimed (${messageOf(cause)})`;
+    if (this.#needsClaim)
+      this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
+    else source.gate.open();
   }
 
-  #replaced(cause: unknown, hasUnsent: boolean): void {
-    const { gate, paths } = this.#source;
-    const what = `another writer has taken over ${nameOf(this.#target)}: writing has stopped.`;
-    // Through an open gate, an append may be on its way to the disk.
-    if (hasUnsent || gate.isOpen)
-      this.#stop(
-        `${what} The last changes here may never have got there: ${rescueAdvice(paths.root)}`,
-        'replaced',
-        cause,
-      );
-    else this.#stop(`${what} Nothing is lost: close the store and open it again to catch up`, 'outdated', cause);
+  async #admit(): Promise<void> {
+    const { gate, environment } = this.#parts.source;
+    const patience = gate.hasOpened ? CHECK_PATIENCE : CLAIM_PATIENCE;
+    const ends = [environment.timers.hold()];
+    if (!this.#needsClaim) ends.push(environment.timers.after(this.isDown ? 0 : patience, () => gate.open()));
+    if (gate.hasOpened) void this.check().then(() => gate.open());
+    else this.#parts.claim();
+    await gate.ask();
+    for (const end of ends) end();
+  }
+
+  #replaced(cause: unknown): void {
+    const { source, target, progress } = this.#parts;
+    const what = `another writer has taken over ${nameOf(target.descriptor)}: writing has stopped.`;
+    // An append may be on its way to the disk, and not count yet.
+    const mayHaveUnsent = progress.hasUnsentEdits || source.gate.hasOpened;
+    const advice = mayHaveUnsent
+      ? `The last changes here may never have got there: ${rescueAdvice(source.paths.root)}`
+      : 'Nothing is lost: close the store and open it again to catch up';
+    this.#stop(`${what} ${advice}`, mayHaveUnsent ? 'replaced' : 'outdated', cause);
   }
 
   #stop(message: string, replica: 'replaced' | 'outdated' | 'unclaimed', cause: unknown): void {
-    const { gate, paths, writer } = this.#source;
+    const { gate, paths, writer } = this.#parts.source;
     if (gate.refusal !== undefined) return;
     const details = { reason: 'fenced', directory: paths.root, replica };
     const error = new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details, cause });

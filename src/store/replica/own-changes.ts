@@ -2,11 +2,12 @@
 import { type BackupPlace, readCatalogue, readHead, unlessCorrupt, unlessPruned } from '../../backup/catalogue.ts';
 import { readHeads } from '../../backup/head-index.ts';
 import { loadPoint } from '../../backup/point-format.ts';
+import { readTerms } from '../../backup/terms.ts';
 import { required } from '../../base/assert.ts';
 import { capture, type Captured } from '../backup/capture.ts';
 import { Lineage } from '../backup/lineage.ts';
 import { recoverPoint } from '../backup/point-recovery.ts';
-import { blocksOf, isAt, type Position, readSentMark, type SentMark, targetId } from '../backup/sent-mark.ts';
+import { blocksOf, isAt, type Position, readSentMark, type SentMark } from '../backup/sent-mark.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import { hasLog, readIdentity } from '../directory/identity.ts';
 import { storePaths } from '../directory/paths.ts';
@@ -32,8 +33,8 @@ export async function hasOwnChanges(
 export function rescueAdvice(root: string): string {
   return (
     `keep ${root}, which has the only copy of them; compare its streams ("millrace ls ${root}") with the current ` +
-    `store's, read the missing records ("millrace read ${root} STREAM --json", or open it with \`readOnly: true\`), ` +
-    'and append them there'
+    `store's, read the missing records ("millrace read ${root} STREAM --from OFFSET --json", with --objects if it ` +
+    'has any, or open it with `readOnly: true`), and append them there'
   );
 }
 
@@ -47,8 +48,7 @@ async function isInHistory(place: BackupPlace, mark: SentMark, latest: PointHead
   if (mark.point === undefined) return true;
   const head = await readHead(place, mark.number).catch(unlessPruned);
   if (head !== undefined) return head.point === mark.point;
-  const [oldest = 0] = (await readCatalogue(place.objects)).numbers;
-  return mark.target === targetId(place.descriptor) && mark.number < Math.min(oldest, latest.number);
+  return mark.history !== undefined && mark.history === (await readTerms(place)).history && mark.number < latest.number;
 }
 
 /**

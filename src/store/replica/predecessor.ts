@@ -1,6 +1,7 @@
 /** Waits until the writer that a newcomer is to replace has closed its store, or has sent nothing for a while. */
 import { type BackupPlace, nameOf } from '../../backup/catalogue.ts';
 import { backupKey } from '../../backup/format.ts';
+import { writerOf } from '../../backup/terms.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
@@ -8,7 +9,6 @@ import type { StoreEnvironment } from '../config/environment.ts';
 import type { ReplicaSettings } from '../config/replica-options.ts';
 import { lookAgain, type Sight } from './sight.ts';
 import type { Tenure } from './tenure.ts';
-import { writerOf } from './terms.ts';
 
 /** Leaves the opening a few seconds of the 30 within which a store is back after a crash. */
 const SILENCE_MAX = 25_000;

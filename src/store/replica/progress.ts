@@ -1,20 +1,16 @@
 /** How much of a store its replica has. The directory keeps that in `SENT`, for the next opening. */
-import { isDeepStrictEqual } from 'node:util';
-import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
-import { isAt, readSentMark, type SentMark, targetId, writeSentMark } from '../backup/sent-mark.ts';
+import { isAt, readSentMark, type SentMark, writeSentMark } from '../backup/sent-mark.ts';
 import { editsOf, identityOf, type ReplicaSource, revisionOf, type Standing, standingOf } from './source.ts';
 import type { PointHead } from './tenure.ts';
 
 export class Progress {
   readonly #source: ReplicaSource;
-  readonly #target: string;
   /** The store as it was when the target last had all of it. */
   #sent: (Standing & { readonly mark: SentMark }) | undefined;
   #written: SentMark | undefined;
 
-  constructor(source: ReplicaSource, target: ObjectStoreDescriptor) {
+  constructor(source: ReplicaSource) {
     this.#source = source;
-    this.#target = targetId(target);
   }
 
   /** The checksum of the point that has all edits up to the last that was sent. */
@@ -36,14 +32,14 @@ export class Progress {
     const { environment, paths, ledger } = this.#source;
     const standing = await ledger.read((state) => standingOf(this.#source, state));
     const mark = (this.#written = readSentMark(environment.fileSystem, paths.root));
-    if (isNew) this.sent(standing, undefined);
+    if (isNew) this.sent(standing);
     else if (mark !== undefined && isAt(mark, standing.position)) this.#sent = { ...standing, mark };
   }
 
   /** A point is confirmed. */
-  sent({ revision, edits, position }: Standing, head: PointHead | undefined): void {
+  sent({ revision, edits, position }: Standing, head?: PointHead, history?: string): void {
     const writer = identityOf(this.#source.environment, this.#source.paths.root);
-    const mark = { ...position, target: this.#target, number: head?.number ?? 0, point: head?.point, writer };
+    const mark = { ...position, history, number: head?.number ?? 0, point: head?.point, writer };
     this.#sent = { revision, edits, position, mark };
     this.record();
   }
@@ -57,9 +53,9 @@ export class Progress {
   record(): void {
     const { environment, paths, ledger } = this.#source;
     if (this.#sent === undefined) return;
-    if (!this.hasUnsentEdits)
+    if (this.#sent.mark.manifest !== String(ledger.revised) && !this.hasUnsentEdits)
       this.#sent = { ...this.#sent, mark: { ...this.#sent.mark, manifest: String(ledger.revised) } };
-    if (isDeepStrictEqual(this.#sent.mark, this.#written)) return;
+    if (this.#sent.mark === this.#written) return;
     this.#written = this.#sent.mark;
     try {
       writeSentMark(environment.fileSystem, paths.root, this.#written);

@@ -20,6 +20,7 @@ import { Admission } from './admission.ts';
 import { Progress } from './progress.ts';
 import { originOf, type Revived } from './revive.ts';
 import { Shipper } from './shipper.ts';
+import { isVacant } from './sight.ts';
 import { editsOf, type ReplicaSource } from './source.ts';
 import { Standby } from './standby.ts';
 import type { Target } from './target.ts';
@@ -89,6 +90,7 @@ export class Replica {
   #failures = 0;
   /** The last pass had nothing to send. */
   #isQuiet = false;
+  #probedAt = -Infinity;
   /** As the process was last about to end. */
   #editsAtExit: string | undefined;
   #cancelRetry: (() => void) | undefined;
@@ -104,7 +106,7 @@ export class Replica {
     this.#target = target;
     this.#tenure = tenure;
     this.#lineage = lineage;
-    this.#progress = new Progress(source, target.descriptor);
+    this.#progress = new Progress(source);
     this.#revived = revived;
     this.#background = background;
     this.#task = background.task('replica', 'replica');
@@ -114,9 +116,18 @@ export class Replica {
     const { sight, wasMissing, restored } = revived;
     const origin = originOf(environment, paths.root);
     this.#standby = new Standby({ source, target, tenure, lineage, origin, retain: settings.retain }, sight);
-    const isNewcomer = restored !== undefined || (wasMissing && sight?.terms.last !== undefined);
-    const claim = (): void => void this.#task.attempt(() => this.#pass('needed'));
-    this.#admission = new Admission(source, target.descriptor, { isNewcomer, hasFailed: sight === undefined }, claim);
+    const hasRival =
+      sight !== undefined && (wasMissing || sight.latest !== undefined) && !isVacant(sight, lineage, origin);
+    this.#admission = new Admission({
+      source,
+      target,
+      tenure,
+      progress: this.#progress,
+      isNewcomer: restored !== undefined || hasRival,
+      claim: () => void this.#task.attempt(() => this.#pass('needed')),
+      report: this.#task.failed,
+    });
+    this.#admission.isDown = sight === undefined;
   }
 
   /** After recovery, and before anything else changes the store. */
@@ -143,6 +154,11 @@ export class Replica {
     else this.#cancelRetry = timers.after(0, () => void first());
   }
 
+  /** Whether an edit would claim the target. Work that nobody has asked for should wait. */
+  get isStandby(): boolean {
+    return !this.gate.hasOpened;
+  }
+
   stats(): ReplicaStats {
     const lag = this.#isCurrent() ? 0 : this.#background.clock.monotonic() - this.#currentAt;
     return { ...this.#counters, lag, point: this.#point, restored: this.#revived?.restored };
@@ -167,6 +183,15 @@ export class Replica {
     }
   }
 
+  /** Somebody wants to know whether the store is ready. A quiet one then asks the target, once in an interval. */
+  probe(): void {
+    const now = this.#background.clock.monotonic();
+    if (this.gate.isOpen || now - this.#probedAt < this.#settings.interval) return;
+    this.#probedAt = now;
+    if (this.#standby === undefined) void this.#admission?.check();
+    else this.#standby.isProbed = true;
+  }
+
   /** As closing begins: edits that wait for the claim must not hold it up for all of an outage. */
   hurry(): void {
     this.#cancels.push(this.#background.timers.every(CLOSE_PATIENCE, () => this.#admission?.giveUp(closed())));
@@ -174,6 +199,8 @@ export class Replica {
 
   /** After the writer has closed. Attempts a last point. */
   async sendLast(): Promise<void> {
+    // An edit of the manifest may still wait at the gate, or behind it.
+    if (this.gate.isAsked) await this.gate.ask().then(() => this.#source.ledger.drained());
     this.#task.stop();
     this.wasLeftBehind = !(await this.#lastPass('was closed'));
     this.#admission?.giveUp(closed());
@@ -230,13 +257,11 @@ export class Replica {
     this.#task.wake();
   }
 
+  /** What the ticks of a long interval would do too late. */
   #checkTerm(): void {
-    if (!this.#tenure.isReady || !this.gate.isOpen || !this.#task.turns.isIdle || !this.#progress.hasUnsentEdits)
-      return;
-    void this.#task.attempt(async () => {
-      await this.#watch(this.#tenure.check(this.#target)).catch((error: unknown) => this.#fail(error, []));
-      return 'skipped';
-    });
+    if (this.#standby !== undefined) return;
+    if (this.#progress.hasUnsentEdits) void this.#admission?.check();
+    else this.gate.shut();
   }
 
   #isCurrent(): boolean {
@@ -259,7 +284,10 @@ export class Replica {
     this.#currentAt = begunAt;
     this.#failures = 0;
     this.#isQuiet = !hasSent && occasion !== 'needed' && waiters.length === 0;
-    this.#admission?.succeeded();
+    if (this.#admission !== undefined) {
+      this.#admission.isDown = false;
+      if (this.#isQuiet && this.#standby === undefined) this.gate.shut();
+    }
     const warns = hasSent || occasion === 'needed';
     await Promise.all([this.#watch(this.#prune(occasion)), warns && this.#warnOfDeadline()]).catch(this.#task.failed);
     // The runner leaves out the ticks that a long upload covers.
@@ -275,7 +303,7 @@ export class Replica {
       if (isAwaited || progress.hasUnsentEdits) throw this.#admission?.cause;
       return false;
     }
-    if (progress.hasUnsentEdits || this.gate.isAsked) return true;
+    if (progress.hasUnsentEdits || (standby !== undefined && this.gate.isAsked)) return true;
     if (standby !== undefined) {
       if (occasion === 'last') return false;
       if (this.#tenure.hasTried || (isAwaited && progress.point === undefined)) return true;
@@ -290,7 +318,7 @@ export class Replica {
     return !this.#tenure.seesStandby(await this.#tenure.check(this.#target));
   }
 
-  /** A start that fails prunes nothing of a running writer, whose `retain` may be longer. */
+  /** A start that fails prunes nothing beside a running writer. */
   async #prune(occasion: Occasion): Promise<void> {
     const standby = this.#standby;
     if (this.gate.refusal !== undefined) return;
@@ -327,15 +355,14 @@ export class Replica {
     // Its term was closed at an exit that did not happen.
     if (this.#shipper !== undefined && !tenure.isReady) this.#shipper.isUsable = false;
     if (this.#shipper?.isUsable !== true) {
-      const survey = await tenure.enter(place, source.storeId, lineage);
-      await this.#standby?.takeObjects(survey.latest !== undefined);
+      const survey = await (this.#standby?.claim() ?? tenure.enter(place, source.storeId, lineage));
       this.#standby = undefined;
       this.gate.open();
       const parts = { source, tenure, lineage, place, signal, counters: this.#counters, steps: this.#steps };
       this.#shipper = await Shipper.open({ ...parts, retain: this.#settings.retain }, survey, this.#shipper);
     }
-    const [standing, head] = await this.#shipper.ship();
-    this.#progress.sent(standing, head);
+    const [standing, head, history] = await this.#shipper.ship();
+    this.#progress.sent(standing, head, history);
     this.#point = head.number;
     this.#counters.points += 1;
   }
@@ -343,7 +370,7 @@ export class Replica {
   #fail(cause: unknown, waiters: readonly Waiter[]): never {
     throwIfAborted(this.#ending.signal);
     const error = openFailure(this.#source.paths.root, cause);
-    this.#admission?.failed(error, this.#progress.hasUnsentEdits);
+    this.#admission?.failed(error);
     if (isMillraceError(error) && error.retryable) {
       this.#warnOfOutage(error);
       this.#wakeAfter(backoff(this.#failures, RETRY_FIRST, RETRY_MAX));

@@ -2,10 +2,11 @@
 import { resolve } from 'node:path';
 import { type BackupPlace, nameOf } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
+import { readTerms } from '../../backup/terms.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import { agree } from '../../base/facts.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { Lineage } from '../backup/lineage.ts';
 import { readPoint } from '../backup/read-point.ts';
@@ -21,7 +22,6 @@ import { isVacant, lookAgain, type Origin, type Sight, sightOf } from './sight.t
 import { identityOf } from './source.ts';
 import { isWithin, type Target } from './target.ts';
 import type { PointHead, Tenure } from './tenure.ts';
-import { readTerms } from './terms.ts';
 
 /** How long an existing store waits for the target's first answer, and then for a listing of its points. */
 const ANSWER_PATIENCE = 3_000;
@@ -50,10 +50,22 @@ export async function revive(revival: Revival): Promise<Revived> {
   const lineage = new Lineage(environment.fileSystem, root, target.descriptor);
   // A parent that also holds the store cannot be what an unmounted volume has left.
   const isBeside = typeof replica.target === 'string' && isWithin(root, resolve(replica.target, '..'));
-  let sight = wasMissing
+  const sight = wasMissing
     ? await lookAgain(await target.open(isBeside), tenure, undefined)
     : await glance(revival, lineage);
   if (sight === undefined) return { wasMissing };
+  return catchUp(revival, lineage, wasMissing, sight).catch((error: unknown) => {
+    // An outage keeps out only a store that is missing, or known to be behind.
+    const isCurrent =
+      !wasMissing && hasIdentity(environment.fileSystem, root) && lineage.has(sight.latest?.point ?? '');
+    if (isCurrent && isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) return { wasMissing, sight };
+    throw error;
+  });
+}
+
+async function catchUp(revival: Revival, lineage: Lineage, wasMissing: boolean, first: Sight): Promise<Revived> {
+  const { environment, replica, root, target, tenure } = revival;
+  let sight = first;
   const predecessor = new Predecessor(environment, replica, tenure);
   let restored: number | undefined;
   const lacks = ({ point }: PointHead): boolean => (wasMissing && restored === undefined) || !lineage.has(point);

@@ -15,6 +15,7 @@ import {
   pieceKey,
   type Point,
 } from '../../backup/point-format.ts';
+import { standbyTime, type Terms } from '../../backup/terms.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { ImageObject } from '../../coordinator/manifest/image.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
@@ -31,7 +32,6 @@ import { Pruner } from './pruner.ts';
 import { type ReplicaInstant, type ReplicaSource, type Standing, takeInstant } from './source.ts';
 import type { Target } from './target.ts';
 import { type PointHead, randomId, type Survey, type Tenure } from './tenure.ts';
-import { standbyTime, type Terms } from './terms.ts';
 import type { Filling } from './unflushed.ts';
 
 const PIECES_AT_ONCE = 2;
@@ -84,7 +84,7 @@ export class Shipper {
   }
 
   /** Writes a point of the store as it is now. */
-  async ship(): Promise<readonly [Standing, PointHead]> {
+  async ship(): Promise<readonly [Standing, PointHead, history: string | undefined]> {
     const { source } = this.#shipping;
     // First, so that an outage costs no copy and keeps no segment from being deleted.
     await this.#checkTarget();
@@ -98,7 +98,7 @@ export class Shipper {
       this.#manifest = manifest;
       await this.#sendSegments(instant.segments);
       await sideBySide([...instant.contents], (entry) => this.#put(...entry), PIECES_AT_ONCE);
-      return [instant, await this.#commit(instant, manifest)];
+      return [instant, ...(await this.#commit(instant, manifest))];
     } finally {
       pinned.clear();
     }
@@ -204,7 +204,10 @@ export class Shipper {
     return runCopyJob(job, from, place.objects).finally(() => from.close());
   };
 
-  async #commit({ head: facts, segments, fillings }: ReplicaInstant, manifest: SentManifest): Promise<PointHead> {
+  async #commit(
+    { head: facts, segments, fillings }: ReplicaInstant,
+    manifest: SentManifest,
+  ): Promise<[PointHead, history: string | undefined]> {
     const { source, place, tenure, lineage, signal } = this.#shipping;
     const pieces = [...manifest.snapshot, ...manifest.log, ...fillings.flatMap((filling) => filling.pieces)];
     const needed = new Set([...segments.map(({ key }) => key), ...pieces.map(pieceKey)]);
@@ -230,7 +233,7 @@ export class Shipper {
     this.#fillings = fillings;
     this.isUsable = true;
     this.#number += 1;
-    return head;
+    return [head, terms.history];
   }
 
   /** Earlier points have released most of a listing, so it is named once in `retain`, and not after each opening. */

@@ -1,11 +1,11 @@
 /** A look at a target by a store that has not claimed it: what its latest point is, and whose. */
 import { type BackupPlace, readHead, unlessPruned } from '../../backup/catalogue.ts';
 import { backupKey, termNumber } from '../../backup/format.ts';
+import { readTerms, type Terms, writerOf } from '../../backup/terms.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { retryIf } from '../../object/retry.ts';
 import type { Lineage } from '../backup/lineage.ts';
 import type { PointHead, Tenure } from './tenure.ts';
-import { readTerms, type Terms, writerOf } from './terms.ts';
 
 /** A running writer may prune the point that a listing has just ended with. */
 const SURVEYS_MAX = 5;

@@ -6,15 +6,16 @@ import { copyAll } from '../../backup/copier.ts';
 import type { CopyJob } from '../../backup/copy-job.ts';
 import { SEGMENT_PREFIX, termNumber } from '../../backup/format.ts';
 import { loadPoint, pieceKey } from '../../backup/point-format.ts';
+import { standbyTime, writerOf } from '../../backup/terms.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import type { Lineage } from '../backup/lineage.ts';
+import { ANCHOR_NAME, claimPrefix } from '../ownership/claim-format.ts';
 import { mayBeRefusal } from '../ownership/ownership.ts';
 import { Pruner } from './pruner.ts';
 import { isVacant, lookAgain, type Origin, type Sight } from './sight.ts';
 import { type ReplicaSource, segmentsOf } from './source.ts';
 import type { Target } from './target.ts';
-import type { Tenure } from './tenure.ts';
-import { standbyTime } from './terms.ts';
+import type { Survey, Tenure } from './tenure.ts';
 
 export interface StandbyParts {
   readonly source: ReplicaSource;
@@ -26,6 +27,8 @@ export interface StandbyParts {
 }
 
 export class Standby {
+  /** Makes it look at the target next time, although it was alone. */
+  isProbed: boolean = false;
   readonly #parts: StandbyParts;
   /** Monotonic. */
   readonly #since: number;
@@ -57,8 +60,12 @@ export class Standby {
   async shouldClaim(point: string | undefined, wants: boolean, lacks: () => void): Promise<boolean> {
     const { target, tenure, lineage, source } = this.#parts;
     const before = this.#sight;
-    const sight = before !== undefined && this.isAlone && !wants ? before : await lookAgain(target, tenure, before);
+    const sight =
+      before !== undefined && this.isAlone && !wants && !this.isProbed
+        ? before
+        : await lookAgain(target, tenure, before);
     const { terms, latest } = sight;
+    this.isProbed = false;
     if (before === undefined) tenure.succeed(terms);
     // The attempt to claim says what is wrong with another store's target.
     if (latest === undefined || bytesEqual(latest.storeId, source.storeId))
@@ -82,16 +89,27 @@ export class Standby {
       const { snapshot, log, fillings } = await loadPoint(target.objects, latest);
       const needed = new Set([...snapshot, ...log, ...fillings.flatMap(({ pieces }) => pieces)].map(pieceKey));
       for (const { key } of await source.ledger.scan(segmentsOf)) needed.add(key);
-      const pruner = new Pruner(target, survey, retain);
+      // The last writer may be alive, and keep a longer history.
+      const theirs = this.isAlone ? 0 : writerOf(terms?.last?.key ?? '').retain;
+      const pruner = new Pruner(target, survey, Math.max(retain, theirs));
       this.#prune = (time) => pruner.step(time, needed);
     }
     await this.#prune(now);
   }
 
-  /** Once the target is claimed. A store that begins a new replica has replaced nobody, and takes nothing. */
-  async takeObjects(isSuccessor: boolean): Promise<void> {
-    await this.#parts.source.inheritance?.guard.inherit(isSuccessor);
-    if (isSuccessor) await this.#replaceMissing();
+  /** Claims the target, and then the objects. A store that begins a new replica replaces nobody, and takes none. */
+  async claim(): Promise<Survey> {
+    const { source, target, tenure, lineage } = this.#parts;
+    const { inheritance, storeId } = source;
+    // Without its objects it could acknowledge nothing, and must not stop a writer that can.
+    await inheritance?.objects.size(claimPrefix(storeId) + ANCHOR_NAME).catch(unlessRefusal);
+    const survey = await tenure.enter(target, storeId, lineage);
+    await inheritance?.guard.inherit(survey.latest !== undefined).catch(async (error: unknown) => {
+      await tenure.withdraw(target);
+      throw error;
+    });
+    if (survey.latest !== undefined) await this.#replaceMissing();
+    return survey;
   }
 
   /** The predecessor's compaction may have deleted segments of the restored point, which the target still has. */
@@ -105,7 +123,7 @@ export class Standby {
       try {
         for await (const { key } of inheritance.objects.list(SEGMENT_PREFIX)) missing.delete(key);
       } catch (error) {
-        if (!mayBeRefusal(error)) throw error;
+        unlessRefusal(error);
         for (const key of missing.keys()) if ((await inheritance.objects.size(key)) !== undefined) missing.delete(key);
       }
       const from = target.descriptor;
@@ -115,4 +133,8 @@ export class Standby {
       release();
     }
   }
+}
+
+function unlessRefusal(error: unknown): void {
+  if (!mayBeRefusal(error)) throw error;
 }

@@ -6,20 +6,31 @@
 import { type BackupPlace, nameOf, readCatalogue, readHead } from '../../backup/catalogue.ts';
 import { type BackupHead, SEGMENT_PREFIX, termKey, termNumber } from '../../backup/format.ts';
 import { isIndexKey } from '../../backup/head-index.ts';
+import {
+  closedKey,
+  historyIn,
+  historyKey,
+  readTerms,
+  standbyKey,
+  standbyTime,
+  type Terms,
+} from '../../backup/terms.ts';
 import { bytesEqual } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectEntry } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
+import { retryIf } from '../../object/retry.ts';
 import type { Lineage } from '../backup/lineage.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
 import type { ReplicaSettings } from '../config/replica-options.ts';
 import type { Target } from './target.ts';
-import { closedKey, readTerms, standbyKey, standbyTime, type Terms } from './terms.ts';
 
 /** Pruning looks for so many of the skipped points. Others are found by the next listing. */
 const SKIPPED_PRUNED_MAX = 8;
+const WITHDRAWAL_LOOKS = 5;
+const WITHDRAWAL_PAUSE = 250;
 
 export type PointHead = BackupHead & { readonly point: string };
 
@@ -32,6 +43,7 @@ export interface Survey {
   readonly terms: readonly string[];
   /** Keys of the indexes of heads. */
   readonly indexes: readonly string[];
+  readonly history: string | undefined;
 }
 
 export function randomId(random: Random): string {
@@ -41,7 +53,7 @@ export function randomId(random: Random): string {
 export class Tenure {
   readonly #nonce: string;
   readonly #settings: ReplicaSettings;
-  readonly #clock: Clock;
+  readonly #environment: StoreEnvironment;
   /** The terms that this writer has sent, whatever the answer was. */
   readonly #sent = new Set<string>();
   /** Former writers may still complete these points, but they then find this term, and tell nobody that one is safe. */
@@ -54,10 +66,10 @@ export class Tenure {
   /** The last term that a standby may replace. A later one's writer may have acknowledged edits without a point yet. */
   #predecessor: string | undefined;
 
-  constructor({ random, clock }: { readonly random: Random; readonly clock: Clock }, settings: ReplicaSettings) {
-    this.#nonce = randomId(random);
+  constructor(environment: StoreEnvironment, settings: ReplicaSettings) {
+    this.#nonce = randomId(environment.random);
     this.#settings = settings;
-    this.#clock = clock;
+    this.#environment = environment;
   }
 
   get isReady(): boolean {
@@ -104,13 +116,13 @@ export class Tenure {
     for await (const { key } of place.objects.list('owners/'))
       throw foreign(place, `the objects of a store, as ${key} shows`);
     const { numbers: listed, terms, sizes } = await readCatalogue(place.objects);
-    const indexes = [...sizes.keys()].filter(isIndexKey);
+    const [indexes, history] = [[...sizes.keys()].filter(isIndexKey), historyIn(sizes.keys())];
     const skipped = [...this.#skipped].slice(-SKIPPED_PRUNED_MAX);
     const numbers = [...new Set([...listed, ...skipped])].sort((left, right) => left - right);
     const number = listed.findLast((each) => !this.#skipped.has(each));
     if (number === undefined) {
       if (terms.length === 0) await refuseSegments(place);
-      return { numbers, terms, indexes, latest: undefined };
+      return { numbers, terms, indexes, history, latest: undefined };
     }
     const { point, ...head } = await readHead(place, number);
     if (point === undefined) throw foreign(place, 'backups that were taken with backup()');
@@ -119,13 +131,13 @@ export class Tenure {
         place,
         `the replica of store ${hex(head.storeId)}, which restoreIfMissing restores into an empty directory`,
       );
-    return { numbers, terms, indexes, latest: { ...head, point } };
+    return { numbers, terms, indexes, history, latest: { ...head, point } };
   }
 
   /** Fences every other writer. The result has all that they were ever told is replicated. */
   async #claim(place: Target, storeId: Uint8Array, before: Survey): Promise<Survey> {
     const number = freeNumber(before);
-    const term = termKey(number, this.#nonce, hex(storeId), this.#settings.interval);
+    const term = termKey(number, this.#nonce, hex(storeId), this.#settings);
     this.#sent.add(term);
     await place.writeNote(term);
     this.#isClaimed = true;
@@ -133,6 +145,8 @@ export class Tenure {
     const terms = this.#formerOf(place, survey.terms);
     // Another writer went on meanwhile. It is fenced now.
     if (freeNumber({ ...survey, terms }) > number) return this.#claim(place, storeId, survey);
+    const isNamed = survey.latest === undefined ? survey.history?.includes(this.#nonce) : survey.history !== undefined;
+    if (isNamed !== true) await place.writeNote(historyKey(term));
     const superseded = terms.filter((key) => this.#sent.has(key));
     if (superseded.length > 0)
       for (const key of await place.objects.delete(superseded).catch(() => [])) this.#sent.delete(key);
@@ -156,12 +170,10 @@ export class Tenure {
       else if (survey.latest === undefined && this.#sent.size === 0) questionEmpty(place, survey, storeId, lineage);
       // After a crash, the directory must not wait for its own term.
       if (!this.#isReady && survey.latest !== undefined) await lineage.add(this.#nonce, survey.latest.point);
-      const claimed = this.#isReady ? survey : unlessBehind(await this.#claim(place, storeId, survey));
-      this.#predecessor = undefined;
-      return claimed;
+      return this.#isReady ? survey : unlessBehind(await this.#claim(place, storeId, survey));
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER') || isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE'))
-        await this.#withdraw(place);
+        await this.withdraw(place);
       throw error;
     }
   }
@@ -176,12 +188,17 @@ export class Tenure {
   /** Writes a point, and then does as `check`: every later writer descends from that point. */
   async commit(place: BackupPlace, write: () => Promise<void>): Promise<Terms> {
     this.#hasWritten = true;
+    this.#predecessor = undefined;
     // A request that fails may still arrive, and must not overwrite a later point.
     this.#isReady = false;
     await write();
     this.#isReady = true;
     this.#skipped.clear();
-    return this.check(place);
+    // A rival that has found this point withdraws its term, and a store must not stop for that.
+    const looks = this.#settings.restoreIfMissing ? WITHDRAWAL_LOOKS : 1;
+    const isRival = (error: unknown): boolean => isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER');
+    const check = (): Promise<Terms> => this.check(place);
+    return retryIf(isRival, looks, check, () => this.#environment.timers.sleep(WITHDRAWAL_PAUSE));
   }
 
   /** After a confirmed point, with its terms. Never rejects: what stays, as without permission, does no harm. */
@@ -204,12 +221,12 @@ export class Tenure {
   }
 
   #isOfOtherStandby({ key, modifiedAt }: ObjectEntry): boolean {
-    const isFresh = Math.abs(this.#clock.now() - modifiedAt) < standbyTime(this.#settings.retain);
+    const isFresh = Math.abs(this.#environment.clock.now() - modifiedAt) < standbyTime(this.#settings.retain);
     return isFresh && key.endsWith('.standby') && key !== standbyKey(this.#nonce);
   }
 
   /** Lets the former writer go on, if this one has sent no point. Never rejects. */
-  async #withdraw({ objects }: BackupPlace): Promise<void> {
+  async withdraw({ objects }: BackupPlace): Promise<void> {
     if (this.#sent.size === 0 || this.#hasWritten) return;
     await Promise.allSettled([objects.delete([...this.#sent])]);
     this.#sent.clear();

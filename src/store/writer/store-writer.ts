@@ -62,7 +62,7 @@ export interface WalStoreWriter extends StoreWriter {
   /** How the WAL is written; `starting` until its worker has probed its files. */
   readonly mode: 'starting' | 'direct' | 'buffered';
   readonly compression: CompressionState;
-  /** The store's own lane writes nothing to the WAL until the gate, which is shut, opens. */
+  /** The store's own lane writes nothing to the WAL while the gate is shut. */
   holdBehind(gate: ChangeGate): void;
   /** As `flushAll` for the store's own lane: it waits for no other thread. */
   flushOwn(): Promise<void>;
