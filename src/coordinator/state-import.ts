@@ -4,7 +4,7 @@ import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { CoordinatorComponent } from './component.ts';
 import type { State } from './state/state.ts';
 
-/** A store that nobody can open yet. */
+/** A store that a restore may fill. */
 export interface UnfinishedStore {
   readonly storeId: Uint8Array;
   /** As `Coordinator.identity` will tell it. */
@@ -20,10 +20,13 @@ export interface ImportedStore {
   readonly tracking: ImportedTracking;
 }
 
-/** Each step rejects with `ERR_MILLRACE_REFUSED` where there is a store. */
+/** Each step rejects with `ERR_MILLRACE_REFUSED` where there is a store that a writer has opened. */
 export interface StateImport {
-  /** What an earlier attempt has left. Changes nothing. */
-  find(): Promise<UnfinishedStore | undefined>;
+  /**
+   * What an earlier attempt or a reader has left. Changes nothing. `isClaimed` tells whether a store has claimed the
+   * location, which is the only trace of an idle writer of an earlier release.
+   */
+  find(isClaimed: (storeId: Uint8Array) => Promise<boolean>): Promise<UnfinishedStore | undefined>;
   /** From here until the end of `finish`, every `open` is refused. */
   begin(store: ImportedStore): Promise<UnfinishedStore>;
   /** Stores everything or nothing. `stepped` gets the share that is written, and ends the work if it throws. */

@@ -297,6 +297,37 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     );
   });
 
+  for (const sameStore of [false, true]) {
+    test(`fills the empty store that a reader has created, with sameStore ${sameStore}`, async (t) => {
+      const move = new Move(t);
+      const local = await move.fill();
+      const reader = await open({ ...move.place(), wal: false, readOnly: true });
+      atEnd(t, () => reader.close());
+      assert.deepEqual([await reader.streams(), await reader.feeds()], [[], []]);
+      await move.interrupt({ sameStore });
+      assert.equal(await move.restore({ sameStore }), sameStore ? local.id : reader.id);
+      await move.openAs(local);
+      const read = async (store: Store): Promise<unknown> => texts((await store.stream('orders')).read());
+      assert.deepEqual([await read(reader), await reader.feeds()], [await read(local), await local.feeds()]);
+    });
+  }
+
+  test('refuses the empty store of an idle writer, wherever its objects are', async (t) => {
+    const move = new Move(t);
+    await move.fill();
+    await move.open();
+    await assert.rejects(move.restore({ objects: `${move.objects}-elsewhere` }), HOLDS_STORE);
+  });
+
+  test('refuses the empty store of a writer that has left nothing but its claim', async (t) => {
+    const move = new Move(t);
+    await move.fill();
+    const { coordinator, objects } = move.place();
+    const writer = await open({ objects, wal: false, coordinator: { open: (times) => coordinator.open(times) } });
+    atEnd(t, () => writer.close());
+    await assert.rejects(move.restore(), HOLDS_STORE);
+  });
+
   test('succeeds once when two run at the same time', async (t) => {
     const move = new Move(t);
     const local = await move.fill();

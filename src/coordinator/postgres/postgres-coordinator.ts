@@ -93,6 +93,7 @@ import {
 } from './stream-queries.ts';
 import { tablesOf } from './tables.ts';
 import { TrimBatches } from './trim-batches.ts';
+import { markUsed } from './unused-schema.ts';
 import { verify } from './verify.ts';
 
 export interface PostgresEnvironment {
@@ -132,6 +133,7 @@ export async function openPostgresCoordinator(
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
     if (migrate) await ensureReplicaIdentity(database);
     if (migrate) await ensureNotesTable(database);
+    if (isWriter) await markUsed(database, schema);
     const storeId = await readStoreId(database);
     const encoding = await limitedEncoding(database);
     const allTimes = { ...COORDINATOR_TIMES_DEFAULT, ...times };

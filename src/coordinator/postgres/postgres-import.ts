@@ -16,6 +16,7 @@ import type { PostgresSettings } from './options.ts';
 import { FEEDS_VERSION, RESTORING_VERSION, SCHEMA_VERSION } from './schema-version.ts';
 import { LONG_SILENCE, type Session } from './session.ts';
 import { readStoreId } from './store-row.ts';
+import { isUnused } from './unused-schema.ts';
 
 export class PostgresImport implements StateImport {
   readonly #database: Database;
@@ -28,11 +29,14 @@ export class PostgresImport implements StateImport {
     this.#mayMigrate = migrate;
   }
 
-  async find(): Promise<UnfinishedStore | undefined> {
+  async find(isClaimed: (storeId: Uint8Array) => Promise<boolean>): Promise<UnfinishedStore | undefined> {
     if (!this.#mayMigrate) throw invalid('a restore creates the tables, so option migrate must not be false');
     const database = this.#database;
-    if (!(await database.read((session) => this.#isBegun(session)))) return undefined;
-    return { storeId: await readStoreId(database), identity: await readIdentity(database) };
+    const found = await database.read((session) => this.#survey(session));
+    if (found === 'nothing') return undefined;
+    const storeId = await readStoreId(database);
+    if (found === 'unused' && (await isClaimed(storeId))) throw this.#occupied();
+    return { storeId, identity: await readIdentity(database) };
   }
 
   async begin({ storeId, state }: ImportedStore): Promise<UnfinishedStore> {
@@ -40,7 +44,11 @@ export class PostgresImport implements StateImport {
     // Its warning is of more use before the segments are copied than a refusal afterwards.
     await limitedEncoding(this.#database);
     await this.#transaction(async (session) => {
-      if (await this.#isBegun(session)) await this.#unmark(session);
+      if ((await this.#survey(session)) === 'unused') {
+        // Waits for the writers that have come meanwhile, so that the next look is final.
+        await session.script(`LOCK TABLE ${tables.schema_versions} IN ACCESS EXCLUSIVE MODE`);
+      }
+      if ((await this.#survey(session)) === 'begun') await this.#unmark(session);
       await runMigrations(session, this.#schema, tables, state.feeds.size > 0 ? FEEDS_VERSION : SCHEMA_VERSION);
       // A database that publishes all its tables refuses to update one without a replica identity.
       await session.script(`ALTER TABLE ${tables.store} REPLICA IDENTITY FULL`);
@@ -91,15 +99,21 @@ export class PostgresImport implements StateImport {
     }, LONG_SILENCE);
   }
 
-  async #isBegun(session: Session): Promise<boolean> {
+  async #survey(session: Session): Promise<'nothing' | 'unused' | 'begun'> {
     const version = await readVersion(session, this.#database.tables);
-    if (version === 0 || version === RESTORING_VERSION) return version !== 0;
-    throw this.#refusal('store exists', 'already holds a store: restore into a new schema');
+    if (version === 0) return 'nothing';
+    if (version === RESTORING_VERSION) return 'begun';
+    if (version === SCHEMA_VERSION && (await isUnused(session, this.#database.tables))) return 'unused';
+    throw this.#occupied();
+  }
+
+  #occupied(): MillraceError {
+    return this.#refusal('store exists', 'already holds a store: restore into a new schema');
   }
 
   async #checkOwn(session: Session, storeId: Uint8Array): Promise<void> {
     const text = `SELECT id FROM ${this.#database.tables.store}`;
-    const [row] = (await this.#isBegun(session)) ? await session.rows<{ id: Uint8Array }>(text) : [];
+    const [row] = (await this.#survey(session)) === 'begun' ? await session.rows<{ id: Uint8Array }>(text) : [];
     if (row !== undefined && bytesEqual(row.id, storeId)) return;
     throw this.#refusal('restore replaced', 'was dropped or taken by another restore meanwhile: run one at a time');
   }
