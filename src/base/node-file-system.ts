@@ -18,6 +18,7 @@ import {
   rmdirSync,
   rmSync,
   statfsSync,
+  type StatsFs,
   statSync,
   write,
   writeSync,
@@ -247,8 +248,10 @@ export function freeBytes(path: string): number {
 /** The size and the free space of the disk of `path`, where they are known. */
 export function volumeOf(path: string): { totalBytes: number; usableBytes: number } | undefined {
   try {
-    const { blocks, bavail, bsize } = statfsSync(path);
-    return blocks > 0 ? { totalBytes: blocks * bsize, usableBytes: bavail * bsize } : undefined;
+    // Blocks are counted in `frsize`, which older versions of Node lack. On virtiofs, `bsize` is 256 times as large.
+    const { blocks, bavail, bsize, frsize = 0 }: StatsFs & { frsize?: number } = statfsSync(path);
+    const blockBytes = frsize > 0 ? frsize : bsize;
+    return blocks > 0 ? { totalBytes: blocks * blockBytes, usableBytes: bavail * blockBytes } : undefined;
   } catch {
     return undefined;
   }
