@@ -1,5 +1,6 @@
 /** How a command ends: one line on standard error, and an exit code that scripts can rely on. */
 import { CommanderError } from 'commander';
+import { asAccessDenied } from '../errors/access-denied.ts';
 import { type ErrorCode, type ErrorKind } from '../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
@@ -48,7 +49,7 @@ export function reportFailure(error: unknown, json: boolean, command?: string): 
   // The help or the version was printed: because it was asked for, or because nothing was.
   if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;
   if (error instanceof CommanderError && error.code === 'commander.help') return EXIT.usage;
-  const failure = describe(asOutOfMemory(error) ?? error, command);
+  const failure = describe(asOutOfMemory(error) ?? asAccessDenied(error) ?? error, command);
   process.stderr.write(json ? asJson(failure) : `millrace: ${failure.code}: ${failure.message}\n`);
   if (failure.kind === 'bug' && error instanceof Error) process.stderr.write(`${error.stack ?? ''}\n`);
   return failure.exit;

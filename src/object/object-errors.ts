@@ -2,6 +2,7 @@
 import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
+import { asAccessDenied } from '../errors/access-denied.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { ROOM_REMEDY } from '../errors/write-failure.ts';
@@ -110,5 +111,5 @@ export function checkRange(position: number, length: number): void {
 }
 
 function reasonOf(cause: unknown): string {
-  return messageOf(cause);
+  return messageOf(asAccessDenied(cause) ?? cause);
 }

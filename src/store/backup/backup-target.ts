@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 import type { BackupPlace } from '../../backup/catalogue.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
+import { rethrowDenied } from '../../errors/access-denied.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { describeDirectory } from '../../object/directory-component.ts';
 import { DirectoryObjectStore } from '../../object/directory-object-store.ts';
@@ -35,6 +36,8 @@ export async function withTarget<T>(
     } finally {
       await objects.close();
     }
+  } catch (error) {
+    return rethrowDenied(error);
   } finally {
     await lock?.release();
   }
@@ -72,7 +75,7 @@ async function claim(root: string): Promise<FencedLock> {
       const message = `another backup into ${root} is in progress: wait until it has finished`;
       throw new MillraceError('ERR_MILLRACE_LOCKED', message, { details: { directory: root }, cause: error });
     }
-    throw openFailure(root, error);
+    return rethrowDenied(openFailure(root, error));
   }
 }
 

@@ -11,6 +11,7 @@ import { loadChecksum } from '../../codec/checksum.ts';
 import type { CompactionAgent } from '../../compaction/agent.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
+import { rethrowDenied } from '../../errors/access-denied.ts';
 import { InlineFlushes } from '../../flush/inline-flushes.ts';
 import { retryIf } from '../../object/retry.ts';
 import { Followers } from '../../read/followers.ts';
@@ -109,7 +110,8 @@ function openBoth(
   first: string | OpenOptions<number | 'auto'>,
   second: unknown,
 ): Promise<Store> {
-  return openWithBoth(environment.fileSystem, first, second, (settings) => openPatiently(environment, settings));
+  const attempt = (settings: Settings): Promise<Store> => openPatiently(environment, settings);
+  return openWithBoth(environment.fileSystem, first, second, attempt).catch(rethrowDenied);
 }
 
 async function openPatiently(environment: StoreEnvironment, settings: Settings): Promise<Store> {

@@ -5,6 +5,7 @@ import { isShortage } from '../../base/descriptors.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { FOREGROUND_THREAD } from '../../base/thread-priority.ts';
+import { checkWorkersAllowed } from '../../errors/access-denied.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
@@ -109,6 +110,8 @@ export class WorkerGroup {
   }
 
   #startPool(Pool: typeof Piscina, needsPreloads: boolean): Piscina {
+    // Piscina would keep a job whose thread is refused, and later reject it where nobody listens.
+    checkWorkersAllowed();
     this.#runsPreloads = needsPreloads && this.#preloadFailure === undefined && hasPreloadsToHandOn();
     const options = workerOptions(this.#runsPreloads);
     if (this.#youngMib !== undefined) options.resourceLimits.maxYoungGenerationSizeMb = this.#youngMib;

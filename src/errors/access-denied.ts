@@ -1,0 +1,37 @@
+/** Refusals of Node's permission model as coded errors. */
+import { isSystemError } from '../base/system-error.ts';
+import { MillraceError } from './millrace-error.ts';
+
+/** By the name that Node gives the permission. What it disables altogether, such as syncs, has no name. */
+const FLAGS: Readonly<Partial<Record<string, string>>> = {
+  FileSystemRead: '--allow-fs-read',
+  FileSystemWrite: '--allow-fs-write',
+  WorkerThreads: '--allow-worker',
+  ChildProcess: '--allow-child-process',
+  Net: '--allow-net',
+};
+
+/** The coded error for such a refusal; `undefined` for anything else. */
+export function asAccessDenied(error: unknown): MillraceError | undefined {
+  if (!isSystemError(error, 'ERR_ACCESS_DENIED')) return undefined;
+  const { message, permission = '', resource = '' } = error as Error & { permission?: string; resource?: string };
+  const flag = FLAGS[permission];
+  return denied(flag === undefined ? message : `it needs ${flag} ${resource}`.trimEnd(), error);
+}
+
+export function checkWorkersAllowed(): void {
+  if ((process as Partial<NodeJS.Process>).permission?.has('worker') === false) throw denied('it needs --allow-worker');
+}
+
+function denied(refused: string, cause?: unknown): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_UNSUPPORTED',
+    `Node's permission model has refused a call (${refused}). It also disables syncs, so a process that writes ` +
+      'files must run without --permission or --experimental-permission',
+    { details: { reason: 'permission model' }, cause },
+  );
+}
+
+export function rethrowDenied(error: unknown): never {
+  throw asAccessDenied(error) ?? error;
+}

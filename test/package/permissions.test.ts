@@ -1,0 +1,59 @@
+/** The built package under Node's permission model. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { test } from 'node:test';
+import { StoreFolder, texts } from '../support/test-store.ts';
+import { CLI, LIBRARY } from './project.ts';
+import { RUNTIMES } from './runtimes.ts';
+
+const OWN_FLAG = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission';
+const NODES = [
+  { name: 'this Node', command: [process.execPath], missing: false, flag: OWN_FLAG } as const,
+  ...RUNTIMES.filter(({ name }) => name.startsWith('Node')).map((node) => ({ ...node, flag: '--permission' })),
+];
+const READS = ['--allow-fs-read=*'];
+const WRITES = [...READS, '--allow-fs-write=*'];
+const ALL = [...WRITES, '--allow-worker', '--allow-child-process'];
+const CODE_ONLY = [`--allow-fs-read=${resolve(import.meta.dirname, '../../..')}/*`];
+const REFUSED = /^ERR_MILLRACE_(UNSUPPORTED|READ_FAILED|WRITE_FAILED) .*permission model/;
+const READER = "open('killed', { readOnly: true })";
+
+for (const { name, command, missing, flag } of NODES) {
+  test(`${name} refuses with a coded error, which leaves the store whole`, { skip: missing }, async (t) => {
+    const folder = new StoreFolder(t);
+    const store = await folder.open();
+    const stream = await store.stream('s');
+    await stream.append('flushed');
+    await store.backup(join(folder.parent, 'backups'));
+    await stream.append('logged');
+    const dir = folder.kill();
+    const run = (...args: string[]): { stdout: string; stderr: string } =>
+      spawnSync(command[0], [flag, ...args], { cwd: folder.parent, encoding: 'utf8', timeout: 120_000 });
+    const expectRefused = (flags: string[], calls: string[]): void => {
+      const program = `import { open, restore, backups, verifyBackup } from ${LIBRARY};
+        ${calls.map((call) => `await ${call}.catch((error) => console.log(error.code, error.message));`).join('')}`;
+      const { stdout, stderr } = run(...flags, '--input-type=module', '--eval', program);
+      const refusals = stdout.split('\n').filter((line) => REFUSED.test(line));
+      assert.equal(refusals.length, calls.length, `${flags.join(' ')}\n${stdout}${stderr}`);
+    };
+    for (const flags of [CODE_ONLY, READS, WRITES, ALL]) {
+      expectRefused(flags, [
+        "open('new')",
+        "open('new', { wal: false })",
+        "open('new', { replica: { target: 'replica', restoreIfMissing: true } })",
+        "open('killed')",
+        "restore('backups', 'new')",
+        `${READER}.then((reader) => reader.backup('more'))`,
+      ]);
+    }
+    expectRefused(CODE_ONLY, ["backups('backups')", "verifyBackup('backups')"]);
+    assert.match(run(...CODE_ONLY, CLI, 'ls', dir).stderr, /UNSUPPORTED.*--allow-fs-read/);
+    const { stdout, stderr } = run(...READS, CLI, 'read', dir, 's');
+    assert.equal(stdout, 'flushed\n');
+    assert.match(stderr, /WAL cannot be read.*Permission Model/);
+    assert.equal(existsSync(join(folder.parent, 'new')), false);
+    assert.deepEqual(await texts((await (await folder.open({ dir })).stream('s')).read()), ['flushed', 'logged']);
+  });
+}
