@@ -97,7 +97,8 @@ async function serveStore(
     if (hasStopped || outdated.signal.aborted) return;
     hasStopped = true;
     const reason = error instanceof Error ? error.message : String(error);
-    note(`the store has stopped, and rejects appends until this process is restarted: ${reason}`, json);
+    const rejected = options.readOnly === true ? 'reads' : 'appends';
+    note(`the store has stopped, and rejects ${rejected} until this process is restarted: ${reason}`, json);
     process.exitCode = 1;
   };
   store.on('failed', stopped);

@@ -119,6 +119,8 @@ export interface EmbeddedCoordinatorOptions {
   readonly random?: Random;
   /** Follow the manifest of another process. Default false. */
   readonly readOnly?: boolean;
+  /** @internal As in `ManifestPlace`. */
+  readonly checkDirectory?: (() => void) | undefined;
   /** The store has no WAL, so a reader syncs commits before it shows them. Default false. */
   readonly isDiskless?: boolean;
   readonly times?: Partial<CoordinatorTimes>;
@@ -144,7 +146,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
   await loadChecksum();
   const { fileSystem, directory, storeId, clock = systemClock, logBytesMin = LOG_BYTES_MIN_DEFAULT } = options;
   const { heapBytes, failed, keepsFirstFormat } = options;
-  const place = { fileSystem, directory, storeId, heapBytes };
+  const place = { fileSystem, directory, storeId, heapBytes, checkDirectory: options.checkDirectory };
   const ledger =
     options.readOnly === true
       ? await FollowingLedger.open(place, clock, options.isDiskless)

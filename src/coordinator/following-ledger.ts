@@ -6,6 +6,7 @@ import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 import type { Ledger, Query } from './ledger.ts';
+import { checkContinuity, isReplacement } from './manifest/continuity.ts';
 import { DurableLog } from './manifest/durable-log.ts';
 import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
@@ -24,6 +25,8 @@ export interface LogFollower {
   readonly applied: (event: StateEvent) => void;
   /** Shows what was read, as far as it continues `state`. Resolves with whether a flush may let it read more. */
   show(state: State, isReloaded: boolean): Promise<boolean>;
+  /** After a pass that has applied the whole manifest: throws if the files are those of another copy of the store. */
+  checkFiles(): void;
   close(): Promise<void>;
 }
 
@@ -35,6 +38,8 @@ export class FollowingLedger implements Ledger {
   /** Absent while it makes room for its successor, and after that has failed to load. */
   #loaded: LoadedManifest | undefined;
   #loadFailure: unknown;
+  /** Final: whatever the files hold later, offsets and stream ids may mean something else there. */
+  #replaced: MillraceError | undefined;
   readonly #gate: StateGate = new StateGate();
   #log: LogFollower | undefined;
   #closed = false;
@@ -104,7 +109,14 @@ export class FollowingLedger implements Ledger {
     this.#refuseClosed();
     this.#waiting ??= this.#refreshes.take(async () => {
       this.#waiting = undefined;
-      for (let pass = 0; pass < PASSES_MAX && !this.#closed; pass += 1) if (!(await this.#follow())) break;
+      if (this.#replaced !== undefined) throw this.#replaced;
+      try {
+        for (let pass = 0; pass < PASSES_MAX && !this.#closed; pass += 1) if (!(await this.#follow())) break;
+        this.#log?.checkFiles();
+      } catch (error) {
+        if (isReplacement(error)) this.#replaced = error;
+        throw error;
+      }
     });
     await this.#waiting;
   }
@@ -119,7 +131,8 @@ export class FollowingLedger implements Ledger {
 
   /** Resolves with whether another pass may find more. */
   async #follow(): Promise<boolean> {
-    const current = await readCurrent(this.#place);
+    const current = await readCurrent(this.#place).finally(this.#place.checkDirectory);
+    this.#checkContinuity(current?.fileNumber ?? Infinity);
     const log = this.#log;
     if (this.#loaded === undefined || current?.fileNumber !== this.#loaded.fileNumber) {
       await this.#reload();
@@ -131,11 +144,17 @@ export class FollowingLedger implements Ledger {
     return false;
   }
 
+  /** A method of its own for the same reason as `#logHandle`. */
+  #checkContinuity(fileNumber: number): void {
+    if (this.#loaded !== undefined) checkContinuity(this.#place, this.#loaded, fileNumber);
+  }
+
   async #followWith(log: LogFollower, loaded: LoadedManifest): Promise<boolean> {
     const { state, replay, logHandle } = loaded;
     // Measured first: a trim must not be seen without the appends that preceded it.
     const limit = logHandle.sizeSync();
     await log.read(state.lanes);
+    this.#place.checkDirectory?.();
     if (limit === replay.end.position) return log.show(state, false);
     replay.applied = log.applied;
     let mayHaveMore: boolean;
@@ -217,8 +236,15 @@ export class FollowingLedger implements Ledger {
   }
 }
 
-function load(place: ManifestPlace, durable: DurableLog | undefined): Promise<LoadedManifest> {
-  return durable?.load(place) ?? loadManifest(place, 'read');
+async function load(place: ManifestPlace, durable: DurableLog | undefined): Promise<LoadedManifest> {
+  const loaded = await (durable?.load(place) ?? loadManifest(place, 'read'));
+  try {
+    place.checkDirectory?.();
+    return loaded;
+  } catch (error) {
+    await loaded.logHandle.close();
+    throw error;
+  }
 }
 
 async function advance({ replay }: LoadedManifest, limit: number, gate?: StateGate): Promise<void> {

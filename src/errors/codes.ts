@@ -125,7 +125,10 @@ export const ERROR_CODES = {
   ERR_MILLRACE_SEGMENT_CORRUPT: { kind: 'corrupt', retryable: false },
   /** The manifest log or its snapshot is corrupt. */
   ERR_MILLRACE_MANIFEST_CORRUPT: { kind: 'corrupt', retryable: false },
-  /** A file belongs to another store. */
+  /**
+   * A file belongs to another store. If `details.reason` is `replaced`, the directory of a read-only store was restored
+   * or replaced: reopen the store.
+   */
   ERR_MILLRACE_FOREIGN_FILE: { kind: 'corrupt', retryable: false },
   /** A file was written by a newer version of millrace. */
   ERR_MILLRACE_FORMAT_TOO_NEW: { kind: 'corrupt', retryable: false },

@@ -410,7 +410,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * date.
    */
   stats(): StoreStats {
-    this.#check();
+    this.#checkOpen();
     const housekeeping = this.#upkeep?.janitor.counters;
     const { latest: objects, inline } = this.#gauge;
     return { ...statsOf(this.#parts, { objects, housekeeping, orphans: this.#orphans }), ...(inline && { inline }) };
@@ -428,7 +428,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** @internal Why the store has to be reopened, if it has. */
   get failure(): MillraceError | undefined {
-    return this.#parts.writer?.lane.failure ?? this.#gauge.lostCommits;
+    return this.#parts.writer?.lane.failure ?? this.#gauge.lostCommits ?? this.#refreshing?.lostDirectory;
   }
 
   /**
@@ -443,7 +443,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** @internal As `metrics`, after a short wait for the lag. */
   async freshMetrics(): Promise<string> {
-    this.#check();
+    this.#checkOpen();
     await this.lagGauge.refresh();
     return this.#exposition();
   }
@@ -485,6 +485,12 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   #check(): void {
+    this.#checkOpen();
+    const lost = this.#refreshing?.lostDirectory;
+    if (lost !== undefined) throw lost;
+  }
+
+  #checkOpen(): void {
     if (this.#closing !== undefined) throw closed();
   }
 

@@ -27,6 +27,8 @@ export class LaneFollower {
   /** A second sync could succeed without the data, so the lane is not read until this filling is flushed. */
   #failed: { readonly filling: number; readonly error: unknown } | undefined;
   #isScanned = false;
+  /** The highest filling that this pass found overwritten, and the pass before. */
+  #overwritten: [number, number] = [-1, -1];
 
   /** Throws when no file of the lane can be read. */
   constructor(place: LanePlace, flushed: LaneStart) {
@@ -45,9 +47,15 @@ export class LaneFollower {
     return this.live.slots.some(({ filling }) => filling > this.#flushed.slotSequence);
   }
 
+  /** Whether blocks that were read have left their file, and a manifest that was read after that lacks their flush. */
+  get isReplaced(): boolean {
+    return Math.min(...this.#overwritten) > this.#flushed.slotSequence;
+  }
+
   /** Reads what was written since, and syncs it: the writer may be ahead of its own sync, or was killed before it. */
   async read(): Promise<void> {
     const { slotSequence: flushed } = this.#flushed;
+    this.#overwritten = [-1, this.#overwritten[0]];
     if (this.#failed !== undefined && this.#failed.filling > flushed) throw this.#failed.error;
     const files = await this.live.open();
     const scans = !this.#isScanned;
@@ -56,6 +64,10 @@ export class LaneFollower {
       this.#isScanned = true;
       if (scans) await this.live.load(this.#flushed, true);
       for (const { file, copy } of files) {
+        if (copy.filling > flushed && copy.isOverwritten(file)) {
+          this.#overwritten[0] = Math.max(this.#overwritten[0], copy.filling);
+          continue;
+        }
         await inSlices(copy.advance(file, flushed, true));
         const last = copy.chain.at(-1);
         if (last === undefined || last === this.#synced.get(copy)) continue;

@@ -26,6 +26,8 @@ export class LiveSlot {
   #end = FIRST_BLOCK_POSITION;
   /** Where it ends in the file: earlier after a compressed block, whose write may go on there. */
   #storedEnd = FIRST_BLOCK_POSITION;
+  /** Where the chain's last block begins in the file, and its checksum there. */
+  #last: { readonly position: number; readonly checksum: bigint } | undefined;
   /** Blocks behind a gap. Unless the writer fills it, they show a torn write or corruption. */
   #strays: FoundBlock[] = [];
 
@@ -55,6 +57,11 @@ export class LiveSlot {
       block !== undefined && block.slotSequence > flushedFilling && block.blockSequence > missing;
     const stray = this.#strays.at(-1);
     return isLater(this.#chain[0]) || (isLater(stray) && (stray?.writeStart ?? 0) > this.#end);
+  }
+
+  /** Whether the file no longer has the end of the chain. A writer overwrites it only after its flush. */
+  isOverwritten(file: FileHandle): boolean {
+    return this.#last !== undefined && headerAt(file, this.#last.position)?.checksum !== this.#last.checksum;
   }
 
   /** Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`. */
@@ -110,11 +117,14 @@ export class LiveSlot {
     const covered = image.slice(position, Math.min(position + length, this.#end));
     try {
       if (file.readSync(image, position, length, position) < length) return undefined;
+      // Not that of `header`, which may have been read in the middle of the write.
+      const { checksum } = readBlockHeader(viewOf(image), position);
       const block = blockAt(image, position, this.#identity);
       if (block?.slotSequence !== filling) return undefined;
       if (block.version > BLOCK_VERSION_MAX) throw fileError(file.path, 'F4', 'too-new');
       const due = (this.#chain[0] ?? block).blockSequence + this.#chain.length;
       if (block.position !== this.#end || block.blockSequence !== due) return undefined;
+      this.#last = { position, checksum };
       if (expandInPlace(image, block, this.#identity, false)) return block;
       throw new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${file.path}: ${MALFORMED} at ${block.position}`);
     } finally {

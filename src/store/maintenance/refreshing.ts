@@ -4,6 +4,8 @@
  */
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { Background } from '../../base/background.ts';
+import { isReplacement } from '../../coordinator/manifest/continuity.ts';
+import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { Removals } from '../../read/removals.ts';
 import type { Watcher } from '../../read/watcher.ts';
@@ -39,6 +41,13 @@ export class Refreshing {
     background.task('settings').every(CONFIG_INTERVAL, takeOverConfigs);
   }
 
+  /** Set while the directory holds no store, or not the one that was opened. */
+  get lostDirectory(): MillraceError | undefined {
+    const error = this.#error;
+    if (!this.#isStale || !isMillraceError(error)) return undefined;
+    return ['ERR_MILLRACE_STORE_NOT_FOUND', 'ERR_MILLRACE_FOREIGN_FILE'].includes(error.code) ? error : undefined;
+  }
+
   /** Throws what keeps this process from seeing anything new. */
   check(): void {
     if (this.#isStale) throw this.#error;
@@ -54,7 +63,7 @@ export class Refreshing {
       this.#isStale = false;
     } catch (error) {
       this.#failingSince ??= clock.monotonic() - INTERVAL;
-      this.#isStale = clock.monotonic() - this.#failingSince >= TOLERATED;
+      this.#isStale = isReplacement(error) || clock.monotonic() - this.#failingSince >= TOLERATED;
       this.#error = error;
       // Followers look again, and learn why there is nothing more to read.
       if (this.#isStale) followers.wakeAll();

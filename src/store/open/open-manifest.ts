@@ -5,6 +5,7 @@ import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed
 import type { WritingLedger } from '../../coordinator/writing-ledger.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
+import { sameDirectoryCheck } from '../directory/same-directory.ts';
 import { rationed } from '../space/rationed-manifest.ts';
 import type { StoreDirectory } from './open-directory.ts';
 
@@ -16,7 +17,7 @@ export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator & C
 }
 
 export async function openManifest(
-  { fileSystem, clock, random }: StoreEnvironment,
+  { fileSystem, clock, random, identify }: StoreEnvironment,
   settings: Settings,
   { paths, storeId, reserve, keepsFirstFormat, hasWal }: StoreDirectory,
 ): Promise<OpenedManifest> {
@@ -31,6 +32,7 @@ export async function openManifest(
     clock,
     random,
     readOnly: settings.readOnly,
+    checkDirectory: settings.readOnly ? sameDirectoryCheck(identify, paths.root) : undefined,
     isDiskless: !hasWal,
     failed,
     keepsFirstFormat,

@@ -1,7 +1,9 @@
 /** Keeps a read-only store's copy of the WAL in step with its manifest: see `docs/internals/wal-readers.md`. */
+import { dirname } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
 import { inSlices } from '../../base/slices.ts';
 import type { LogFollower } from '../../coordinator/following-ledger.ts';
+import { replacedError } from '../../coordinator/manifest/continuity.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { warn } from '../../errors/warnings.ts';
@@ -67,7 +69,7 @@ export class FollowedLog implements LogFollower {
       const flushed = state.lanes.get(number) ?? NOTHING_FLUSHED;
       return flushed.slotSequence > lane.blocks.flushed.slotSequence ? [lane.release(flushed)] : [];
     });
-    for (const streamIds of released.flat()) await inSlices(this.streams.flushed(streamIds));
+    for (const streamIds of released.flat()) await inSlices(this.streams.flushed(streamIds, state));
     const changed = this.#changed;
     this.#changed = new Set();
     await this.streams.takeOver(state, isReloaded ? undefined : changed);
@@ -80,6 +82,11 @@ export class FollowedLog implements LogFollower {
     }
     this.#judge();
     return released.length > 0;
+  }
+
+  checkFiles(): void {
+    for (const { blocks } of this.#lanes.values())
+      if (blocks.isReplaced) throw replacedError(dirname(this.#place.directory));
   }
 
   async close(): Promise<void> {

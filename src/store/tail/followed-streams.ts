@@ -54,10 +54,13 @@ export class FollowedStreams {
   }
 
   /** A filling with frames of these streams was dropped. */
-  flushed(streamIds: Iterable<number>): Sliced<void> {
+  flushed(streamIds: Iterable<number>, state: State): Sliced<void> {
     return visit(streamIds, 0.5, (streamId) => {
       const held = this.#held.get(streamId);
       if (held === undefined || held.filling > held.lane.blocks.flushed.slotSequence) return;
+      const { nextOffset = Infinity, epoch = 0 } = state.streams.get(streamId) ?? {};
+      // A recovery has lost records that were shown here, and their offsets will be used again.
+      if (nextOffset < held.nextOffset && epoch === this.epochOf(streamId)) this.#cut(streamId, { nextOffset, epoch });
       this.#held.delete(streamId);
       this.#forgetTruncations(streamId);
     });

@@ -178,6 +178,9 @@ test('a reader goes on after a recovery that has lost a block which it had read'
   await writer.stream('b');
   for (const value of ['kept', 'lost']) await stream.append(value);
   await poll();
+  const follower = texts((await reader.stream('a')).read({ follow: true, limit: 3 }));
+  const told = assert.rejects(follower, coded('ERR_MILLRACE_STREAM_TRUNCATED'));
+  await poll();
   disk.onCall = ({ path }) => (path.includes('/objects') ? { error: 'EACCES' } : undefined);
   await writer.close().catch(() => undefined);
   disk.onCall = undefined;
@@ -187,6 +190,12 @@ test('a reader goes on after a recovery that has lost a block which it had read'
   await (await next.stream('b')).append('new');
   await poll();
   assert.deepEqual([await valuesIn(reader), await valuesIn(reader, 'b')], [['kept'], ['new']]);
+  await (await next.stream('a')).appendMany(['second', 'third']);
+  await poll();
+  await told;
+  await next.flush();
+  await poll();
+  assert.deepEqual(await valuesIn(reader), ['kept', 'second', 'third']);
 });
 
 test('a batch with a stream that is newer than the manifest appears whole, one poll later', async (t) => {
