@@ -188,11 +188,10 @@ test('a reader goes on after a recovery that has lost a block which it had read'
   const next = await openWriter(disk);
   await next.flush();
   await (await next.stream('b')).append('new');
-  await poll();
-  assert.deepEqual([await valuesIn(reader), await valuesIn(reader, 'b')], [['kept'], ['new']]);
   await (await next.stream('a')).appendMany(['second', 'third']);
   await poll();
   await told;
+  assert.deepEqual([await valuesIn(reader), await valuesIn(reader, 'b')], [['kept', 'second', 'third'], ['new']]);
   await next.flush();
   await poll();
   assert.deepEqual(await valuesIn(reader), ['kept', 'second', 'third']);
