@@ -16,7 +16,6 @@ import {
   readdirSync,
   renameSync,
   rmdirSync,
-  rmSync,
   statfsSync,
   type StatsFs,
   statSync,
@@ -33,6 +32,7 @@ import { isSystemError } from './system-error.ts';
 import { withDescriptor, withDescriptorSync } from './descriptors.ts';
 import { isDeleted, whenUnpinnedSync } from './pinned-files.ts';
 import { type Platform, systemPlatform } from './platform.ts';
+import { removeFileSync } from './remove.ts';
 
 const openPromise = promisify(openAsync);
 const closePromise = promisify(closeAsync);
@@ -176,14 +176,14 @@ export class NodeFileSystem implements FileSystem {
   }
 
   removeSync(path: string): void {
-    this.#changeName(path, () => this.#unlessDeleted(path, () => rmSync(path, { force: true })));
+    this.#changeName(path, () => this.#unlessDeleted(path, () => removeFileSync(path)));
   }
 
   async remove(path: string): Promise<void> {
     try {
-      await promises.rm(path, { force: true });
+      await promises.unlink(path);
     } catch (error) {
-      if (!this.#isDeleted(path, error)) throw error;
+      if (!isSystemError(error, 'ENOENT') && !this.#isDeleted(path, error)) throw error;
     }
   }
 

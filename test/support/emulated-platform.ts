@@ -69,10 +69,10 @@ function renameSync(from: string, to: string): void {
   if (current !== 'win32') volatile.add(dirname(to));
 }
 
-function rmSync(path: string, options: fs.RmOptions): void {
+function unlinkSync(path: string): void {
   refuseIf(deletePending.has(path), path);
   if (isPinned(path)) deletePending.add(path);
-  else real.rmSync(path, options);
+  else real.unlinkSync(path);
 }
 
 function lstatSync(path: string, options: fs.StatSyncOptions): unknown {
@@ -93,7 +93,7 @@ Object.assign(fs, {
   fsyncSync,
   fdatasyncSync: fsyncSync,
   renameSync,
-  rmSync,
+  unlinkSync,
   lstatSync,
 });
 Object.assign(fs, {
@@ -102,5 +102,5 @@ Object.assign(fs, {
   fdatasync: promised(real.fdatasync, fsyncSync),
   write: promised(real.write, (...values: Parameters<typeof writeSync>) => ({ bytesWritten: writeSync(...values) })),
 });
-Object.assign(fs.promises, { rm: async (...values: Parameters<typeof rmSync>) => rmSync(...values) });
+Object.assign(fs.promises, { unlink: async (path: string) => unlinkSync(path) });
 syncBuiltinESMExports();

@@ -13,7 +13,7 @@ interface CallBan {
   /** The called expression as written, or `new` and the class for a construction without arguments. */
   readonly callee: string;
   readonly instead: string;
-  readonly except: RegExp;
+  readonly except?: RegExp;
 }
 
 /** Bans on any text of the repository. The tidy rules name what they ban, so they are exempt from these. */
@@ -57,6 +57,8 @@ const CALL_BANS: readonly CallBan[] = [
   { callee: 'randomBytes', instead: 'Random of src/base/random.ts', except: RANDOM },
   { callee: 'process.emitWarning', instead: 'warn of src/errors/warnings.ts', except: WARNINGS },
   { callee: 'emitWarning', instead: 'warn of src/errors/warnings.ts', except: WARNINGS },
+  // Some releases of Node skip them without an error.
+  ...['rmSync', 'fs.rmSync', 'rm', 'promises.rm'].map((callee) => ({ callee, instead: 'src/base/remove.ts' })),
 ];
 
 export function textBanViolations(files: readonly TextFile[]): Violation[] {
@@ -74,7 +76,9 @@ export function textBanViolations(files: readonly TextFile[]): Violation[] {
 export function callBanViolations(files: readonly SourceFile[]): Violation[] {
   return collect(files, (file, node) => {
     const callee = calledName(node);
-    const ban = CALL_BANS.find((candidate) => candidate.callee === callee && !candidate.except.test(file.path));
+    const ban = CALL_BANS.find(
+      (candidate) => candidate.callee === callee && candidate.except?.test(file.path) !== true,
+    );
     return ban && `${ban.callee}: use ${ban.instead}`;
   });
 }

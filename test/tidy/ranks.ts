@@ -58,7 +58,7 @@ const FILE_SYSTEM_USERS = new RegExp(
   [
     String.raw`^src\/base\/(address-space|journal|node-file-system|thread-priority)\.ts$`,
     String.raw`^src\/cli\/`,
-    String.raw`^src\/base\/(descriptors|pinned-files|platform)\.ts$`,
+    String.raw`^src\/base\/(descriptors|pinned-files|remove|platform)\.ts$`,
     String.raw`^src\/server\/assets\.ts$`,
     String.raw`^src\/store\/directory\/lock`,
     String.raw`^src\/base\/fence\.ts$`,

@@ -1,10 +1,11 @@
 /** The file of an export: it gets its name only when it is complete. */
 import { randomUUID } from 'node:crypto';
-import { closeSync, fsync, openSync, realpathSync, renameSync, rmSync, statSync, writeFile } from 'node:fs';
+import { closeSync, fsync, openSync, realpathSync, renameSync, statSync, writeFile } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf } from '../../base/any-error.ts';
 import { syncDirectory } from '../../base/node-file-system.ts';
+import { removeFileSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { usageError } from '../failure.ts';
@@ -27,7 +28,7 @@ export async function writeOutput<T>(
     throw usageError('--output must not replace a file inside the store');
   }
   const temporary = join(dirname(target), `.millrace-export-${randomUUID()}.tmp`);
-  const remove = (): void => rmSync(temporary, { force: true });
+  const remove = (): void => removeFileSync(temporary);
   return withCleanup(remove, async () => {
     const file = await writing(path, () => openSync(temporary, 'wx', existing?.mode));
     let result: T;

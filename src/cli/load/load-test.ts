@@ -1,8 +1,9 @@
 /** A load test from its options to its report, for scripts and for the command. */
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { closeSync, existsSync, openSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, statSync, writeFileSync } from 'node:fs';
 import { messageOf } from '../../base/any-error.ts';
+import { removeFileSync, removeTreeSync } from '../../base/remove.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Warn } from '../../lines/input-forms.ts';
@@ -82,7 +83,7 @@ async function testOnce(run: Run, options: LoadOptions, isRepeat: boolean): Prom
     // In an outage, the store's time limits add up to more than a stall, which would end the command without a result.
     return await (run.settings.target === 'shared' ? awaitOutcome(testing) : testing);
   } finally {
-    if (doomed !== undefined) rmSync(doomed, { recursive: true, force: true });
+    if (doomed !== undefined) removeTreeSync(doomed);
   }
 }
 
@@ -133,7 +134,7 @@ function checkReport(path: string, inputs: readonly unknown[]): void {
   const isNew = !existsSync(path);
   try {
     closeSync(openSync(path, 'a'));
-    if (isNew) rmSync(path);
+    if (isNew) removeFileSync(path);
   } catch (error) {
     throw usageError(`the report cannot be written (${String(error)}): pass a writable file to --report`);
   }

@@ -1,5 +1,5 @@
 /** How a process that cannot call `flock` finds out whether another one holds it. */
-import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { HOLDER_FILE } from '../../base/fence.ts';
 import { isSystemError } from '../../base/system-error.ts';
@@ -54,7 +54,7 @@ export async function ping(marker: string): Promise<string> {
   const before = touchedAt();
   for (let look = 0; look < PING_LOOKS && existsSync(path); look += 1) {
     await systemTimers.sleep(PING_PAUSE);
-    if (touchedAt() !== before) ifVisible(() => rmSync(path));
+    if (touchedAt() !== before) ifVisible(() => unlinkSync(path));
   }
   return path;
 }

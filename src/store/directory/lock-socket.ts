@@ -1,9 +1,10 @@
 /** A listening socket as a lock. Its file outlives a killed process, but refuses connections from then on. */
-import { mkdirSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs';
+import { mkdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { basename, dirname, join, sep } from 'node:path';
 import { identityAt } from '../../base/fence.ts';
 import type { Platform } from '../../base/platform.ts';
+import { removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { systemRandom } from '../../base/random.ts';
@@ -68,7 +69,7 @@ export async function takeSocket(path: string, platform: Platform): Promise<Rele
 /** Never throws: what stays behind on a failed disk is stale, as after a kill. */
 export function removeLockEntry(path: string): void {
   try {
-    rmSync(path, { recursive: true, force: true });
+    removeTreeSync(path);
   } catch {
     // The next opener takes it over.
   }

@@ -18,7 +18,6 @@ import {
   openSync,
   readdirSync,
   realpathSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -26,6 +25,7 @@ import { delimiter, join } from 'node:path';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../../base/fence.ts';
 import { type Platform, systemPlatform } from '../../base/platform.ts';
+import { removeFileSync, removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { ADVICE } from '../../errors/advice.ts';
@@ -204,7 +204,7 @@ async function claimMarker(directory: string, platform: Platform): Promise<void>
   if (makeMarker(path)) return;
   const replaced = await withGuard(path, async () => {
     if (await isAnswered(path, platform)) return false;
-    rmSync(path, { force: true });
+    removeFileSync(path);
     return makeMarker(path);
   });
   if (replaced !== true) refuse(directory);
@@ -229,7 +229,7 @@ async function claimSocket(directory: string, platform: Platform, releases: Rele
   const sent = isMarker(path) ? await ping(path) : undefined;
   const release = await withGuard(path, async () => {
     // Its holder is dead, or frozen and fenced by this removal.
-    if (sent !== undefined && existsSync(sent)) rmSync(path, { recursive: true, force: true });
+    if (sent !== undefined && existsSync(sent)) removeTreeSync(path);
     return takeSocket(path, platform);
   });
   releases.push(release ?? refuse(directory));
