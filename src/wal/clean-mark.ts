@@ -1,7 +1,8 @@
 /**
  * The clean mark of a lane: written when a store is closed with its whole log in segments, and when the files of a lane
  * are about to be made; removed before the next write to the log. While it is there the slot files hold nothing to
- * recover, and opening need not read them.
+ * recover, and opening need not read them. In case its removal was lost, it counts only while the place of that next
+ * write is untouched.
  *
  * ```
  *   0 magic u32 "MRCL"
@@ -14,12 +15,15 @@
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
-import { bytesEqual, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
+import { bytesEqual, PAGE_BYTES, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { readFileAtSync, replaceFileSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
+import { FIRST_BLOCK_POSITION, slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
-import type { LanePlace } from './slot-files.ts';
+import { claimedFilling } from './scan.ts';
+import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
 
 export const CLEAN_MAGIC = 0x4c43524d;
 export const CLEAN_VERSION = 1;
@@ -60,6 +64,35 @@ export function writeCleanMark({ fileSystem, directory, storeId, lane }: LanePla
  * that it would have saved.
  */
 export function readCleanMark(place: LanePlace, flushed: LaneStart): CleanMark | undefined {
+  const mark = matchingMark(place, flushed);
+  return mark === undefined || isWritten(place, mark.start) ? undefined : mark;
+}
+
+/** Whether the log was written although its mark is still there. */
+export function hasStaleMark(place: LanePlace, flushed: LaneStart): boolean {
+  const mark = matchingMark(place, flushed);
+  return mark !== undefined && isWritten(place, mark.start);
+}
+
+/** A lane acknowledges nothing before the first block of the filling `start` is durable. */
+function isWritten(place: LanePlace, start: LaneStart): boolean {
+  const { fileSystem, directory, lane } = place;
+  const geometry = existingGeometry(fileSystem, directory, lane);
+  if (geometry === undefined) return false;
+  const path = join(directory, slotFileName(lane, slotIndexOf(geometry, start.slotSequence)));
+  if (fileSystem.statSync(path)?.kind !== 'file') return false;
+  const head = new Uint8Array(FIRST_BLOCK_POSITION + PAGE_BYTES);
+  try {
+    readFileAtSync(fileSystem, path, head);
+  } catch (error) {
+    // The scan reports it, or salvages the rest.
+    if (isSystemError(error, 'EIO', 'EACCES')) return true;
+    throw error;
+  }
+  return claimedFilling(head, FIRST_BLOCK_POSITION, place) >= start.slotSequence;
+}
+
+function matchingMark(place: LanePlace, flushed: LaneStart): CleanMark | undefined {
   const { fileSystem, directory, storeId, lane } = place;
   const path = join(directory, cleanMarkName(lane));
   if (fileSystem.statSync(path) === undefined) return undefined;

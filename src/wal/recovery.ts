@@ -164,7 +164,7 @@ export interface LoadedSlot {
 }
 
 /** Reads several files at once. Throws the error of the lowest slot, when no read is under way any more. */
-async function loadSlots(input: RecoveryInput): Promise<LoadedSlot[]> {
+export async function loadSlots(input: RecoveryInput): Promise<LoadedSlot[]> {
   const loading: Promise<LoadedSlot>[] = [];
   for (let index = 0; index < input.geometry.slots; index += 1) {
     loading.push(loadSlot(input, index, [...loading]));
@@ -313,7 +313,7 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
   const frames = new RecoveredFrames(input.ring);
   const due = new Map<number, StreamPosition>();
   const salvage = new Salvage(input.ring, input, walk.damages);
-  const add = (header: FrameHeader, slotSequence: number, at: number): void => {
+  const add = (header: FrameHeader, { slotSequence, blockSequence }: FoundBlock, at: number): void => {
     const { streamId, firstOffset, offsetSpan, kind } = header;
     const stored = input.stored(streamId);
     if (stored === undefined) return;
@@ -321,7 +321,7 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
     const rewinds = kind === FRAME_KIND.truncation && firstOffset <= expected;
     if (firstOffset !== expected && !rewinds) {
       const substitute = substituteFor(salvage, header, expected, epoch);
-      if (substitute === undefined) throw gapError(streamId, expected, firstOffset);
+      if (substitute === undefined) throw gapError(streamId, expected, firstOffset, blockSequence);
       frames.push(substitute);
     }
     due.set(streamId, { nextOffset: firstOffset + offsetSpan, epoch: header.epoch });
@@ -336,7 +336,7 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
     for (let next = from; next < end;) {
       let walked = 0;
       walkFrames(view, next, end, corrupt, (header, at) => {
-        add(header, block.slotSequence, at);
+        add(header, block, at);
         next = at + header.frameBytes;
         return ++walked < FRAMES_AT_ONCE;
       });
@@ -408,13 +408,13 @@ function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean)
 }
 
 /** A frame that does not continue its stream, though nothing of the log is damaged, or not enough for a salvage. */
-function gapError(streamId: number, expected: number, found: number): MillraceError {
+function gapError(streamId: number, expected: number, found: number, blockSequence: number): MillraceError {
   const mismatch = found > expected ? 'is older than' : 'does not match';
   return new MillraceError(
     'ERR_MILLRACE_WAL_GAP',
     `stream ${streamId}: the WAL continues at offset ${found}, expected ${expected}: the manifest ${mismatch} ` +
       `the WAL: ${MANIFEST_ADVICE}`,
-    { details: { streamId, expected, found } },
+    { details: { streamId, expected, found, blockSequence } },
   );
 }
 

@@ -112,7 +112,7 @@ export function checkingWork(block: FoundBlock): number {
 }
 
 /** The filling that a header without a valid checksum names; `NaN` when there is no header of this lane. */
-function claimedFilling(bytes: Uint8Array, position: number, { lane, storeId }: ScanIdentity): number {
+export function claimedFilling(bytes: Uint8Array, position: number, { lane, storeId }: ScanIdentity): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(position + 8, true) !== BLOCK_MAGIC) return NaN;
   const header = readBlockHeader(view, position);

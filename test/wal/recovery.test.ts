@@ -451,7 +451,7 @@ describe('a block', () => {
     lane.batch(1, 'a', 'b');
     await assert.rejects(recover(disk, { nextOffsets: new Map([[1, 5]]) }), (error) => {
       assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_GAP'));
-      assert.deepEqual(error.details, { streamId: 1, expected: 5, found: 0 });
+      assert.deepEqual(error.details, { streamId: 1, expected: 5, found: 0, blockSequence: 0 });
       return true;
     });
   });
@@ -461,7 +461,7 @@ describe('a block', () => {
     lane.batch(1, 'a');
     await assert.rejects(recover(disk, { salvage: true }), (error) => {
       assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_GAP'));
-      assert.deepEqual(error.details, { streamId: 1, expected: 0, found: 5 });
+      assert.deepEqual(error.details, { streamId: 1, expected: 0, found: 5, blockSequence: 0 });
       assert.match(error.message, /the manifest is older than the WAL: restore the `manifest/);
       assert.doesNotMatch(error.message, /bug/);
       return true;

@@ -8,12 +8,13 @@ import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
-import { takeCleanMark } from '../../wal/clean-mark.ts';
+import { hasStaleMark, takeCleanMark } from '../../wal/clean-mark.ts';
 import { mayCompress } from '../../wal/compression-state.ts';
 import { preallocate } from '../../wal/growing-file.ts';
 import { repeatWrite } from '../../wal/last-write.ts';
 import { recoverLane, type RecoveredLane, type RecoveryReport } from '../../wal/recovery.ts';
 import { createSlotFiles, existingGeometry, rebuildSlotFiles } from '../../wal/slot-files.ts';
+import { dropStrayBlocks } from '../../wal/stray-blocks.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { chooseGeometry, recordBytesMax, sameGeometry } from '../config/geometry.ts';
@@ -84,16 +85,11 @@ export async function recoverLog(
   const ring = environment.allocateRing(geometry, mayCompress(settings.wal.compression));
   const stored = await coordinator.streamEnds();
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
+  const input = { ...place, geometry, flushed, stored, salvage: settings.salvage };
+  if (hasStaleMark(place, flushed))
+    await dropStrayBlocks({ ...input, ring: environment.allocateRing(geometry, false) });
   const clean = takeCleanMark(place, flushed)?.start ?? (isNew ? NEW_LOG : undefined);
-  const { lastWrite, ...recovered } = await recoverLane({
-    ...place,
-    geometry,
-    ring,
-    flushed,
-    stored,
-    clean,
-    salvage: settings.salvage,
-  });
+  const { lastWrite, ...recovered } = await recoverLane({ ...input, ring, clean });
   const failure = lastWrite && (await repeatWrite(place, lastWrite));
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);
   if (settings.wal.preallocate)
