@@ -56,6 +56,7 @@ export const SUITES = {
     'store/config/geometry.',
     'store/descriptors.',
     'store/directory/lock-methods.',
+    'store/directory/lock-succession.',
     'store/directory/lock.',
     'store/full-disk.',
     'store/full-heap.',

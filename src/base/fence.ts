@@ -3,7 +3,7 @@
  * leads to whatever took its place, so no write fails by itself. Each thread that writes has its own fence.
  */
 import { closeSync, constants, lstatSync, openSync, readdirSync, statSync, unlinkSync, utimesSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { systemClock } from './clock.ts';
 import { type Platform, systemPlatform } from './platform.ts';
@@ -17,11 +17,17 @@ export const FENCE_LEASE = 5;
 export const FENCE_INTERVAL = 250;
 /** Stays among the pings, so that pruning empty directories leaves theirs alone. */
 export const HOLDER_FILE = 'holder';
+/** Of the file among the pings that stands for one holder. The next holder removes it. */
+export const TOKEN_PREFIX = 'writer-';
+/** In place of the identity of a token: no other holder uses its name, so it need not be held open. */
+export const TOKEN = 'token';
+/** The modification time of a token that no longer counts. */
+export const REVOKED_SECONDS = 1_000_000_000;
 
 /** A held lock as plain data that survives `postMessage`. */
 export interface FenceData {
   readonly directory: string;
-  /** Paths of the lock, each with its `identityAt`. */
+  /** Paths of the lock, each with its `identityAt` or `TOKEN`. */
   readonly lock: readonly (readonly [string, string])[];
   /** Directory in which contenders create files, and the holder deletes them to show that it is alive. */
   readonly pings?: string | undefined;
@@ -52,6 +58,19 @@ function folderAt(path: string): string {
   }
 }
 
+/** `TOKEN`, or why there is none. */
+export function tokenAt(path: string): string {
+  try {
+    return lstatSync(path).mtimeMs === REVOKED_SECONDS * 1_000 ? 'revoked' : TOKEN;
+  } catch (error) {
+    return String((error as NodeJS.ErrnoException).code);
+  }
+}
+
+function entryAt(path: string, expected: string): string {
+  return expected === TOKEN ? tokenAt(path) : identityAt(path);
+}
+
 /** Checks throw `ERR_MILLRACE_WRITE_FAILED`. After the first failure all do, even if the files come back. */
 export class Fence {
   readonly data: FenceData;
@@ -74,7 +93,7 @@ export class Fence {
 
   /** Whether the files of the lock are in place right now. */
   get holdsLock(): boolean {
-    return this.data.lock.every(([path, identity]) => identityAt(path) === identity);
+    return this.data.lock.every(([path, identity]) => entryAt(path, identity) === identity);
   }
 
   /** Calls `listener` once, soon after the first failed check. */
@@ -161,17 +180,21 @@ export class Fence {
     }
   }
 
-  #compare(expected: Iterable<readonly [string, string]>, identify: (path: string) => string = identityAt): void {
+  #compare(expected: Iterable<readonly [string, string]>, identify: typeof entryAt = entryAt): void {
     if (this.#failure !== undefined) throw this.#failure;
     for (const [file, identity] of expected) {
-      const found = identify(file);
+      const found = identify(file, identity);
       if (found === identity) continue;
       const { directory } = this.data;
+      const [lost, hint] =
+        identity === TOKEN
+          ? [dirname(file), `${found}: another writer may have opened the store`]
+          : [file, `expected ${identity}, found ${found}`];
       this.#failure = new MillraceError(
         'ERR_MILLRACE_WRITE_FAILED',
         `${file} was deleted, moved or replaced while ${directory} was open for writing ` +
-          `(expected ${identity}, found ${found}): writing has stopped; close the store and open it again`,
-        { details: { reason: 'fenced', directory, file } },
+          `(${hint}): writing has stopped; close the store and open it again`,
+        { details: { reason: 'fenced', directory, file: lost } },
       );
       void Promise.resolve(this.#failure).then(this.#onLost);
       throw this.#failure;
@@ -181,7 +204,9 @@ export class Fence {
 
 function answerPings(directory: string): void {
   try {
-    for (const name of readdirSync(directory)) if (name !== HOLDER_FILE) unlinkSync(join(directory, name));
+    for (const name of readdirSync(directory)) {
+      if (name !== HOLDER_FILE && !name.startsWith(TOKEN_PREFIX)) unlinkSync(join(directory, name));
+    }
   } catch {
     // A sign of life that needs no file descriptor.
     const seconds = systemClock.now() / 1_000;

@@ -19,12 +19,12 @@ export function fencedFileSystem(inner: FileSystem, fence: Fence): FileSystem {
   const reads = (mode: OpenMode): boolean => mode.access === 'read';
   return {
     openSync: (path, mode) =>
-      reads(mode) ? inner.openSync(path, mode) : fencedHandle(checked().openSync(path, mode), fence),
+      reads(mode) ? inner.openSync(path, mode) : fencedHandle(checked().openSync(path, mode), fence, mode),
     // Each attempt is checked: the directory may be swapped during a wait for descriptors.
     open: async (path, mode) =>
       reads(mode)
         ? inner.open(path, mode)
-        : fencedHandle(await withDescriptor(() => checked().openSync(path, mode)), fence),
+        : fencedHandle(await withDescriptor(() => checked().openSync(path, mode)), fence, mode),
     statSync: (path) => inner.statSync(path),
     listSync: (path) => inner.listSync(path),
     makeDirectorySync: (path) => checked().makeDirectorySync(path),
@@ -37,7 +37,7 @@ export function fencedFileSystem(inner: FileSystem, fence: Fence): FileSystem {
 }
 
 /** A check before a write protects the next holder; one after a write or sync holds back the acknowledgement. */
-function fencedHandle(file: FileHandle, fence: Fence): FileHandle {
+function fencedHandle(file: FileHandle, fence: Fence, { isHandedOver }: OpenMode): FileHandle {
   const { path } = file;
   try {
     // The directory may have been swapped during the open.
@@ -69,7 +69,7 @@ function fencedHandle(file: FileHandle, fence: Fence): FileHandle {
     },
     write: async (...range) => {
       fence.check();
-      return file.write(...range);
+      return isHandedOver === true ? file.writeSync(...range) : file.write(...range);
     },
     sync: async () => {
       await file.sync();

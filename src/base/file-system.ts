@@ -48,6 +48,11 @@ export interface OpenMode {
   readonly dataSync?: boolean;
   /** Only its owner may open a file that this call creates. */
   readonly ownerOnly?: boolean;
+  /**
+   * The next writer of the store continues this file. Behind a fence, `write` then blocks: in a busy thread pool, it
+   * could wait until that writer has written to the same place.
+   */
+  readonly isHandedOver?: boolean;
 }
 
 export interface FileStat {

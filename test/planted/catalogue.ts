@@ -7,6 +7,7 @@ import { COORDINATOR_BUGS } from './bugs/coordinator.ts';
 import { EMPTIED_BUGS } from './bugs/emptied.ts';
 import { FEED_BUGS } from './bugs/feeds.ts';
 import { FENCING_BUGS } from './bugs/fencing.ts';
+import { SUCCESSION_BUGS } from './bugs/succession.ts';
 import { FLUSH_BUGS } from './bugs/flush.ts';
 import { KAFKA_COMMIT_BUGS } from './bugs/kafka-commits.ts';
 import { OBJECT_BUGS } from './bugs/objects.ts';
@@ -38,6 +39,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...EMPTIED_BUGS,
   ...OWNERSHIP_BUGS,
   ...FENCING_BUGS,
+  ...SUCCESSION_BUGS,
   ...REPLICA_BUGS,
   ...RESERVE_BUGS,
   ...BATCH_BUGS,

@@ -114,7 +114,8 @@ async function loadGeneration(
   if (end.previous !== previous) throw corrupt(snapshotPath, 0, 'it is not the snapshot that CURRENT names');
   // Before the log: a store that is closed meanwhile has reached further by then.
   const mark = await readCloseMark(place, fileNumber);
-  const logHandle = await fileSystem.open(join(directory, manifestFileName(fileNumber, 'log')), { access });
+  const logPath = join(directory, manifestFileName(fileNumber, 'log'));
+  const logHandle = await fileSystem.open(logPath, { access, isHandedOver: true });
   try {
     const start = { ...end, sequence: 0, position: 0 };
     const replay = new LogReplay(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), start, state, mark);
@@ -219,7 +220,7 @@ export async function swapGeneration(place: ManifestPlace, fileNumber: number, s
 
 async function startLog(place: ManifestPlace, fileNumber: number, after: ChainEnd, now: number): Promise<LogWriter> {
   const path = join(place.directory, manifestFileName(fileNumber, 'log'));
-  const handle = await place.fileSystem.open(path, { access: 'create' });
+  const handle = await place.fileSystem.open(path, { access: 'create', isHandedOver: true });
   const start = { ...after, sequence: 0, position: 0 };
   const log = new LogWriter(handle, identityOf(place, BLOCK_KIND.log, fileNumber), start);
   try {

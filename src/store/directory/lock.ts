@@ -6,9 +6,10 @@
  *
  * Both methods also take the name `LOCK.socket`, which makes them exclude each other wherever the directory is mounted.
  * A holder of `flock` puts a directory there, the marker: a socket would keep `fs.cp` from copying a killed store.
+ *
+ * Locks can fail, so each holder also fences its predecessor: by a token in the marker, or by replacing the socket.
  */
 import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import {
   closeSync,
   constants,
@@ -23,7 +24,7 @@ import {
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
-import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt } from '../../base/fence.ts';
+import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt, TOKEN } from '../../base/fence.ts';
 import { type Platform, systemPlatform } from '../../base/platform.ts';
 import { removeFileSync, removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
@@ -31,6 +32,7 @@ import { systemTimers } from '../../base/timers.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { notPlain } from '../../object/object-errors.ts';
+import { lockName, pipeNames } from './lock-names.ts';
 import { isVisiblyFlocked, ping } from './lock-probe.ts';
 import {
   isAnswered,
@@ -41,6 +43,7 @@ import {
   takeSocket,
   withGuard,
 } from './lock-socket.ts';
+import { mayEscapeToken, replaceLockFile, returnToken, type Succession, takeToken } from './lock-succession.ts';
 import { isOwnLock, registerLock } from './own-locks.ts';
 
 export const LOCK_FILE = 'LOCK';
@@ -96,6 +99,7 @@ export async function lockByFlock(
   const PATH = [process.env['PATH'], ...searched].filter(Boolean).join(delimiter);
   // Spares the program the loading of a locale.
   const env = { ...process.env, PATH, LC_ALL: 'C' };
+  let mayReplace = !platform.hasNamedPipes;
   for (;;) {
     if (!hasDescriptors(1 + LOOP_DESCRIPTORS)) throw shortageError(`${directory} cannot be locked`);
     const descriptor = openLockFile(path);
@@ -105,7 +109,16 @@ export async function lockByFlock(
     });
     // Whoever gives up a failed birth removes the file: a lock on a file that is gone keeps nobody out.
     if (status === 0 && isFileAt(path, descriptor)) {
-      return hold(directory, descriptor, claimMarker, platform);
+      if (!mayReplace || !mayEscapeToken(join(directory, LOCK_SOCKET))) {
+        return hold(directory, descriptor, claimMarker, platform);
+      }
+      mayReplace = false;
+      try {
+        replaceLockFile(path);
+      } finally {
+        closeSync(descriptor);
+      }
+      continue;
     }
     closeSync(descriptor);
     // The program may well exist: the fallback would hide this writer from one of the first release.
@@ -145,9 +158,11 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
   const releaseAll = (): void => {
     for (const release of releases.splice(0).reverse()) release();
   };
+  let succession: Succession = {};
   try {
     await (platform.hasNamedPipes ? claimPipe : claim)(directory, platform, releases);
     if (!isFileAt(file, descriptor)) refuse(directory);
+    if (isMarker(shared)) succession = takeToken(shared);
   } catch (error) {
     releaseAll();
     throw error;
@@ -158,7 +173,7 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
       directory,
       lock: [
         [file, identity],
-        [shared, identityAt(shared)],
+        succession.token === undefined ? [shared, identityAt(shared)] : [succession.token, TOKEN],
       ],
       pings: marker,
     },
@@ -170,13 +185,14 @@ async function hold(directory: string, descriptor: number, claim: Claim, platfor
     () => fence.close(),
     systemTimers.every(FENCE_INTERVAL, () => fence.poll()),
   );
-  // Outlasts the lease of a writer whose lock has just been deleted. No timer: the caller's may be fake.
+  // Outlasts the lease of a writer that has just been fenced. No timer: the caller's may be fake.
   if (!isVacant(directory)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FENCE_LEASE);
   return {
     fence,
     release: async (failed) => {
       if (releases.length > 0 && fence.holdsLock) {
-        if (marker !== undefined && !(failed === 'existing' && hadMarker)) removeLockEntry(marker);
+        if (failed === 'existing' && hadMarker) returnToken(succession);
+        else if (marker !== undefined) removeLockEntry(marker);
         if (failed === 'unborn') removeLockEntry(file);
       }
       releaseAll();
@@ -210,7 +226,7 @@ async function claimMarker(directory: string, platform: Platform): Promise<void>
   if (replaced !== true) refuse(directory);
 }
 
-/** False when a socket has the name. Under `flock`, an existing marker is that of a dead writer. */
+/** False when a socket has the name. An existing marker is taken over. */
 function makeMarker(path: string): boolean {
   try {
     mkdirSync(path);
@@ -239,17 +255,17 @@ async function claimSocket(directory: string, platform: Platform, releases: Rele
 }
 
 async function claimPipe(directory: string, platform: Platform, releases: Release[]): Promise<void> {
-  const pipe = `\\\\.\\pipe\\millrace-${digest(realpathSync(directory))}`;
-  releases.push((await listen(pipe, platform)) ?? refuse(directory));
+  for (const pipe of pipeNames(directory)) releases.push((await listen(pipe, platform)) ?? refuse(directory));
+  const path = join(directory, LOCK_SOCKET);
+  if (makeMarker(path)) return;
+  // The socket of a writer on another system, as in a container.
+  removeFileSync(path);
+  if (!makeMarker(path)) refuse(directory);
 }
 
 /** Where the first release listens instead when the path is long. */
 export function outsideSocket(directory: string): string | undefined {
   const root = realpathSync(directory);
   if (Buffer.byteLength(join(root, LOCK_SOCKET)) <= SOCKET_PATH_BYTES_MAX) return undefined;
-  return join(SHARED_TEMPORARY, `millrace-${digest(root)}.lock`);
-}
-
-function digest(root: string): string {
-  return createHash('sha256').update(root).digest('hex').slice(0, 32);
+  return join(SHARED_TEMPORARY, `${lockName(root)}.lock`);
 }

@@ -113,7 +113,7 @@ for (const name of ['linux', 'win32']) {
   });
 }
 
-test('win32: the lock is a pipe named after the real path, and leaves only its file in the store', async (t) => {
+test('win32: the lock is a pipe named after the real path, and fences a holder that it misses', async (t) => {
   const { dir, parent } = new StoreFolder(t);
   const windows = platformOf('win32', {});
   const [alias, other] = [join(parent, 'alias'), join(parent, 'other')];
@@ -127,14 +127,18 @@ test('win32: the lock is a pipe named after the real path, and leaves only its f
   try {
     const locks = [await lockStore(dir, windows), await lockStore(other, windows)];
     assert.equal(pipes().length, 2);
-    assert.deepEqual(readdirSync(dir), ['LOCK']);
     for (const path of [dir, alias]) await assert.rejects(lockStore(path, windows), LOCKED);
     for (const lock of locks) {
       lock.fence.check();
       await lock.release();
     }
     assert.deepEqual(pipes(), []);
+    assert.deepEqual(readdirSync(dir), ['LOCK']);
+    const missed = await lockStore(dir, windows);
+    for (const pipe of pipes()) rmSync(pipe);
     const again = await lockStore(alias, windows);
+    assert.deepEqual([missed.fence.holdsLock, again.fence.holdsLock], [false, true]);
+    await missed.release();
     rmSync(join(dir, 'LOCK'));
     assert.throws(() => again.fence.check(), { code: 'ERR_MILLRACE_WRITE_FAILED' });
     await again.release();
