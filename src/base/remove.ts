@@ -14,7 +14,10 @@ export function removeFileSync(path: string): void {
 /** Removes a file, or a directory with all in it. Links are not followed. */
 export function removeTreeSync(path: string): void {
   unlessMissing(() => {
-    if (!lstatSync(path).isDirectory()) return unlinkSync(path);
+    if (!lstatSync(path).isDirectory()) {
+      unlinkSync(path);
+      return;
+    }
     for (const name of readdirSync(path)) removeTreeSync(join(path, name));
     rmdirSync(path);
   });

@@ -52,7 +52,10 @@ export function takeToken(marker: string): Succession {
 export function returnToken({ token, previous }: Succession): void {
   if (token === undefined) return;
   attempt(() => {
-    if (previous === undefined) return removeFileSync(token);
+    if (previous === undefined) {
+      removeFileSync(token);
+      return;
+    }
     utimesSync(token, REVOKED_SECONDS, REVOKED_SECONDS);
     if (tokenAt(token) !== TOKEN) renameSync(token, previous);
   });
