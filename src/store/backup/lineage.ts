@@ -59,7 +59,7 @@ export class Lineage {
     do this.#next = (this.#next + CHECKSUM_BYTES) % SECTION_BYTES;
     while (this.#next === 0 || this.#next === keptAt);
     bytes.write(point, this.#next, 'hex');
-    const file = await this.#fileSystem.open(this.path, { access: 'write' });
+    const file = await this.#fileSystem.open(this.path, { access: 'write', isHandedOver: true });
     try {
       await writeWhole(file, bytes, position);
       await file.sync();
