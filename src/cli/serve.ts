@@ -120,7 +120,13 @@ async function serveStore(
       await untilAborted(signal, outdated.signal);
       if (!signal.aborted) {
         note('another writer has changed the replica: reopening the store to catch up', json);
-        return { ...options, port: options.port || Number(new URL(server.url).port) };
+        // Ports that were picked stay the same.
+        const kafkaPort = broker && { kafka: Number(broker.address.split(':').at(-1)) };
+        return {
+          ...options,
+          port: options.port || Number(new URL(server.url).port),
+          ...(options.kafka === 0 && kafkaPort),
+        };
       }
       note(`${String(signal.reason)}: finishing active requests`, json);
       return undefined;

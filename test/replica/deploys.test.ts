@@ -215,6 +215,51 @@ suite('a newcomer', () => {
     assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
   });
 
+  test('goes on if a rival claims just after it', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await old.close();
+    const [left, right] = [await scene.open('left'), await scene.open('right')];
+    const [surveyed, opened, claimed, noticed] = [new Signal(), new Signal(), new Signal(), new Signal()];
+    // Each request tells the other store to go on, and waits for it. The rival's term is the later one.
+    const script: [RegExp, Signal, Signal][] = [
+      [/^create .*term$/, surveyed, opened],
+      [/^list pieces/, opened, claimed],
+      [/^committed .*term$/, claimed, noticed],
+    ];
+    scene.steer = async (call, key) => {
+      if (script[0]?.[0].test(`${call} ${key}`) !== true) return;
+      const [, told, awaited] = script.shift()!;
+      told.notify();
+      await awaited.wait();
+    };
+    const [first = '', second = ''] = scene.requests.filter((request) => /^create .*standby$/.test(request));
+    const [winner, rival] = first < second ? [left, right] : [right, left];
+    const refused = assert.rejects(append(rival, 'x'), fenced('outdated'));
+    await surveyed.wait();
+    scene.onPause = () => {
+      noticed.notify();
+      return refused;
+    };
+    await append(winner, 'b');
+    await winner.replicated().finally(() => noticed.notify());
+    assert.equal(await append(winner, 'c'), 2);
+  });
+
+  test('yields to another new store that has come first, and catches up with it', async (t) => {
+    const scene = new Scene(t);
+    scene.steer = async (call) => {
+      if (call !== 'create') return;
+      scene.steer = undefined;
+      const first = await scene.open('first');
+      await append(first, 'a');
+      await first.close();
+    };
+    const second = await scene.open('second');
+    await assert.rejects(append(second, 'x'), fenced('outdated'));
+    await second.close();
+    assert.deepEqual(await valuesOf(await scene.open('second')), ['a']);
+  });
+
   test('notices without an edit of its own that the writer has gone on', async (t) => {
     const [scene, old] = await withWriter(t);
     const failed = once(await scene.open('next', { interval: 5 }), 'failed');

@@ -69,7 +69,7 @@ export class Commits {
       if (this.#ledger === undefined || this.#isClosed) return;
       this.#changed.add(group);
       // After a failure, the next sweep records the state.
-      this.commit([]).catch(() => undefined);
+      if (!this.#isStandby) this.commit([]).catch(() => undefined);
     };
   }
 

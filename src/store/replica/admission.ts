@@ -7,7 +7,7 @@ import { messageOf } from '../../base/any-error.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { rescueAdvice } from './own-changes.ts';
 import type { Progress } from './progress.ts';
-import type { ReplicaSource } from './source.ts';
+import { editsOf, NO_EDITS, type ReplicaSource } from './source.ts';
 import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
@@ -62,7 +62,9 @@ export class Admission {
   /** An attempt has failed. */
   failed(error: unknown): void {
     this.isDown = true;
-    const isOvertaken = this.#needsClaim && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
+    const { hasUnsentEdits, point } = this.#parts.progress;
+    // Another new store was first.
+    const isOvertaken = !hasUnsentEdits && point === undefined && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
     if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
     else if (!this.#needsClaim || !isMillraceError(error) || !error.retryable) this.giveUp(error);
   }
@@ -91,8 +93,7 @@ export class Admission {
   #replaced(cause: unknown): void {
     const { source, target, progress } = this.#parts;
     const what = `another writer has taken over ${nameOf(target.descriptor)}: writing has stopped.`;
-    // An append may be on its way to the disk, and not count yet.
-    const mayHaveUnsent = progress.hasUnsentEdits || source.gate.hasOpened;
+    const mayHaveUnsent = progress.hasUnsentEdits || editsOf(source) !== NO_EDITS;
     const advice = mayHaveUnsent
       ? `The last changes here may never have got there: ${rescueAdvice(source.paths.root)}`
       : 'Nothing is lost: close the store and open it again to catch up';

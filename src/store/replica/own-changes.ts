@@ -32,7 +32,7 @@ export async function hasOwnChanges(
 /** For the error of a store that holds such changes. */
 export function rescueAdvice(root: string): string {
   return (
-    `keep ${root}, which has the only copy of them; compare its streams ("millrace ls ${root}") with the current ` +
+    `keep ${root}, and remove no orphans from its objects; compare its streams ("millrace ls ${root}") with the current ` +
     `store's, read the missing records ("millrace read ${root} STREAM --from OFFSET --json", with --objects if it ` +
     'has any, or open it with `readOnly: true`), and append them there'
   );

@@ -116,14 +116,13 @@ export class Replica {
     const { sight, wasMissing, restored } = revived;
     const origin = originOf(environment, paths.root);
     this.#standby = new Standby({ source, target, tenure, lineage, origin, retain: settings.retain }, sight);
-    const hasRival =
-      sight !== undefined && (wasMissing || sight.latest !== undefined) && !isVacant(sight, lineage, origin);
+    const hasRival = sight?.latest !== undefined && !isVacant(sight, lineage, origin);
     this.#admission = new Admission({
       source,
       target,
       tenure,
       progress: this.#progress,
-      isNewcomer: restored !== undefined || hasRival,
+      isNewcomer: wasMissing || restored !== undefined || hasRival,
       claim: () => void this.#task.attempt(() => this.#pass('needed')),
       report: this.#task.failed,
     });

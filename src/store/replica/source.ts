@@ -55,6 +55,8 @@ export function revisionOf(source: ReplicaSource): string {
   return `${source.ledger.revision},${editsOf(source)}`;
 }
 
+export const NO_EDITS = '0,0';
+
 /** Differs after every change but those of upkeep. */
 export function editsOf({ gate, wal }: ReplicaSource): string {
   let blocks = 0;

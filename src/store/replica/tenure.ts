@@ -179,10 +179,16 @@ export class Tenure {
   }
 
   /** Throws unless this writer still holds the last term. */
-  async check(place: BackupPlace): Promise<Terms> {
-    const terms = await readTerms(place);
-    this.#formerOf(place, terms.keys);
-    return terms;
+  check(place: BackupPlace, isRacing: boolean = !this.#hasWritten): Promise<Terms> {
+    const look = async (): Promise<Terms> => {
+      const terms = await readTerms(place);
+      this.#formerOf(place, terms.keys);
+      return terms;
+    };
+    // A rival that finds this writer's new term or point withdraws its own, and a store must not stop for that.
+    const looks = isRacing && this.#settings.restoreIfMissing ? WITHDRAWAL_LOOKS : 1;
+    const isRival = (error: unknown): boolean => isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER');
+    return retryIf(isRival, looks, look, () => this.#environment.timers.sleep(WITHDRAWAL_PAUSE));
   }
 
   /** Writes a point, and then does as `check`: every later writer descends from that point. */
@@ -194,11 +200,7 @@ export class Tenure {
     await write();
     this.#isReady = true;
     this.#skipped.clear();
-    // A rival that has found this point withdraws its term, and a store must not stop for that.
-    const looks = this.#settings.restoreIfMissing ? WITHDRAWAL_LOOKS : 1;
-    const isRival = (error: unknown): boolean => isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER');
-    const check = (): Promise<Terms> => this.check(place);
-    return retryIf(isRival, looks, check, () => this.#environment.timers.sleep(WITHDRAWAL_PAUSE));
+    return this.check(place, true);
   }
 
   /** After a confirmed point, with its terms. Never rejects: what stays, as without permission, does no harm. */
@@ -281,8 +283,8 @@ function foreign({ descriptor }: BackupPlace, what: string): MillraceError {
 function notOwner({ descriptor }: BackupPlace, what: string): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_NOT_OWNER',
-    `this store is not replicated, because ${nameOf(descriptor)} ${what}: keep its directory, which may have ` +
-      'records that the target lacks, and give it a new target or copy them out with "millrace read"',
+    `this store is not replicated, because ${nameOf(descriptor)} ${what}: if its directory has records ` +
+      'that the target lacks, keep it, and copy them out with "millrace read"',
   );
 }
 

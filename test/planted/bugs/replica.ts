@@ -19,8 +19,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'a point is confirmed without a look at the terms',
     file: TENURE,
-    source: `Promise<Terms> => this.check(place);`,
-    replacement: `Promise<Terms> => readTerms(place);`,
+    source: `return this.check(place, true);`,
+    replacement: `return readTerms(place);`,
     breaks,
     caughtBy: test(RIVALS, 'survives a point that arrives after the takeover'),
   },
