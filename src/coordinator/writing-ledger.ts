@@ -114,8 +114,7 @@ export class WritingLedger implements Ledger {
       if (this.#failure !== undefined) throw this.#failure;
       this.#refuseClosed();
       this.#queue.push({ decide: () => this.#decide(command, isEdit, resolve, reject), reject });
-      // Started from a microtask, so that all commands of a tick share the first sync.
-      this.#draining ??= Promise.resolve().then(() => this.#drain());
+      this.#startDraining();
     });
   }
 
@@ -226,7 +225,7 @@ export class WritingLedger implements Ledger {
     if (gate !== undefined && isEdit && !events.every((event) => changesNothing(this.#state, event))) {
       if (gate.refusal !== undefined) return () => reject(gate.refusal);
       if (!gate.isOpen) {
-        void gate.ask().then(() => void (this.#draining ??= Promise.resolve().then(() => this.#drain())));
+        void gate.ask();
         return undefined;
       }
       gate.edits += 1;
@@ -237,6 +236,11 @@ export class WritingLedger implements Ledger {
       if (!isBookkeeping(event)) this.revision += 1;
     }
     return () => resolve(answer);
+  }
+
+  /** From a microtask, so that all commands of a tick share the first sync. */
+  #startDraining(): void {
+    this.#draining ??= Promise.resolve().then(() => this.#drain());
   }
 
   async #drain(): Promise<void> {
@@ -253,6 +257,7 @@ export class WritingLedger implements Ledger {
     }
     if (this.#failure !== undefined) for (const { reject } of this.#parked.splice(0)) reject(this.#failure);
     this.#draining = undefined;
+    if (this.#parked.length > 0) void this.editGate?.ask().then(() => this.#startDraining());
   }
 
   /** Between batches. Edits that the gate no longer holds come first. */

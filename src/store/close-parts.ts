@@ -11,19 +11,20 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep)
   // A disk that has failed is left alone; one that is only full needs what is deleted.
   const failure = writer?.lane.failure;
   const isSound = failure === undefined || isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL');
-  parts.replica?.hurry();
+  parts.replica?.departure.hurry();
   return closeAll([
     // First: the others may be waiting for the flush.
     async () => writer && closeWriter(parts, order, writer),
-    async () => parts.replica?.sendLast(),
+    async () => parts.replica?.departure.sendLast(),
     async () => upkeep?.stopCompaction(writer?.lane.failure),
     async () => {
       await Promise.all([upkeep?.janitor.stop(isSound), parts.journals?.stop(isSound)]);
     },
+    async () => parts.replica?.departure.sendRest(),
     closePool,
     () => coordinator.close(),
     // After all upkeep: a successor that waits for this may use the same objects.
-    async () => parts.replica?.close(),
+    async () => parts.replica?.departure.close(),
     () => objects.close(),
     async () => lock?.release(),
   ]);

@@ -418,7 +418,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** @internal Whether it was closed with changes that its replica lacks. */
   get hasLeftReplicaBehind(): boolean {
-    return this.#parts.replica?.wasLeftBehind === true;
+    return this.#parts.replica?.departure.wasLeftBehind === true;
   }
 
   /** @internal What the servers need of its replica. */

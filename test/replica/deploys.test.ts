@@ -1,10 +1,11 @@
 /** When a store with `restoreIfMissing` claims its target, waits for it, loses it, and catches up with it. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import kafkajs from 'kafkajs';
+import { termKey } from '../../src/backup/format.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { attachProducer, backups, MillraceError, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
 import { serveKafka } from '../../src/kafka/index.ts';
@@ -301,6 +302,36 @@ suite('a writer', () => {
     await old.close();
     const reader = await scene.folder.open({ dir: scene.path('old'), readOnly: true, wal: {} });
     assert.deepEqual(await valuesOf(reader), ['a', 'unsent']);
+  });
+
+  test('with a producer thread finds out at its next tick that it was replaced', async (t) => {
+    const [scene, old] = await withWriter(t);
+    const producer = await attachProducer(await old.producer());
+    await append(await scene.open('next'), 'b');
+    scene.fire(HOUR);
+    await until('the stop', async () => old.failure !== undefined);
+    await assert.rejects(producer.stream('s'), coded('ERR_MILLRACE_WRITE_FAILED'));
+  });
+
+  test('holds its edits while a rival has a term, and goes on if that is withdrawn', async (t) => {
+    const [scene, old] = await withWriter(t);
+    await ticks(scene, old);
+    const term = join(scene.target, termKey(99, 'ab', 'cd', { interval: 1, retain: 1 }));
+    writeFileSync(term, '');
+    scene.onPause = () => rmSync(term);
+    assert.equal(await append(old, 'b'), 1);
+    assert.equal(existsSync(term), false);
+  });
+
+  test('sends the edits that were under way at close()', async (t) => {
+    for (const name of ['offset', 'trim']) {
+      const [scene, old] = await withWriter(t, DISKLESS);
+      await ticks(scene, old);
+      await Promise.all([EDITS[name]!(old, await old.stream('s')), old.close()]);
+      const stream = await (await scene.open('next', { wait: 0 }, DISKLESS)).stream('s');
+      const found = [await stream.queryOffset('reader'), (await stream.info()).firstOffset];
+      assert.deepEqual(found, name === 'trim' ? [undefined, 1] : [0, 0]);
+    }
   });
 
   test('goes on if its point arrives during a claim', async (t) => {

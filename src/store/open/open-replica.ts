@@ -9,7 +9,8 @@ import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { StoreParts } from '../parts.ts';
-import { Replica, THREAD_PATIENCE } from '../replica/replica.ts';
+import { LEAVE_PATIENCE } from '../replica/departure.ts';
+import { Replica } from '../replica/replica.ts';
 import { originOf, revive } from '../replica/revive.ts';
 import { checkTarget, Target } from '../replica/target.ts';
 import { Tenure } from '../replica/tenure.ts';
@@ -40,7 +41,7 @@ export async function prepareReplica(
   checkTarget(replica.target, dir, settings.objects);
   const [target, tenure] = [new Target(replica, settings.objects?.descriptor), new Tenure(environment, replica)];
   for (const end of [(): Promise<void> => target.close(), (): Promise<void> => tenure.leave(target)])
-    opened.push(() => finishesWithin(end(), THREAD_PATIENCE, environment.timers, { keepAlive: true }));
+    opened.push(() => finishesWithin(end(), LEAVE_PATIENCE, environment.timers, { keepAlive: true }));
   try {
     const revival = { environment, settings, replica, root, target, tenure };
     const revived = replica.restoreIfMissing ? await revive(revival) : undefined;

@@ -34,10 +34,17 @@ export class Admission {
   isDown: boolean = false;
   readonly #parts: AdmissionParts;
   #checking: Promise<void> | undefined;
+  /** Edits wait for this, whatever their patience. */
+  #verdict: Promise<unknown> = Promise.resolve();
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
     parts.source.gate.onAsked = () => void this.#admit();
+    parts.tenure.onRival = (verdict) => {
+      parts.source.gate.shut();
+      // Also if the target fails meanwhile: its last word was that of the rival.
+      this.#verdict = verdict.catch((error: unknown) => this.#replaced(error));
+    };
   }
 
   get #needsClaim(): boolean {
@@ -82,9 +89,10 @@ export class Admission {
   async #admit(): Promise<void> {
     const { gate, environment } = this.#parts.source;
     const patience = gate.hasOpened ? CHECK_PATIENCE : CLAIM_PATIENCE;
+    const open = (): void => void this.#verdict.then(() => gate.open());
     const ends = [environment.timers.hold()];
-    if (!this.#needsClaim) ends.push(environment.timers.after(this.isDown ? 0 : patience, () => gate.open()));
-    if (gate.hasOpened) void this.check().then(() => gate.open());
+    if (!this.#needsClaim) ends.push(environment.timers.after(this.isDown ? 0 : patience, open));
+    if (gate.hasOpened) void this.check().then(open);
     else this.#parts.claim();
     await gate.ask();
     for (const end of ends) end();
@@ -106,6 +114,7 @@ export class Admission {
     const details = { reason: 'fenced', directory: paths.root, replica };
     const error = new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details, cause });
     this.cause = cause;
+    this.#parts.tenure.onRival = undefined;
     gate.refuse(error);
     writer.fail(error);
   }

@@ -17,19 +17,16 @@ import type { ReplicaSettings } from '../config/replica-options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { ReplicaStats } from '../stats/stats.ts';
 import { Admission } from './admission.ts';
+import { Departure } from './departure.ts';
 import { Progress } from './progress.ts';
 import { originOf, type Revived } from './revive.ts';
 import { Shipper } from './shipper.ts';
 import { isVacant } from './sight.ts';
-import { editsOf, type ReplicaSource } from './source.ts';
+import type { ReplicaSource } from './source.ts';
 import { Standby } from './standby.ts';
 import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
-/** Closing gives up on the last point once nothing has arrived for so long. */
-const CLOSE_PATIENCE = 10_000;
-/** For the note that a term is closed. A thread that hangs in a mount cannot be ended either. */
-export const THREAD_PATIENCE = 2_000;
 /** An attempt that does not get on for so long is an outage, although it has not failed. */
 const STALL_TIME = 60_000;
 /** An outage is tried again after this, doubling up to the maximum, unless a tick comes first. */
@@ -60,8 +57,7 @@ export interface ReplicaParts {
 }
 
 export class Replica {
-  /** The store was closed with edits that the target lacks. */
-  wasLeftBehind: boolean = false;
+  readonly departure: Departure;
   readonly gate: ChangeGate;
   readonly #settings: ReplicaSettings;
   readonly #source: ReplicaSource;
@@ -91,8 +87,6 @@ export class Replica {
   /** The last pass had nothing to send. */
   #isQuiet = false;
   #probedAt = -Infinity;
-  /** As the process was last about to end. */
-  #editsAtExit: string | undefined;
   #cancelRetry: (() => void) | undefined;
   #cancelWatch: (() => void) | undefined;
   #hasWarnedOfDeadline = false;
@@ -112,16 +106,23 @@ export class Replica {
     this.#task = background.task('replica', 'replica');
     this.#time = new SteadyTime(background.clock);
     this.#currentAt = background.clock.monotonic();
+    const common = { source, target, tenure, progress: this.#progress };
+    this.departure = new Departure({
+      ...common,
+      background,
+      task: this.#task,
+      steps: this.#steps,
+      pass: () => this.#pass('last'),
+      giveUp: () => this.#admission?.giveUp(closed()),
+      end: () => this.#end(),
+    });
     if (revived === undefined) return;
     const { sight, wasMissing, restored } = revived;
     const origin = originOf(environment, paths.root);
     this.#standby = new Standby({ source, target, tenure, lineage, origin, retain: settings.retain }, sight);
     const hasRival = sight?.latest !== undefined && !isVacant(sight, lineage, origin);
     this.#admission = new Admission({
-      source,
-      target,
-      tenure,
-      progress: this.#progress,
+      ...common,
       isNewcomer: wasMissing || restored !== undefined || hasRival,
       claim: () => void this.#task.attempt(() => this.#pass('needed')),
       report: this.#task.failed,
@@ -145,7 +146,7 @@ export class Replica {
     const [{ timers }, { interval, restoreIfMissing }] = [this.#background, this.#settings];
     const first = (): Promise<void> => this.#task.attempt(() => this.#pass('needed'));
     this.#task.every(interval, () => this.#pass('any'));
-    this.#cancels.push(timers.beforeExit?.(() => void this.#exit(), true));
+    this.#cancels.push(timers.beforeExit?.(() => void this.departure.exit(), true));
     if (restoreIfMissing) this.#cancels.push(timers.every(LOOK_INTERVAL, () => this.#look()));
     if (restoreIfMissing && interval > CHECK_INTERVAL)
       this.#cancels.push(timers.every(CHECK_INTERVAL, () => this.#checkTerm()));
@@ -191,61 +192,13 @@ export class Replica {
     else this.#standby.isProbed = true;
   }
 
-  /** As closing begins: edits that wait for the claim must not hold it up for all of an outage. */
-  hurry(): void {
-    this.#cancels.push(this.#background.timers.every(CLOSE_PATIENCE, () => this.#admission?.giveUp(closed())));
-  }
-
-  /** After the writer has closed. Attempts a last point. */
-  async sendLast(): Promise<void> {
-    // An edit of the manifest may still wait at the gate, or behind it.
-    if (this.gate.isAsked) await this.gate.ask().then(() => this.#source.ledger.drained());
-    this.#task.stop();
-    this.wasLeftBehind = !(await this.#lastPass('was closed'));
-    this.#admission?.giveUp(closed());
+  #end(): void {
     this.#ending.abort();
-    for (const cancel of [...this.#cancels, this.#cancelWatch, this.#cancelRetry]) cancel?.();
+    for (const cancel of [...this.#cancels.splice(0), this.#cancelWatch, this.#cancelRetry]) cancel?.();
     this.#source.collector.pinned.clear();
     for (const { resolve, reject } of this.#waiters)
-      if (this.wasLeftBehind) reject(closed());
+      if (this.#progress.hasUnsentEdits) reject(closed());
       else resolve();
-  }
-
-  /** After the manifest has closed. */
-  async close(): Promise<void> {
-    await this.#leave();
-    await this.#background.finish(() => this.#target.close(), THREAD_PATIENCE);
-  }
-
-  /** The program may go on after all, so this ends nothing. It has work only once for the same edits. */
-  async #exit(): Promise<void> {
-    const edits = editsOf(this.#source);
-    if (edits === this.#editsAtExit || this.#task.signal.aborted) return;
-    this.#editsAtExit = edits;
-    await this.#lastPass('is left at exit');
-    await this.#leave();
-  }
-
-  /** Returns whether the target has all edits. What it lacks of upkeep, the next writer does again. */
-  async #lastPass(how: string): Promise<boolean> {
-    const edits = editsOf(this.#source);
-    const last = this.#task.attempt(() => this.#pass('last'));
-    for (let steps = NaN; steps !== Atomics.load(this.#steps, 0);) {
-      steps = Atomics.load(this.#steps, 0);
-      await this.#background.finish(() => last, CLOSE_PATIENCE);
-    }
-    if (!this.#progress.hasUnsentEdits) return true;
-    // At exit, later edits get another pass.
-    if (this.#task.signal.aborted || edits === editsOf(this.#source))
-      warn('MILLRACE_REPLICA_BEHIND', `${this.#source.paths.root} ${how} with changes that its replica lacks`);
-    return false;
-  }
-
-  async #leave(): Promise<void> {
-    const { turns } = this.#task;
-    this.#progress.record();
-    const leave = async (): Promise<unknown> => this.#progress.hasUnsentEdits || this.#tenure.leave(this.#target);
-    if (this.#tenure.isPresent) await this.#background.finish(() => turns.take(leave), THREAD_PATIENCE);
   }
 
   /** A newcomer takes a quiet writer for gone, so it must learn of the next edit before it has one of its own. */
@@ -256,11 +209,12 @@ export class Replica {
     this.#task.wake();
   }
 
-  /** What the ticks of a long interval would do too late. */
+  /** After a quiet interval, and within a long one. The lanes of producer threads do not pass the gate. */
   #checkTerm(): void {
     if (this.#standby !== undefined) return;
-    if (this.#progress.hasUnsentEdits) void this.#admission?.check();
-    else this.gate.shut();
+    const isBusy = this.#progress.hasUnsentEdits;
+    if (!isBusy) this.gate.shut();
+    if (isBusy || this.#source.wal?.producers.isEmpty === false) void this.#admission?.check();
   }
 
   #isCurrent(): boolean {
@@ -285,7 +239,7 @@ export class Replica {
     this.#isQuiet = !hasSent && occasion !== 'needed' && waiters.length === 0;
     if (this.#admission !== undefined) {
       this.#admission.isDown = false;
-      if (this.#isQuiet && this.#standby === undefined) this.gate.shut();
+      if (this.#isQuiet && occasion === 'any') this.#checkTerm();
     }
     const warns = hasSent || occasion === 'needed';
     await Promise.all([this.#watch(this.#prune(occasion)), warns && this.#warnOfDeadline()]).catch(this.#task.failed);
@@ -298,8 +252,8 @@ export class Replica {
   async #isDue(occasion: Occasion, isAwaited: boolean): Promise<boolean> {
     const [progress, standby] = [this.#progress, this.#standby];
     throwIfAborted(this.#ending.signal);
-    if (standby !== undefined && this.gate.refusal !== undefined) {
-      if (isAwaited || progress.hasUnsentEdits) throw this.#admission?.cause;
+    if (standby !== undefined && this.#admission?.cause !== undefined) {
+      if (isAwaited || progress.hasUnsentEdits) throw this.#admission.cause;
       return false;
     }
     if (progress.hasUnsentEdits || (standby !== undefined && this.gate.isAsked)) return true;

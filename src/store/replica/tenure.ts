@@ -21,7 +21,6 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectEntry } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
-import { retryIf } from '../../object/retry.ts';
 import type { Lineage } from '../backup/lineage.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { ReplicaSettings } from '../config/replica-options.ts';
@@ -29,7 +28,7 @@ import type { Target } from './target.ts';
 
 /** Pruning looks for so many of the skipped points. Others are found by the next listing. */
 const SKIPPED_PRUNED_MAX = 8;
-const WITHDRAWAL_LOOKS = 5;
+const WITHDRAWAL_LOOKS = 4;
 const WITHDRAWAL_PAUSE = 250;
 
 export type PointHead = BackupHead & { readonly point: string };
@@ -51,6 +50,8 @@ export function randomId(random: Random): string {
 }
 
 export class Tenure {
+  /** If it is set, a check that finds a later term gives that time to be withdrawn. It hears of the outcome. */
+  onRival: ((verdict: Promise<unknown>) => void) | undefined;
   readonly #nonce: string;
   readonly #settings: ReplicaSettings;
   readonly #environment: StoreEnvironment;
@@ -179,16 +180,31 @@ export class Tenure {
   }
 
   /** Throws unless this writer still holds the last term. */
-  check(place: BackupPlace, isRacing: boolean = !this.#hasWritten): Promise<Terms> {
-    const look = async (): Promise<Terms> => {
+  async check(place: BackupPlace): Promise<Terms> {
+    const terms = await readTerms(place);
+    if (this.onRival === undefined || !this.#isContested(terms)) return this.#unlessLost(place, terms);
+    const verdict = this.#outwaitRival(place);
+    this.onRival(verdict);
+    return verdict;
+  }
+
+  /** A rival whose claim fails withdraws its term, and a store must not stop for that. */
+  async #outwaitRival(place: BackupPlace): Promise<Terms> {
+    for (let looks = 1; ; looks += 1) {
+      await this.#environment.timers.sleep(WITHDRAWAL_PAUSE);
       const terms = await readTerms(place);
-      this.#formerOf(place, terms.keys);
-      return terms;
-    };
-    // A rival that finds this writer's new term or point withdraws its own, and a store must not stop for that.
-    const looks = isRacing && this.#settings.restoreIfMissing ? WITHDRAWAL_LOOKS : 1;
-    const isRival = (error: unknown): boolean => isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER');
-    return retryIf(isRival, looks, look, () => this.#environment.timers.sleep(WITHDRAWAL_PAUSE));
+      if (looks === WITHDRAWAL_LOOKS || !this.#isContested(terms)) return this.#unlessLost(place, terms);
+    }
+  }
+
+  /** A rival that has won deletes this writer's term after its first point. */
+  #isContested({ keys, last }: Terms): boolean {
+    return !this.#sent.has(last?.key ?? '') && keys.some((key) => this.#sent.has(key));
+  }
+
+  #unlessLost(place: BackupPlace, terms: Terms): Terms {
+    this.#formerOf(place, terms.keys);
+    return terms;
   }
 
   /** Writes a point, and then does as `check`: every later writer descends from that point. */
@@ -200,7 +216,7 @@ export class Tenure {
     await write();
     this.#isReady = true;
     this.#skipped.clear();
-    return this.check(place, true);
+    return this.check(place);
   }
 
   /** After a confirmed point, with its terms. Never rejects: what stays, as without permission, does no harm. */

@@ -19,7 +19,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'a point is confirmed without a look at the terms',
     file: TENURE,
-    source: `return this.check(place, true);`,
+    source: `return this.check(place);`,
     replacement: `return readTerms(place);`,
     breaks,
     caughtBy: test(RIVALS, 'survives a point that arrives after the takeover'),
