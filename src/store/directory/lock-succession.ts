@@ -86,7 +86,9 @@ export function replaceLockFile(path: string): void {
     const descriptor = openSync(temporary, 'wx');
     // A command that root runs must not lock the store's user out.
     attempt(() => fchmodSync(descriptor, mode));
-    attempt(() => fchownSync(descriptor, uid, gid));
+    // Separately, because any other user can keep only the group.
+    attempt(() => fchownSync(descriptor, -1, gid));
+    attempt(() => fchownSync(descriptor, uid, -1));
     closeSync(descriptor);
     renameSync(temporary, path);
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Where the lock excludes nobody, each writer fences the one before it. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { chmodSync, closeSync, mkdirSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, closeSync, mkdirSync, openSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { Fence, identityAt } from '../../../src/base/fence.ts';
@@ -129,3 +129,18 @@ for (const age of ['new', 'reopened']) {
     assert.deepEqual(await texts((await (await folder.open()).stream('second')).read()), ['kept']);
   });
 }
+
+const skip = process.getuid?.() !== 0 && 'only root can act as two users';
+
+test('a lock file that another user replaces keeps its group', { skip }, (t) => {
+  const { parent } = new StoreFolder(t);
+  const file = join(parent, 'LOCK');
+  writeFileSync(file, '');
+  chownSync(file, 1001, 2000);
+  chmodSync(parent, 0o777);
+  const module = new URL('../../../src/store/directory/lock-succession.js', import.meta.url);
+  const program = `import { replaceLockFile } from ${JSON.stringify(module)};
+    process.setgroups([2000]); process.setgid(1002); process.setuid(1002); replaceLockFile('LOCK');`;
+  execFileSync(process.execPath, ['--input-type=module', '--eval', program], { cwd: parent });
+  assert.deepEqual([statSync(file).uid, statSync(file).gid], [1002, 2000]);
+});
