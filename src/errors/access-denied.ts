@@ -16,11 +16,23 @@ export function asAccessDenied(error: unknown): MillraceError | undefined {
   if (!isSystemError(error, 'ERR_ACCESS_DENIED')) return undefined;
   const { message, permission = '', resource = '' } = error as Error & { permission?: string; resource?: string };
   const flag = FLAGS[permission];
-  return denied(flag === undefined ? message : `it needs ${flag} ${resource}`.trimEnd(), error);
+  const argument = permission.startsWith('FileSystem') && resource !== '' ? `=${resource}` : '';
+  return denied(flag === undefined ? message : `it needs ${flag}${argument}`, error);
 }
 
 export function checkWorkersAllowed(): void {
   if ((process as Partial<NodeJS.Process>).permission?.has('worker') === false) throw denied('it needs --allow-worker');
+}
+
+/** Node throws its refusal to listen where no caller can catch it. Versions without the flag refuse nothing. */
+export function checkNetworkAllowed(): void {
+  const isRefused = (process as Partial<NodeJS.Process>).permission?.has('net') === false;
+  if (isRefused && process.allowedNodeEnvironmentFlags.has('--allow-net')) throw denied('it needs --allow-net');
+}
+
+/** What to say of a failure: `usual`, unless it is such a refusal, for which that advice would be wrong. */
+export function deniedOr(error: unknown, usual: string): string {
+  return asAccessDenied(error)?.message ?? usual;
 }
 
 function denied(refused: string, cause?: unknown): MillraceError {

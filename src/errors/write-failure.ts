@@ -2,6 +2,7 @@
 import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
+import { deniedOr } from './access-denied.ts';
 import { isMillraceError, MillraceError } from './millrace-error.ts';
 
 export const ROOM_REMEDY = 'free disk space, or trim or delete a stream; open the store again if it rejects appends';
@@ -23,10 +24,10 @@ export function shortWrite(file: string, written: number, length: number, positi
 export function writeFailure(file: string, error: unknown): Error {
   if (isMillraceError(error) || error instanceof AssertionError) return error;
   const full = isSystemError(error, 'ENOSPC', 'EDQUOT');
-  const reason = messageOf(error);
+  const usual = `${messageOf(error)}: ${full ? 'free disk space' : 'check the disk'}, then open the store again`;
   return new MillraceError(
     full ? 'ERR_MILLRACE_DISK_FULL' : 'ERR_MILLRACE_WRITE_FAILED',
-    `${file}: ${reason}: ${full ? 'free disk space' : 'check the disk'}, then open the store again`,
+    `${file}: ${deniedOr(error, usual)}`,
     { details: { file }, cause: error },
   );
 }

@@ -2,7 +2,7 @@
 import { messageOf } from '../base/any-error.ts';
 import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
-import { asAccessDenied } from '../errors/access-denied.ts';
+import { deniedOr } from '../errors/access-denied.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { ROOM_REMEDY } from '../errors/write-failure.ts';
@@ -42,7 +42,7 @@ export function readFailed(key: string, place: string, cause: unknown): Error {
   if (isMillraceError(cause) || cause instanceof AssertionError) return cause;
   return new MillraceError(
     'ERR_MILLRACE_READ_FAILED',
-    `object ${key} cannot be read from ${place}: ${reasonOf(cause)}: try again, or check the disk`,
+    `object ${key} cannot be read from ${place}: ${explain(cause, 'try again, or check the disk')}`,
     {
       details: { key },
       cause,
@@ -58,7 +58,7 @@ export function writeFailed(path: string, cause: unknown): Error {
   if (isMillraceError(cause) || cause instanceof AssertionError) return cause;
   if (isShortage(cause)) return shortageError(path, cause);
   if (isSystemError(cause, 'ENOSPC', 'EDQUOT')) return diskFull(path, cause);
-  const message = `${path}: ${reasonOf(cause)}: check the disk, then open the store again`;
+  const message = `${path}: ${explain(cause, 'check the disk, then open the store again')}`;
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details: { path }, cause });
 }
 
@@ -110,6 +110,6 @@ export function checkRange(position: number, length: number): void {
   );
 }
 
-function reasonOf(cause: unknown): string {
-  return messageOf(asAccessDenied(cause) ?? cause);
+function explain(cause: unknown, advice: string): string {
+  return deniedOr(cause, `${messageOf(cause)}: ${advice}`);
 }

@@ -2,6 +2,7 @@
 import { lookup } from 'node:dns/promises';
 import type { AddressInfo, Server } from 'node:net';
 import { messageOf } from '../base/any-error.ts';
+import { checkNetworkAllowed, deniedOr } from '../errors/access-denied.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { isLoopback } from './access.ts';
@@ -25,6 +26,7 @@ export async function listeningAddress(settings: {
 /** Resolves with `address:port`. */
 export function listen(server: Server, port: number, address: string): Promise<string> {
   return new Promise((resolve, reject) => {
+    checkNetworkAllowed();
     const failed = (error: Error): void => reject(cannotListen(`${address}:${port}`, error));
     server.once('error', failed);
     server.listen({ port, host: address }, () => {
@@ -35,10 +37,6 @@ export function listen(server: Server, port: number, address: string): Promise<s
 }
 
 function cannotListen(where: string, error: unknown): MillraceError {
-  const reason = messageOf(error);
-  return new MillraceError(
-    'ERR_MILLRACE_UNAVAILABLE',
-    `cannot listen on ${where}: ${reason}: choose another port or host`,
-    { cause: error },
-  );
+  const reason = deniedOr(error, `${messageOf(error)}: choose another port or host`);
+  return new MillraceError('ERR_MILLRACE_UNAVAILABLE', `cannot listen on ${where}: ${reason}`, { cause: error });
 }

@@ -18,6 +18,7 @@ const WRITES = [...READS, '--allow-fs-write=*'];
 const ALL = [...WRITES, '--allow-worker', '--allow-child-process'];
 const CODE_ONLY = [`--allow-fs-read=${resolve(import.meta.dirname, '../../..')}/*`];
 const REFUSED = /^ERR_MILLRACE_(UNSUPPORTED|READ_FAILED|WRITE_FAILED) .*permission model/;
+const WRONG_ADVICE = /check the disk|check its directory|--allow-child-process \w/;
 const READER = "open('killed', { readOnly: true })";
 
 for (const { name, command, missing, flag } of NODES) {
@@ -37,6 +38,7 @@ for (const { name, command, missing, flag } of NODES) {
       const { stdout, stderr } = run(...flags, '--input-type=module', '--eval', program);
       const refusals = stdout.split('\n').filter((line) => REFUSED.test(line));
       assert.equal(refusals.length, calls.length, `${flags.join(' ')}\n${stdout}${stderr}`);
+      assert.doesNotMatch(stdout, WRONG_ADVICE);
     };
     for (const flags of [CODE_ONLY, READS, WRITES, ALL]) {
       expectRefused(flags, [
@@ -46,10 +48,16 @@ for (const { name, command, missing, flag } of NODES) {
         "open('killed')",
         "restore('backups', 'new')",
         `${READER}.then((reader) => reader.backup('more'))`,
+        `${READER}.then((reader) => reader.backup('backups'))`,
       ]);
     }
     expectRefused(CODE_ONLY, ["backups('backups')", "verifyBackup('backups')"]);
     assert.match(run(...CODE_ONLY, CLI, 'ls', dir).stderr, /UNSUPPORTED.*--allow-fs-read/);
+    assert.match(run(...ALL, CLI, 'export', dir, 's', '-o', 'out.ndjson').stderr, /WRITE_FAILED.*without --permission/);
+    if (run('--help').stdout.includes('--allow-net')) {
+      const served = run(...READS, CLI, 'serve', dir, '--read-only', '--host', '127.0.0.1', '--port', '0');
+      assert.match(served.stderr, /UNSUPPORTED.*--allow-net/);
+    }
     const { stdout, stderr } = run(...READS, CLI, 'read', dir, 's');
     assert.equal(stdout, 'flushed\n');
     assert.match(stderr, /WAL cannot be read.*Permission Model/);

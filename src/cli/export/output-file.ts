@@ -7,6 +7,7 @@ import { messageOf } from '../../base/any-error.ts';
 import { syncDirectory } from '../../base/node-file-system.ts';
 import { removeFileSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
+import { deniedOr } from '../../errors/access-denied.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { usageError } from '../failure.ts';
 import { withCleanup } from '../interruption.ts';
@@ -53,9 +54,10 @@ async function writing<T>(file: string, act: () => T | Promise<T>): Promise<T> {
     const isFull = isSystemError(cause, 'ENOSPC', 'EDQUOT');
     // The system's message goes on to name the temporary file.
     const reason = messageOf(cause).replace(/, .*/s, '');
+    const usual = `${reason}: ${isFull ? 'free disk space' : 'check its directory'}, or change --output`;
     throw new MillraceError(
       isFull ? 'ERR_MILLRACE_DISK_FULL' : 'ERR_MILLRACE_WRITE_FAILED',
-      `cannot write ${file}: ${reason}: ${isFull ? 'free disk space' : 'check its directory'}, or change --output`,
+      `cannot write ${file}: ${deniedOr(cause, usual)}`,
       { details: { file }, cause },
     );
   }
