@@ -68,6 +68,7 @@ import type { FeedCoordinator, FeedJournal, JournalSize } from './feeds.ts';
 import { FollowingLedger, type LogFollower } from './following-ledger.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from './job.ts';
 import type { Ledger } from './ledger.ts';
+import type { HeldDirectory } from './manifest/place.ts';
 import { PauseMark } from './manifest/pause-mark.ts';
 import { imageOf, type StateImage } from './manifest/image.ts';
 import { NONCE_BYTES } from './object-key.ts';
@@ -120,7 +121,7 @@ export interface EmbeddedCoordinatorOptions {
   /** Follow the manifest of another process. Default false. */
   readonly readOnly?: boolean;
   /** @internal As in `ManifestPlace`. */
-  readonly checkDirectory?: (() => void) | undefined;
+  readonly held?: HeldDirectory | undefined;
   /** The store has no WAL, so a reader syncs commits before it shows them. Default false. */
   readonly isDiskless?: boolean;
   readonly times?: Partial<CoordinatorTimes>;
@@ -146,7 +147,7 @@ export async function openEmbeddedCoordinator(options: EmbeddedCoordinatorOption
   await loadChecksum();
   const { fileSystem, directory, storeId, clock = systemClock, logBytesMin = LOG_BYTES_MIN_DEFAULT } = options;
   const { heapBytes, failed, keepsFirstFormat } = options;
-  const place = { fileSystem, directory, storeId, heapBytes, checkDirectory: options.checkDirectory };
+  const place = { fileSystem, directory, storeId, heapBytes, held: options.held };
   const ledger =
     options.readOnly === true
       ? await FollowingLedger.open(place, clock, options.isDiskless)

@@ -6,9 +6,9 @@ import type { Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 import type { Ledger, Query } from './ledger.ts';
-import { checkContinuity, isReplacement } from './manifest/continuity.ts';
+import { checkContinuity, type FollowedManifest, identifyCurrent, isReplacement } from './manifest/continuity.ts';
 import { DurableLog } from './manifest/durable-log.ts';
-import { loadManifest, readCurrent, type LoadedManifest } from './manifest/manifest.ts';
+import { loadManifest, readCurrent } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { StateGate } from './state-gate.ts';
 import type { StateEvent } from './state/event.ts';
@@ -36,7 +36,7 @@ export class FollowingLedger implements Ledger {
   /** Of a store without a WAL, whose records are durable only with their commit. */
   readonly #durable: DurableLog | undefined;
   /** Absent while it makes room for its successor, and after that has failed to load. */
-  #loaded: LoadedManifest | undefined;
+  #loaded: FollowedManifest | undefined;
   #loadFailure: unknown;
   /** Final: whatever the files hold later, offsets and stream ids may mean something else there. */
   #replaced: MillraceError | undefined;
@@ -48,7 +48,7 @@ export class FollowingLedger implements Ledger {
   /** The refresh that has not started yet, shared by the callers that came too late for the one under way. */
   #waiting: Promise<void> | undefined;
 
-  private constructor(place: ManifestPlace, clock: Clock, loaded: LoadedManifest, durable: DurableLog | undefined) {
+  private constructor(place: ManifestPlace, clock: Clock, loaded: FollowedManifest, durable: DurableLog | undefined) {
     this.#durable = durable;
     this.#place = place;
     this.#clock = clock;
@@ -57,7 +57,13 @@ export class FollowingLedger implements Ledger {
 
   static async open(place: ManifestPlace, clock: Clock, isDiskless: boolean = false): Promise<FollowingLedger> {
     const durable = isDiskless ? new DurableLog(place.fileSystem) : undefined;
-    return new FollowingLedger(place, clock, await load(place, durable), durable);
+    try {
+      place.held?.check();
+      return new FollowingLedger(place, clock, await load(place, durable), durable);
+    } catch (error) {
+      place.held?.close();
+      throw error;
+    }
   }
 
   /** From now on, refreshes keep `log` in step with the state. Must end before the first of them. */
@@ -125,13 +131,14 @@ export class FollowingLedger implements Ledger {
     if (this.#closed) return;
     this.#closed = true;
     await this.#refreshes.settled();
+    this.#place.held?.close();
     await this.#log?.close();
     await this.#loaded?.logHandle.close();
   }
 
   /** Resolves with whether another pass may find more. */
   async #follow(): Promise<boolean> {
-    const current = await readCurrent(this.#place).finally(this.#place.checkDirectory);
+    const current = await readCurrent(this.#place).finally(this.#place.held?.check);
     this.#checkContinuity(current?.fileNumber ?? Infinity);
     const log = this.#log;
     if (this.#loaded === undefined || current?.fileNumber !== this.#loaded.fileNumber) {
@@ -149,12 +156,12 @@ export class FollowingLedger implements Ledger {
     if (this.#loaded !== undefined) checkContinuity(this.#place, this.#loaded, fileNumber);
   }
 
-  async #followWith(log: LogFollower, loaded: LoadedManifest): Promise<boolean> {
+  async #followWith(log: LogFollower, loaded: FollowedManifest): Promise<boolean> {
     const { state, replay, logHandle } = loaded;
     // Measured first: a trim must not be seen without the appends that preceded it.
     const limit = logHandle.sizeSync();
     await log.read(state.lanes);
-    this.#place.checkDirectory?.();
+    this.#place.held?.check();
     if (limit === replay.end.position) return log.show(state, false);
     replay.applied = log.applied;
     let mayHaveMore: boolean;
@@ -181,7 +188,7 @@ export class FollowingLedger implements Ledger {
   }
 
   /** A waiting function keeps its temporary values alive, so `#reload` must not touch the old state itself. */
-  #logHandle(): LoadedManifest['logHandle'] | undefined {
+  #logHandle(): FollowedManifest['logHandle'] | undefined {
     return this.#loaded?.logHandle;
   }
 
@@ -236,18 +243,19 @@ export class FollowingLedger implements Ledger {
   }
 }
 
-async function load(place: ManifestPlace, durable: DurableLog | undefined): Promise<LoadedManifest> {
+async function load(place: ManifestPlace, durable: DurableLog | undefined): Promise<FollowedManifest> {
+  const current = identifyCurrent(place);
   const loaded = await (durable?.load(place) ?? loadManifest(place, 'read'));
   try {
-    place.checkDirectory?.();
-    return loaded;
+    place.held?.check();
+    return { ...loaded, current };
   } catch (error) {
     await loaded.logHandle.close();
     throw error;
   }
 }
 
-async function advance({ replay }: LoadedManifest, limit: number, gate?: StateGate): Promise<void> {
+async function advance({ replay }: FollowedManifest, limit: number, gate?: StateGate): Promise<void> {
   try {
     await replay.advance(limit, gate);
   } catch (error) {

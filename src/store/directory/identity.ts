@@ -20,6 +20,7 @@ import { STORE_ID_BYTES } from '../../ring/block-format.ts';
 export const STORE_FILE = 'STORE';
 export const STORE_MAGIC = 0x5453524d;
 export const STORE_VERSION = 1;
+export const STORE_ID_AT = 8;
 const STORE_BYTES = 32;
 const CHECKED_BYTES = 24;
 const LOG_AT = 6;
@@ -32,7 +33,7 @@ export function hasIdentity(fileSystem: FileSystem, directory: string): boolean 
 
 /** The id in `STORE`; `undefined` when the store was never born. Throws a coded error on damage. */
 export function readIdentity(fileSystem: FileSystem, directory: string): Uint8Array | undefined {
-  return readStoreFile(fileSystem, directory)?.slice(8, 8 + STORE_ID_BYTES);
+  return readStoreFile(fileSystem, directory)?.slice(STORE_ID_AT, STORE_ID_AT + STORE_ID_BYTES);
 }
 
 /** Whether the store, which was born, was made with a WAL. */
@@ -79,7 +80,7 @@ export function writeIdentity(
   view.setUint32(0, STORE_MAGIC, true);
   view.setUint16(4, STORE_VERSION, true);
   if (!wal) view.setUint16(LOG_AT, NO_LOG, true);
-  bytes.set(storeId, 8);
+  bytes.set(storeId, STORE_ID_AT);
   view.setBigUint64(CHECKED_BYTES, xxh64(bytes.subarray(0, CHECKED_BYTES)), true);
   replaceFileSync(fileSystem, join(directory, STORE_FILE), bytes);
 }

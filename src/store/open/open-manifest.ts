@@ -5,7 +5,7 @@ import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed
 import type { WritingLedger } from '../../coordinator/writing-ledger.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { sameDirectoryCheck } from '../directory/same-directory.ts';
+import { holdDirectory } from '../directory/same-directory.ts';
 import { rationed } from '../space/rationed-manifest.ts';
 import type { StoreDirectory } from './open-directory.ts';
 
@@ -17,10 +17,11 @@ export interface OpenedManifest extends TimedCoordinator<EmbeddedCoordinator & C
 }
 
 export async function openManifest(
-  { fileSystem, clock, random, identify }: StoreEnvironment,
+  environment: StoreEnvironment,
   settings: Settings,
   { paths, storeId, reserve, keepsFirstFormat, hasWal }: StoreDirectory,
 ): Promise<OpenedManifest> {
+  const { fileSystem, clock, random } = environment;
   let failed: ((error: Error) => void) | undefined;
   const broken = new Promise<Error>((resolve) => {
     failed = resolve;
@@ -32,7 +33,7 @@ export async function openManifest(
     clock,
     random,
     readOnly: settings.readOnly,
-    checkDirectory: settings.readOnly ? sameDirectoryCheck(identify, paths.root) : undefined,
+    held: settings.readOnly ? holdDirectory(environment, paths.root, storeId) : undefined,
     isDiskless: !hasWal,
     failed,
     keepsFirstFormat,

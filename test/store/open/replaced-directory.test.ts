@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import {
   chmodSync,
   cpSync,
+  linkSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -14,8 +15,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
+import { loadManifest, writeGeneration } from '../../../src/coordinator/manifest/manifest.ts';
 import { restore, type Store } from '../../../src/index.ts';
 import { serve } from '../../../src/server.ts';
+import { systemEnvironment } from '../../../src/store/config/environment.ts';
+import { readIdentity } from '../../../src/store/directory/identity.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
 import { coded, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
@@ -54,6 +59,10 @@ const CHANGES: Readonly<Record<string, (dir: string) => unknown>> = {
     cpSync(`${dir}.older`, dir, TREE);
   },
   'overwritten with an older copy': (dir) => overwrite(`${dir}.older`, dir),
+  'overwritten with another store': (dir) => {
+    for (const name of ['STORE', 'manifest/CURRENT'])
+      writeFileSync(join(dir, name), readFileSync(join(`${dir}.other`, name)));
+  },
   'given an older manifest': (dir) => {
     rmSync(join(dir, 'manifest'), TREE);
     cpSync(join(`${dir}.older`, 'manifest'), join(dir, 'manifest'), TREE);
@@ -131,4 +140,60 @@ test('reads fail while the directory is away, and go on once it is back, even wi
   await append(await folder.open(), 'second');
   await until('the return', async () => reader.failure === undefined);
   assert.deepEqual(await texts(seen.read({ follow: true, limit: 2 })), ['first', 'second']);
+});
+
+/** As a writer that is killed before it removes the old files. */
+async function writeSnapshot(dir: string): Promise<void> {
+  const fileSystem = new NodeFileSystem();
+  const place = { fileSystem, directory: join(dir, 'manifest'), storeId: readIdentity(fileSystem, dir)! };
+  const { state, fileNumber, logHandle } = await loadManifest(place, 'read');
+  await logHandle.close();
+  await (await writeGeneration(place, fileNumber + 1, state)).log.close();
+}
+
+test('a reader follows a later snapshot of its writer, but not one that is copied over the files', async (t) => {
+  const folder = new StoreFolder(t);
+  await (await append(await folder.open(), 'first')).close();
+  const current = folder.path('manifest/CURRENT');
+  if (systemEnvironment.identify?.(current)['birth'] === undefined) {
+    t.skip('the file system has no birth times');
+    return;
+  }
+  const reader = await folder.open({ readOnly: true });
+  linkSync(current, `${folder.dir}.link`);
+  chmodSync(current, 0o600);
+  await writeSnapshot(folder.dir);
+  await assert.rejects(reader.stream('missing'), coded('ERR_MILLRACE_STREAM_NOT_FOUND'));
+  await (await append(await folder.open(), 'second')).close();
+  assert.deepEqual(await texts((await reader.stream('a')).read({ follow: true, limit: 2 })), ['first', 'second']);
+  cpSync(folder.dir, `${folder.dir}.fork`, TREE);
+  await writeSnapshot(`${folder.dir}.fork`);
+  overwrite(`${folder.dir}.fork`, folder.dir);
+  await until('the failure', async () => reader.failure?.details.reason === 'replaced');
+});
+
+test('a reader works on a mount that renumbers the files that nobody holds open', async (t) => {
+  const fileSystem = new NodeFileSystem();
+  const openFile = fileSystem.openSync.bind(fileSystem);
+  let [holders, inode] = [0, 0];
+  fileSystem.openSync = (path, mode) => {
+    const file = openFile(path, mode);
+    if (!path.endsWith('STORE')) return file;
+    const close = file.closeSync.bind(file);
+    holders += 1;
+    file.closeSync = () => {
+      holders -= 1;
+      close();
+    };
+    return file;
+  };
+  const identify = () => ({ inode: String(holders > 0 ? inode : ++inode) });
+  const folder = new StoreFolder(t, { ...systemEnvironment, fileSystem, identify });
+  await (await append(await folder.open(), 'first')).close();
+  const reader = await folder.open({ readOnly: true });
+  assert.deepEqual(await texts((await reader.stream('a')).read()), ['first']);
+  await reader.close();
+  writeFileSync(folder.path('manifest/CURRENT'), '');
+  await assert.rejects(folder.open({ readOnly: true }), coded('ERR_MILLRACE_MANIFEST_CORRUPT'));
+  assert.equal(holders, 0);
 });
