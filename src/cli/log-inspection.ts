@@ -10,9 +10,11 @@ import { systemRandom } from '../base/random.ts';
 import { atOnce } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
-import { openEmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { isIndexName } from '../record/feed-definition.ts';
+import { FRAME_KIND } from '../record/frame-format.ts';
+import type { FrameHeader } from '../record/frame-reader.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -20,7 +22,9 @@ import { hasLog, readIdentity } from '../store/directory/identity.ts';
 import { lanesOf } from '../store/recovery/lane-recovery.ts';
 import { type StorePaths, storePaths } from '../store/directory/paths.ts';
 import type { VerifyProblem } from '../store/maintenance/verify.ts';
+import { hasStaleMark } from '../wal/clean-mark.ts';
 import { type Damage, fillingsOf, type LogWalk, walkLog } from '../wal/log-walk.ts';
+import type { FoundBlock } from '../wal/scan.ts';
 import { existingGeometry, slotFileName } from '../wal/slot-files.ts';
 import { mayHoldUnflushed, readSlot, type SlotContents } from './log-slot.ts';
 
@@ -113,7 +117,7 @@ async function lookOnce(view: LogView): Promise<Look> {
   }
 }
 
-async function lookWith(view: LogView, coordinator: Coordinator): Promise<Look> {
+async function lookWith(view: LogView, coordinator: EmbeddedCoordinator): Promise<Look> {
   const { fileSystem, paths, storeId, depth, lane } = view;
   const none: Look = { geometry: undefined, unflushed: new Map(), blocks: 0, files: [], damages: [] };
   // Before the slots: what is flushed while they are read must not look lost.
@@ -124,10 +128,12 @@ async function lookWith(view: LogView, coordinator: Coordinator): Promise<Look> 
     const problem = `no slot file of lane ${lane} can be read`;
     return depth === 'unflushed' ? none : { ...none, files: [{ where: paths.wal, problem }] };
   }
+  const isStale = depth === 'everything' && hasStaleMark({ fileSystem, directory: paths.wal, storeId, lane }, flushed);
+  const frames = isStale ? new Map<FoundBlock, FrameHeader[]>() : undefined;
   const slots: SlotContents[] = [];
   for (let slotIndex = 0; slotIndex < geometry.slots; slotIndex += 1) {
     const path = join(paths.wal, slotFileName(lane, slotIndex));
-    const place = { lane, slotIndex, geometry, storeId, flushedFilling: flushed.slotSequence };
+    const place = { lane, slotIndex, geometry, storeId, flushedFilling: flushed.slotSequence, frames };
     const matters = depth === 'everything' || mayHoldUnflushed(fileSystem, path, flushed.slotSequence);
     slots.push(matters ? await readSlot(fileSystem, path, place) : NOTHING_READ);
   }
@@ -137,6 +143,10 @@ async function lookWith(view: LogView, coordinator: Coordinator): Promise<Look> 
   );
   const walk = atOnce(walkLog(fillings, flushed.blockSequence + 1));
   const files = slots.flatMap(({ problem }) => (problem === undefined ? [] : [problem]));
+  if (frames !== undefined && walk.damages.length === 0) {
+    const logged = walk.blocks.flatMap((block) => frames.get(block) ?? []);
+    files.push(...(await firstGap(logged, coordinator)));
+  }
   return {
     geometry,
     unflushed: await recordsByName(walk, slots, coordinator),
@@ -144,6 +154,21 @@ async function lookWith(view: LogView, coordinator: Coordinator): Promise<Look> 
     files,
     damages: walk.damages,
   };
+}
+
+/** Behind a stale shutdown marker, intact blocks may be those of two runs. */
+async function firstGap(frames: readonly FrameHeader[], coordinator: EmbeddedCoordinator): Promise<VerifyProblem[]> {
+  const stored = await coordinator.streamEnds();
+  const due = new Map<number, number>();
+  for (const { streamId, firstOffset, offsetSpan, kind } of frames) {
+    const expected = due.get(streamId) ?? stored(streamId)?.nextOffset;
+    if (expected === undefined) continue;
+    if (kind === FRAME_KIND.truncation ? firstOffset > expected : firstOffset !== expected) {
+      return [{ where: 'wal', problem: `stream ${streamId} continues at offset ${firstOffset}, expected ${expected}` }];
+    }
+    due.set(streamId, firstOffset + offsetSpan);
+  }
+  return [];
 }
 
 /** Records of deleted streams have no name, and will have no segment. */

@@ -5,6 +5,7 @@ import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { readFileAtSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MIB } from '../limits/limits.ts';
+import type { FrameHeader } from '../record/frame-reader.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, BLOCK_VERSION_MAX, readBlockHeader } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry } from '../ring/geometry.ts';
 import type { VerifyProblem } from '../store/maintenance/verify.ts';
@@ -23,6 +24,8 @@ export interface SlotPlace {
   readonly storeId: Uint8Array;
   /** Blocks of this filling and of older ones are not looked at, as in recovery. */
   readonly flushedFilling: number;
+  /** Receives the frames of each block. */
+  readonly frames?: Map<FoundBlock, FrameHeader[]> | undefined;
 }
 
 export interface SlotContents {
@@ -60,7 +63,7 @@ export async function readSlot(fileSystem: FileSystem, path: string, place: Slot
     const problem = { where: `wal/${basename(path)}`, problem: `${PROBLEMS[what]} (${row.label})` };
     return { blocks: [], records: new Map(), problem };
   }
-  const records = new Map(blocks.map((block) => [block, recordsOf(image, block)]));
+  const records = new Map(blocks.map((block) => [block, recordsOf(image, block, place)]));
   return { blocks, records, problem: undefined };
 }
 
@@ -108,9 +111,12 @@ function factsOf(image: Uint8Array | undefined, present: boolean, place: SlotPla
 }
 
 /** The block's checksum holds, so its frames are what was written. */
-function recordsOf(image: Uint8Array, block: FoundBlock): Map<number, number> {
+function recordsOf(image: Uint8Array, block: FoundBlock, { frames }: SlotPlace): Map<number, number> {
   const totals = new Map<number, number>();
-  walkBlock(image, block, ({ streamId, recordCount }) => {
+  frames?.set(block, []);
+  walkBlock(image, block, (header) => {
+    const { streamId, recordCount } = header;
+    frames?.get(block)?.push({ ...header });
     totals.set(streamId, (totals.get(streamId) ?? 0) + recordCount);
   });
   return totals;

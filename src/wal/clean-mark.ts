@@ -31,6 +31,12 @@ export const CLEAN_BYTES = 64;
 const CHECKED_BYTES = 56;
 const START = 24;
 const FLUSHED = 40;
+const SEARCH_BYTES: number = 64 * PAGE_BYTES;
+
+export interface MarkPlace extends LanePlace {
+  /** Check the mark against every page of every slot file. */
+  readonly salvage?: boolean;
+}
 
 export interface CleanMark {
   readonly start: LaneStart;
@@ -63,33 +69,66 @@ export function writeCleanMark({ fileSystem, directory, storeId, lane }: LanePla
  * The mark; `undefined` when there is none that holds. A mark that is damaged or of another time only costs the reading
  * that it would have saved.
  */
-export function readCleanMark(place: LanePlace, flushed: LaneStart): CleanMark | undefined {
+export function readCleanMark(place: MarkPlace, flushed: LaneStart): CleanMark | undefined {
   const mark = matchingMark(place, flushed);
   return mark === undefined || isWritten(place, mark.start) ? undefined : mark;
 }
 
 /** Whether the log was written although its mark is still there. */
-export function hasStaleMark(place: LanePlace, flushed: LaneStart): boolean {
+export function hasStaleMark(place: MarkPlace, flushed: LaneStart): boolean {
   const mark = matchingMark(place, flushed);
   return mark !== undefined && isWritten(place, mark.start);
 }
 
-/** A lane acknowledges nothing before the first block of the filling `start` is durable. */
-function isWritten(place: LanePlace, start: LaneStart): boolean {
+/** If a mark holds, a check that it still does, which reads only the header that the next write would start with. */
+export function watchCleanMark(place: LanePlace, flushed: LaneStart): (() => boolean) | undefined {
   const { fileSystem, directory, lane } = place;
+  const start = readCleanMark(place, flushed)?.start;
+  if (start === undefined) return undefined;
+  const [path] = filesToSearch(place, start);
+  return () => {
+    if (path === undefined || fileSystem.statSync(join(directory, cleanMarkName(lane))) === undefined) return false;
+    const page = new Uint8Array(PAGE_BYTES);
+    readFileAtSync(fileSystem, path, page, FIRST_BLOCK_POSITION);
+    return !(claimedFilling(page, FIRST_BLOCK_POSITION, place, 0) >= start.slotSequence);
+  };
+}
+
+/** A lane acknowledges nothing before the first block of the filling `start` is durable. */
+function isWritten(place: MarkPlace, start: LaneStart): boolean {
+  return filesToSearch(place, start).some((path) => hasHeaderFrom(place, path, start));
+}
+
+function filesToSearch({ fileSystem, directory, lane, salvage }: MarkPlace, start: LaneStart): string[] {
   const geometry = existingGeometry(fileSystem, directory, lane);
-  if (geometry === undefined) return false;
-  const path = join(directory, slotFileName(lane, slotIndexOf(geometry, start.slotSequence)));
-  if (fileSystem.statSync(path)?.kind !== 'file') return false;
-  const head = new Uint8Array(FIRST_BLOCK_POSITION + PAGE_BYTES);
-  try {
-    readFileAtSync(fileSystem, path, head);
-  } catch (error) {
-    // The scan reports it, or salvages the rest.
-    if (isSystemError(error, 'EIO', 'EACCES')) return true;
-    throw error;
+  if (geometry === undefined) return [];
+  return Array.from({ length: salvage === true ? geometry.slots : 1 }, (_, index) =>
+    join(directory, slotFileName(lane, slotIndexOf(geometry, start.slotSequence + index))),
+  ).filter((path) => fileSystem.statSync(path)?.kind === 'file');
+}
+
+/** The first header may be corrupt, so the search goes on to an older header, or to a read that ends in zeros. */
+function hasHeaderFrom(place: MarkPlace, path: string, start: LaneStart): boolean {
+  const { fileSystem, salvage = false } = place;
+  for (let from = FIRST_BLOCK_POSITION; ;) {
+    const isFirst = from === FIRST_BLOCK_POSITION;
+    const bytes = new Uint8Array(isFirst ? PAGE_BYTES : SEARCH_BYTES);
+    try {
+      if (readFileAtSync(fileSystem, path, bytes, from) === 0) return false;
+    } catch (error) {
+      // The scan reports it, or salvages the rest. A bad sector further on must not keep a clean log from opening.
+      if (isSystemError(error, 'EIO', 'EACCES')) return isFirst || salvage;
+      throw error;
+    }
+    let isOver = bytes.subarray(-PAGE_BYTES).every((byte) => byte === 0);
+    for (let at = 0; at < bytes.length; at += PAGE_BYTES) {
+      const filling = claimedFilling(bytes, from + at, place, at);
+      if (filling >= start.slotSequence) return true;
+      isOver ||= !Number.isNaN(filling);
+    }
+    if (isOver && !isFirst && !salvage) return false;
+    from += bytes.length;
   }
-  return claimedFilling(head, FIRST_BLOCK_POSITION, place) >= start.slotSequence;
 }
 
 function matchingMark(place: LanePlace, flushed: LaneStart): CleanMark | undefined {
@@ -115,7 +154,7 @@ function matchingMark(place: LanePlace, flushed: LaneStart): CleanMark | undefin
 }
 
 /** Takes the mark away, durably, and returns it as `readCleanMark` does. */
-export function takeCleanMark(place: LanePlace, flushed: LaneStart): CleanMark | undefined {
+export function takeCleanMark(place: MarkPlace, flushed: LaneStart): CleanMark | undefined {
   const { fileSystem, directory, lane } = place;
   const path = join(directory, cleanMarkName(lane));
   if (fileSystem.statSync(path) === undefined) return undefined;

@@ -111,11 +111,19 @@ export function checkingWork(block: FoundBlock): number {
   return 4 + (block.stored ?? block).payloadBytes / 2048;
 }
 
-/** The filling that a header without a valid checksum names; `NaN` when there is no header of this lane. */
-export function claimedFilling(bytes: Uint8Array, position: number, { lane, storeId }: ScanIdentity): number {
+/**
+ * The filling that a header without a valid checksum names; `NaN` when there is no header of this lane. `at`: where
+ * `position` of the file lies in `bytes`.
+ */
+export function claimedFilling(
+  bytes: Uint8Array,
+  position: number,
+  { lane, storeId }: ScanIdentity,
+  at: number = position,
+): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (view.getUint32(position + 8, true) !== BLOCK_MAGIC) return NaN;
-  const header = readBlockHeader(view, position);
+  if (view.getUint32(at + 8, true) !== BLOCK_MAGIC) return NaN;
+  const header = readBlockHeader(view, at);
   const ours = header.lane === lane && header.position === position && bytesEqual(header.storeId, storeId);
   return ours ? header.slotSequence : NaN;
 }

@@ -2,51 +2,118 @@
  * Repairs a log behind a stale shutdown marker. Releases up to 0.4.0 believed such a marker at each opening, and wrote
  * over the beginning of the log. The rest of an earlier, longer run then follows the last run, and looks like damage.
  */
-import { join } from 'node:path';
-import { PAGE_BYTES } from '../base/bytes.ts';
+import { dirname, join } from 'node:path';
+import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
-import { writeWholeSync } from '../base/whole-file.ts';
+import { replaceFileSync, writeWholeSync } from '../base/whole-file.ts';
+import { xxh64 } from '../codec/checksum.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 import { writeFailure } from '../errors/write-failure.ts';
-import { slotIndexOf } from '../ring/geometry.ts';
+import { readFrameHeader } from '../record/frame-reader.ts';
+import { BLOCK_HEADER_BYTES, blockBytes } from '../ring/block-format.ts';
+import { slotBase, slotIndexOf } from '../ring/geometry.ts';
 import { fillingsOf, walkLog } from './log-walk.ts';
 import { type LoadedSlot, loadSlots, recoverSlots, type RecoveryInput } from './recovery.ts';
-import type { FoundBlock } from './scan.ts';
+import { claimedFilling, type FoundBlock } from './scan.ts';
 import { slotFileName } from './slot-files.ts';
 
-/** Ends the log where it no longer continues. The marker must stay until this is done. Leaves the ring unusable. */
+/** Ends the log where an earlier run follows. The marker must stay until this is done. Leaves the ring unusable. */
 export async function dropStrayBlocks(input: RecoveryInput): Promise<void> {
-  const [first, ...others] = await inSlices(strayBlocks(input, await loadSlots(input)));
-  if (first === undefined) return;
-  invalidate(input, others);
-  // Last, because it may be what shows that the marker is stale.
-  invalidate(input, [first]);
+  const strays = await inSlices(strayBlocks(input, await loadSlots(input)));
+  if (strays.length === 0) return;
+  // The search has changed the ring.
+  await loadSlots(input);
+  const copies = [...new Set(strays.map(({ slotSequence }) => slotSequence))].map((filling) => copy(input, filling));
+  invalidate(input, strays.slice(1));
+  // Last, because it may be what shows that there are two runs.
+  invalidate(input, strays.slice(0, 1));
   warn(
     'ERR_MILLRACE_WAL_GAP',
     `${input.directory}: an earlier version of millrace skipped a part of the WAL and wrote other records in its ` +
-      `place: the remaining ${others.length + 1} blocks of that part do not continue their streams, and were dropped`,
+      `place: the remaining ${strays.length} blocks of that part do not continue their streams, and were moved to ` +
+      copies.join(' and '),
   );
 }
 
+/** Damage without a sign of a second run is corruption, and is left to recovery. */
 function* strayBlocks(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<FoundBlock[]> {
   const { flushed } = input;
-  const found = slots.map(({ blocks }) => blocks);
-  const { blocks, damages } = yield* walkLog(fillingsOf(found, flushed.slotSequence), flushed.blockSequence + 1);
-  const before = (end: number): Set<FoundBlock> => new Set(blocks.filter(({ blockSequence }) => blockSequence < end));
-  let kept = before(damages[0]?.blockSequence ?? Infinity);
-  // Every run starts with the block that is due. Without it, the damage has another cause, which recovery reports.
-  if (kept.size === 0) return [];
+  const bySlot = slots.map(({ blocks }) => blocks);
+  const found = bySlot.flat();
+  const { blocks } = yield* walkLog(fillingsOf(bySlot, flushed.slotSequence), flushed.blockSequence + 1);
+  const breaks = blocks.flatMap((last, index) => {
+    const next = blocks[index + 1];
+    return next?.blockSequence === last.blockSequence + 1
+      ? []
+      : [{ last, next, isBroken: hasHeaderAfter(input, last) }];
+  });
+  const gap = yield* firstGap(input, slots);
+  const seam = breaks.find(
+    ({ last, next, isBroken }) =>
+      isMisnumberedAfter(last, found) || (!isBroken && next !== undefined && timeOf(input, next) < timeOf(input, last)),
+  );
+  const end = Math.min(gap, (seam?.last.blockSequence ?? Infinity) + 1);
+  const kept = new Set(blocks.filter(({ blockSequence }) => blockSequence < end));
+  // Every run starts by continuing the manifest, so a gap in the first block has another cause.
+  if (end === Infinity || kept.size === 0) return [];
+  return found.filter((block) => !kept.has(block)).sort((left, right) => left.slotSequence - right.slotSequence);
+}
+
+/** The first block whose offsets no corruption explains. Expands blocks in the ring, and overwrites damage there. */
+function* firstGap(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<number> {
   try {
-    const intact = slots.map((slot) => ({ ...slot, blocks: slot.blocks.filter((block) => kept.has(block)) }));
-    yield* recoverSlots(input, intact);
-    if (damages.length === 0) return [];
+    yield* recoverSlots({ ...input, salvage: true }, slots);
+    return Infinity;
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_WAL_GAP')) throw error;
-    kept = before(Number(error.details['blockSequence']));
+    return Number(error.details['blockSequence']);
   }
-  const strays = found.flat().filter((block) => !kept.has(block));
-  return strays.sort((left, right) => left.slotSequence - right.slotSequence);
+}
+
+/** Within one run, a block that is missing takes up both a sequence and room. */
+function isMisnumberedAfter(last: FoundBlock, found: readonly FoundBlock[]): boolean {
+  const next = found.find(
+    ({ slotSequence, position }) => slotSequence === last.slotSequence && position >= endOf(last),
+  );
+  if (next === undefined) return false;
+  const missing = next.blockSequence - last.blockSequence - 1;
+  return missing < 1 || missing * PAGE_BYTES > next.position - endOf(last);
+}
+
+function hasHeaderAfter(input: RecoveryInput, last: FoundBlock): boolean {
+  const image = imageOf(input, last.slotSequence);
+  return endOf(last) < image.length && claimedFilling(image, endOf(last), input) === last.slotSequence;
+}
+
+/** `NaN` if the block's first frame has no time. */
+function timeOf(input: RecoveryInput, { slotSequence, position }: FoundBlock): number {
+  return readFrameHeader(viewOf(imageOf(input, slotSequence)), position + BLOCK_HEADER_BYTES).timestamp || NaN;
+}
+
+function endOf({ position, payloadBytes }: FoundBlock): number {
+  return position + blockBytes(payloadBytes);
+}
+
+function imageOf({ ring, geometry }: RecoveryInput, filling: number): Uint8Array {
+  return new Uint8Array(ring, slotBase(geometry, filling), geometry.slotBytes);
+}
+
+/**
+ * Copies a slot file out of the WAL's folder, which a change of geometry removes. The name depends on the content, so
+ * that a repair that was interrupted does not replace its first copy.
+ */
+function copy(input: RecoveryInput, filling: number): string {
+  const { fileSystem, directory, lane, geometry } = input;
+  const name = slotFileName(lane, slotIndexOf(geometry, filling));
+  const bytes = imageOf(input, filling).subarray(0, fileSystem.statSync(join(directory, name))?.size);
+  const path = join(dirname(directory), `${name}.${xxh64(bytes).toString(16)}.stray`);
+  try {
+    replaceFileSync(fileSystem, path, bytes);
+  } catch (error) {
+    throw writeFailure(path, error);
+  }
+  return path;
 }
 
 function invalidate({ fileSystem, directory, lane, geometry }: RecoveryInput, blocks: readonly FoundBlock[]): void {

@@ -4,9 +4,12 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
+import { NodeFileSystem } from '../../src/base/node-file-system.ts';
+import { inspectLog } from '../../src/cli/log-inspection.ts';
 import { restore, type Store } from '../../src/index.ts';
 import { cleanMarkName } from '../../src/wal/clean-mark.ts';
 import { slotFileName } from '../../src/wal/slot-files.ts';
+import { openReader } from '../support/stepped-reader.ts';
 import { numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const wal = { ...SMALL_WAL, flushInterval: 3_600_000 };
@@ -19,15 +22,15 @@ async function read(store: Store, name: string): Promise<unknown[]> {
 }
 
 /** A closed store, and a way to get what a kill leaves of a run on a copy of it, if the marker stays. */
-async function closedStore(t: TestContext) {
+async function closedStore(t: TestContext, slotBytes: number = SMALL_WAL.slotBytes) {
   const folder = new StoreFolder(t);
-  const first = await folder.open();
+  const first = await folder.open({ wal: { ...wal, slotBytes } });
   for (const name of ['a', 'b']) await (await first.stream(name)).append('old');
   await first.close();
   const killedRun = async (name: string, values: readonly string[]): Promise<string> => {
     const copy = new StoreFolder(t);
     cpSync(folder.dir, copy.dir, { recursive: true });
-    const stream = await (await copy.open({ wal })).stream(name);
+    const stream = await (await copy.open({ wal: { ...wal, slotBytes } })).stream(name);
     for (const value of values) await stream.append(value);
     const dir = copy.kill();
     cpSync(folder.path(MARK), join(dir, MARK));
@@ -49,29 +52,92 @@ test('a reader, a backup and a writer find the records behind a stale marker', a
   }
 });
 
-for (const [kind, last] of [
-  ['offsets', ['x', 'y']],
-  ['blocks', ['x'.repeat(PAGE_BYTES)]],
+const TWO_PAGES = 'x'.repeat(PAGE_BYTES);
+
+for (const [kind, first, last] of [
+  ['offsets', numbered(6), ['x', 'y']],
+  ['blocks', numbered(6), [TWO_PAGES]],
+  ['times', ['x', TWO_PAGES, ...numbered(4)], [TWO_PAGES]],
+  ['sequences', [TWO_PAGES, ...numbered(4)], ['x', 'y']],
 ] as const) {
   test(`a run that overwrote the start of a longer one is recovered, although their ${kind} do not join`, async (t) => {
     const { folder, killedRun } = await closedStore(t);
-    const [earlier, dir] = [await killedRun('a', numbered(6)), await killedRun('b', last)];
+    const [earlier, dir] = [await killedRun('a', first), await killedRun('b', last)];
     const mixed = readFileSync(join(earlier, SLOT));
     readFileSync(join(dir, SLOT)).copy(mixed, 0, 0, 3 * PAGE_BYTES);
     writeFileSync(join(dir, SLOT), mixed);
+    assert.equal((await inspectLog(dir, 'everything')).problems.length, 1);
     const warnings = t.mock.method(process, 'emitWarning', () => undefined);
     const store = await folder.open({ dir });
     assert.deepEqual([await read(store, 'a'), await read(store, 'b')], [['old'], ['old', ...last]]);
-    assert.match(String(warnings.mock.calls[0]?.arguments[0]), /remaining 4 blocks/);
     await store.close();
+    const [, copy] = /remaining 4 blocks.* moved to (.*)/.exec(String(warnings.mock.calls[0]?.arguments[0]))!;
+    assert.ok(readFileSync(copy!).equals(mixed));
   });
 }
 
-test('a corrupt first block behind a stale marker is reported, and the log stays as it is', async (t) => {
+for (const block of [0, 2]) {
+  for (const [kind, byte, from, to] of [
+    ['a wrong payload', 0xff, 100, 101],
+    ['a zeroed header', 0, 0, 512],
+    ['garbage', 0xa5, 0, PAGE_BYTES],
+  ] as const) {
+    test(`${kind} in block ${block} is reported and salvaged as without a marker`, async (t) => {
+      const { folder, killedRun } = await closedStore(t);
+      const dir = await killedRun('a', numbered(6));
+      assert.deepEqual((await inspectLog(dir, 'everything')).problems, []);
+      const at = (block + 1) * PAGE_BYTES;
+      const damaged = readFileSync(join(dir, SLOT)).fill(byte, at + from, at + to);
+      writeFileSync(join(dir, SLOT), damaged);
+      await assert.rejects(folder.open({ dir }), { code: 'ERR_MILLRACE_WAL_CORRUPT' });
+      assert.ok(readFileSync(join(dir, SLOT)).equals(damaged));
+      cpSync(folder.path(MARK), join(dir, MARK));
+      const store = await folder.open({ dir, salvage: true });
+      assert.deepEqual(await read(store, 'a'), ['old', ...numbered(6).toSpliced(block, 1)]);
+      await store.close();
+    });
+  }
+}
+
+test('a salvage finds records behind a stale marker and any number of zeros', async (t) => {
+  const { folder, killedRun } = await closedStore(t, 256 * PAGE_BYTES);
+  const dir = await killedRun('a', numbered(72));
+  writeFileSync(join(dir, SLOT), readFileSync(join(dir, SLOT)).fill(0, PAGE_BYTES, 71 * PAGE_BYTES));
+  const store = await folder.open({ dir, salvage: true });
+  assert.deepEqual(await read(store, 'a'), ['old', ...numbered(72).slice(70)]);
+  await store.close();
+});
+
+test('a gap in the first block behind a stale marker is reported, and the log stays as it is', async (t) => {
+  const folder = new StoreFolder(t);
+  const empty = await folder.open();
+  await empty.stream('a');
+  await empty.close();
+  const dir = join(folder.parent, 'fork');
+  cpSync(folder.dir, dir, { recursive: true });
+  for (const [index, path] of [dir, folder.dir].entries()) {
+    const store = await folder.open({ dir: path });
+    await (await store.stream('a')).appendMany(numbered(index + 1));
+    await store.close();
+  }
+  await (await (await folder.open({ wal })).stream('a')).append('later');
+  const log = readFileSync(folder.path(SLOT));
+  writeFileSync(join(dir, SLOT), log);
+  await assert.rejects(folder.open({ dir }), { code: 'ERR_MILLRACE_WAL_GAP' });
+  assert.ok(readFileSync(join(dir, SLOT)).equals(log));
+});
+
+test('an idle reader checks a marker with one read, and notices when it turns stale', async (t) => {
   const { folder, killedRun } = await closedStore(t);
-  const dir = await killedRun('a', numbered(3));
-  const damaged = readFileSync(join(dir, SLOT)).fill(0, PAGE_BYTES, PAGE_BYTES + 8);
-  writeFileSync(join(dir, SLOT), damaged);
-  await assert.rejects(folder.open({ dir }), { code: 'ERR_MILLRACE_WAL_CORRUPT' });
-  assert.ok(readFileSync(join(dir, SLOT)).equals(damaged));
+  const dir = await killedRun('a', ['new']);
+  const fileSystem = new NodeFileSystem();
+  const { store, poll } = await openReader(fileSystem, folder.dir);
+  const [opens, lists] = [t.mock.method(fileSystem, 'openSync'), t.mock.method(fileSystem, 'listSync')];
+  await poll();
+  // One read and both listings are for the folder as a whole.
+  assert.deepEqual([opens.mock.callCount(), lists.mock.callCount()], [2, 2]);
+  writeFileSync(folder.path(SLOT), readFileSync(join(dir, SLOT)));
+  await poll();
+  assert.deepEqual(await read(store, 'a'), ['old', 'new']);
+  await store.close();
 });

@@ -86,9 +86,9 @@ export async function recoverLog(
   const stored = await coordinator.streamEnds();
   const flushed = (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
   const input = { ...place, geometry, flushed, stored, salvage: settings.salvage };
-  if (hasStaleMark(place, flushed))
+  if (hasStaleMark(input, flushed))
     await dropStrayBlocks({ ...input, ring: environment.allocateRing(geometry, false) });
-  const clean = takeCleanMark(place, flushed)?.start ?? (isNew ? NEW_LOG : undefined);
+  const clean = takeCleanMark(input, flushed)?.start ?? (isNew ? NEW_LOG : undefined);
   const { lastWrite, ...recovered } = await recoverLane({ ...input, ring, clean });
   const failure = lastWrite && (await repeatWrite(place, lastWrite));
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);

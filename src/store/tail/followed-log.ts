@@ -8,7 +8,7 @@ import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { LaneStart } from '../../ring/producer.ts';
-import { readCleanMark } from '../../wal/clean-mark.ts';
+import { watchCleanMark } from '../../wal/clean-mark.ts';
 import { LaneFollower } from '../../wal/lane-follower.ts';
 import { existingGeometry, type LanePlace } from '../../wal/slot-files.ts';
 import { sameGeometry } from '../config/geometry.ts';
@@ -25,6 +25,8 @@ export class FollowedLog implements LogFollower {
   readonly #lanes = new Map<number, FollowedLane>();
   /** By lane, what the folder looked like when the lane's files were opened. */
   readonly #stamps = new Map<number, string>();
+  /** By lane, the check of its shutdown marker, and the folder and flush that it was made for. */
+  readonly #marks = new Map<number, { readonly key: string; readonly holds: (() => boolean) | undefined }>();
   /** What stopped each lane in this pass, and in the one before. */
   #stops = new Map<number, string>();
   #earlierStops = new Map<number, string>();
@@ -107,12 +109,21 @@ export class FollowedLog implements LogFollower {
       }
     }
     if (lane === undefined) {
-      if (readCleanMark(place, flushed) !== undefined) return undefined;
+      if (this.#isClean(place, flushed, stamp)) return undefined;
       lane = new FollowedLane(new LaneFollower(place, flushed), this.streams.followers);
       this.#lanes.set(number, lane);
     }
     this.#stamps.set(number, stamp);
     return lane;
+  }
+
+  #isClean(place: LanePlace, flushed: LaneStart, stamp: string): boolean {
+    const key = `${stamp} ${flushed.slotSequence}`;
+    const known = this.#marks.get(place.lane);
+    if (known?.key === key && known.holds?.() === true) return true;
+    const holds = watchCleanMark(place, flushed);
+    this.#marks.set(place.lane, { key, holds });
+    return holds !== undefined;
   }
 
   async #attempt(lane: number, work: () => Promise<void>): Promise<void> {
