@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { bytesEqual } from '../../base/bytes.ts';
 import { agree, type Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { systemPlatform } from '../../base/platform.ts';
+import { readFileAtSync } from '../../base/whole-file.ts';
 import { replacedError } from '../../coordinator/manifest/continuity.ts';
 import { readFailure } from '../../coordinator/manifest/failures.ts';
 import type { HeldDirectory } from '../../coordinator/manifest/place.ts';
@@ -17,7 +19,8 @@ export function holdDirectory(
 ): HeldDirectory | undefined {
   if (identify === undefined) return undefined;
   const path = join(directory, STORE_FILE);
-  const file = fileSystem.openSync(path, { access: 'read' });
+  // There, an open file would keep a restore from replacing it.
+  const file = systemPlatform.pinsOpenFiles ? undefined : fileSystem.openSync(path, { access: 'read' });
   const id = new Uint8Array(storeId.length);
   let opened: Facts | undefined;
   const check = (): void => {
@@ -30,11 +33,11 @@ export function holdDirectory(
         throw new MillraceError('ERR_MILLRACE_STORE_NOT_FOUND', message, { details: { directory } });
       }
       // A file that is overwritten keeps its inode, and is empty for a moment.
-      if (file.readSync(id, 0, id.length, STORE_ID_AT) === id.length && !bytesEqual(id, storeId))
-        throw replacedError(directory);
+      const count = file?.readSync(id, 0, id.length, STORE_ID_AT) ?? readFileAtSync(fileSystem, path, id, STORE_ID_AT);
+      if (count === id.length && !bytesEqual(id, storeId)) throw replacedError(directory);
     } catch (error) {
       throw readFailure(directory, error);
     }
   };
-  return { check, identify, close: () => file.closeSync() };
+  return { check, identify, close: () => file?.closeSync() };
 }
