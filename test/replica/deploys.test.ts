@@ -184,7 +184,7 @@ suite('a newcomer', () => {
     const [scene, old] = await withWriter(t);
     const broker = await serveKafka(old, { host: '127.0.0.1', port: 0 });
     atEnd(t, () => broker.close());
-    const consumer = new kafkajs.Kafka({ brokers: [broker.address], logLevel: 0 }).consumer({
+    const consumer = new kafkajs.Kafka({ brokers: [broker.address], logLevel: kafkajs.logLevel.NOTHING }).consumer({
       groupId: 'g',
       maxWaitTimeInMs: 50,
     });
