@@ -253,7 +253,7 @@ export class Replica {
     const [progress, standby] = [this.#progress, this.#standby];
     throwIfAborted(this.#ending.signal);
     if (standby !== undefined && this.#admission?.cause !== undefined) {
-      if (isAwaited || progress.hasUnsentEdits) throw this.#admission.cause;
+      if (isAwaited || progress.hasUnsentEdits) throw this.#admission.cause as Error;
       return false;
     }
     if (progress.hasUnsentEdits || (standby !== undefined && this.gate.isAsked)) return true;
