@@ -50,6 +50,7 @@ function formatWith(value: number, unit: Unit, plain: Formatter, large: Formatte
       return plain(value);
     case 'seconds':
       return `${plain(value)} s`;
+    case 'B':
     case 'ms':
     case 'us':
     case 'ns':

@@ -12,6 +12,8 @@ export interface ChildOptions {
   readonly timeout: number;
   /** Default true. Every thread holds the maps of its code, which adds to the memory of the process. */
   readonly sourceMaps?: boolean;
+  /** Default: that of this process. */
+  readonly env?: NodeJS.ProcessEnv;
   /** Kills it earlier. */
   readonly signal?: AbortSignal;
 }
@@ -23,12 +25,13 @@ export interface ChildOptions {
 export function runChild(
   entry: string,
   job: object,
-  { dies = false, sourceMaps = true, timeout, signal }: ChildOptions,
+  { dies = false, sourceMaps = true, timeout, env, signal }: ChildOptions,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const child = fork(join(HERE, entry), [JSON.stringify(job)], {
       execArgv: [...(sourceMaps ? ['--enable-source-maps'] : []), '--expose-gc'],
       timeout,
+      env,
       killSignal: 'SIGKILL',
       ...(signal === undefined ? {} : { signal }),
     });

@@ -11,6 +11,7 @@ export type Unit =
   | 'ns'
   | 'seconds'
   | 'bytes'
+  | 'B'
   | 'records'
   | 'share';
 

@@ -16,6 +16,7 @@ export const SUITES = {
     'bench/heat-death.',
     'bench/load.',
     'bench/peers/footprint.',
+    'bench/peers/http.',
     'bench/shared.',
     'bench/sim/simulation.',
     'bench/start/start.',

@@ -7,6 +7,7 @@ import { hypercore } from './adapters/hypercore.ts';
 import { lmdb } from './adapters/lmdb.ts';
 import { millrace, millraceIn, millraceMany } from './adapters/millrace.ts';
 import { jetStream } from './adapters/nats.ts';
+import { noStorage } from './adapters/no-storage.ts';
 import { rabbitMq } from './adapters/rabbitmq.ts';
 import { redis } from './adapters/redis.ts';
 import { rocksdbNative } from './adapters/rocksdb-native.ts';
@@ -16,6 +17,7 @@ import type { Peer } from './peer.ts';
 export function allPeers(against: string | undefined): Peer[] {
   return [
     floor,
+    noStorage,
     millrace,
     ...(against === undefined ? [] : [millraceIn(against)]),
     millraceMany,

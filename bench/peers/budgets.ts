@@ -1,5 +1,4 @@
 /** What millrace has to reach beside the best engine that makes the same promise, and beside the reference. */
-import { MIB } from '../../src/limits/limits.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
@@ -52,10 +51,11 @@ const INGEST_RATIOS: Readonly<Record<string, { rate: number; p99?: number }>> = 
 const CPU_TIME = 'CPU time per operation';
 
 const TARGETS: readonly Budget[] = [
-  ...['orders', 'accounts'].flatMap((workload): Budget[] => [
-    { workload, figure: 'rate', bound: 'at least', limit: 2.5 },
+  ...Object.entries({ 'http-inbox-128': 1.5, 'http-accounts-128': 2 }).flatMap(([workload, rate]): Budget[] => [
+    { workload, figure: 'rate', bound: 'at least', limit: rate },
     { workload, figure: CPU_TIME, bound: 'at most', limit: 1 },
-    { workload, figure: 'peak memory', absolute: true, bound: 'at most', limit: 250 * MIB },
+    { workload, figure: 'p99', bound: 'at most', limit: 1 },
+    { workload, figure: 'written per operation', absolute: true, bound: 'at most', limit: 700 },
   ]),
   { workload: 'gateway', figure: 'rate', bound: 'at least', limit: 8 },
   { workload: 'topic', figure: 'rate', bound: 'at least', limit: 3 },
@@ -81,16 +81,18 @@ const TARGETS: readonly Budget[] = [
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
 ];
 
-/** These hold against 0.3.0, and go when a later release becomes the reference. */
+/** These hold against 0.4.0, and go when a later release becomes the reference. */
 const GAINS: readonly Budget[] = [
-  { workload: 'orders', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.6 },
-  { workload: 'accounts', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.6 },
-  { workload: 'trickle', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.35 },
+  { workload: 'http-inbox-128', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.8 },
+  { workload: 'http-accounts-128', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.4 },
 ];
 
 /** The figures that may be at most a tenth worse than the reference's. */
 const WATCHED: readonly Pick<Budget, 'workload' | 'figure' | 'bound'>[] = [
   ...TARGETS,
+  { workload: 'http-orders-128', figure: 'rate', bound: 'at least' },
+  { workload: 'http-orders-128', figure: CPU_TIME, bound: 'at most' },
+  { workload: 'http-orders-128', figure: 'p99', bound: 'at most' },
   { workload: 'gateway', figure: CPU_TIME, bound: 'at most' },
   { workload: 'topic', figure: CPU_TIME, bound: 'at most' },
   { workload: 'short-reads', figure: 'get', bound: 'at most' },

@@ -5,6 +5,7 @@ import { KIB } from '../../src/limits/limits.ts';
 import { allPeers } from './adapters.ts';
 import { type Corpus, poolOf } from './corpora.ts';
 import { diskBytes } from './disk.ts';
+import { measureHttp } from './http/measure.ts';
 import { Producer } from './ingest.ts';
 import { messagePool, type Shape } from './messages.ts';
 import { OpenLoop } from './open-loop.ts';
@@ -53,7 +54,10 @@ await peer.load?.();
 await answer(await stepOf(job.step)(peer, job));
 
 function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
-  if (step === 'orders' || step === 'accounts' || step === 'gateway' || step === 'topic') {
+  if (step === 'inbox' || step === 'accounts' || step === 'orders') {
+    return async (peer, job) => known(await measureHttp(peer, step, job));
+  }
+  if (step === 'gateway' || step === 'topic') {
     return async ({ openService }, job) => measureService(await openService!(job.dir), step, job);
   }
   const steps = {

@@ -8,6 +8,7 @@ import { writeResults } from '../results.ts';
 import { summariseSteal } from '../steal.ts';
 import { allPeers } from './adapters.ts';
 import { CHECKOUT } from './adapters/millrace.ts';
+import { workloadAbsence } from './http/workloads.ts';
 import { chosen, parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
 import { ensurePackages, installedVersion } from './packages.ts';
@@ -18,6 +19,7 @@ import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
 import { ingestSeconds, lengthText, takesPart, workloadsFor } from './workloads.ts';
 
+const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
 
 try {
@@ -36,17 +38,18 @@ function withReference(options: PeerBenchOptions): PeerBenchOptions {
 }
 
 async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Promise<void> {
-  const workloads = workloadsFor(options);
+  const wanted = workloadsFor(options);
+  const workloads = wanted.filter((workload) => workloadAbsence(workload) === undefined);
   const all = allPeers(options.against);
   const named = chosen(all, options.peers);
   const asked = all
     .filter((peer) => named.includes(peer) || peer.name === AGAINST)
     .filter((peer) => workloads.some((workload) => takesPart(peer, workload, options)));
   ensurePackages();
-  const absent = asked.flatMap(({ name, program }): AbsentPeer[] => {
-    const reason = absenceOf(program);
-    return reason === undefined ? [] : [{ name, reason }];
-  });
+  const absent = [
+    ...wanted.map((workload) => ({ name: workload.name, reason: workloadAbsence(workload) })),
+    ...asked.map(({ name, program }) => ({ name, reason: absenceOf(program) })),
+  ].filter((item): item is AbsentPeer => item.reason !== undefined);
   for (const { name, reason } of absent) process.stderr.write(`npm run bench:peers: skipping ${name}: ${reason}\n`);
   const peers = asked.filter(({ name }) => absent.every((peer) => peer.name !== name));
   const started = new Date();
@@ -76,6 +79,7 @@ async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Pro
     };
     process.stdout.write(peerResultsText(results));
     if (options.json !== undefined) writeResults(options.json, results);
+    if ([...rows.values()].flat().some(({ failure }) => failure !== undefined)) process.exitCode = EXIT_FAILED;
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

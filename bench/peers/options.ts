@@ -11,6 +11,8 @@ export interface PeerBenchOptions {
   /** Parts of names of workloads, and of peers; none means all. */
   readonly only: readonly string[];
   readonly peers: readonly string[];
+  /** Parts of names of workloads that are left out. */
+  readonly skip: readonly string[];
   /** Of engines that acknowledge what is on disk; the others have one. */
   readonly rounds: number;
   /** Of engines other than millrace, at most. */
@@ -47,15 +49,17 @@ machine. Rounds are interleaved, and each run has its own process.
   --against <dir>   also run the millrace build in this checkout, and judge regressions against it; without it,
                     --judged builds the last release from git history, and keeps it in the working directory
   --cap <n>         judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many
-                    seconds (default 10)
+                    seconds (default 10), except behind HTTP
   --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
-                    loading data for reads takes up to four times as long; the trickle has no time limit
+                    loading data for reads takes up to four times as long; the trickle has no time limit;
+                    also the length of HTTP runs (default 21, quick 1)
   --minutes <n>     skip rounds that would probably end after this limit (default 25), and repeat none after it;
                     the first round and the open loop always run
   --settle <n>      then spend up to this many minutes on more rounds of millrace and the other build, where the
                     confidence interval of their ratio includes its limit (default none)
   --only <names>    run workloads whose name contains one of these comma-separated names; open-loop also runs
                     the ingest that sets its rate
+  --skip <names>    leave out workloads whose name contains one of these
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
   --ballast <size>  fill up to this much free memory before each run (default 64GB, quick 0)
   --dir <path>      working directory, on a real disk (default .data in the current directory)
@@ -83,6 +87,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
       minutes: { type: 'string' },
       settle: { type: 'string' },
       only: { type: 'string', multiple: true, default: [] },
+      skip: { type: 'string', multiple: true, default: [] },
       peers: { type: 'string', multiple: true, default: [] },
       ballast: { type: 'string' },
       dir: { type: 'string' },
@@ -95,6 +100,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     quick,
     json: values.json,
     only: split(values.only),
+    skip: split(values.skip),
     peers: split(values.peers),
     rounds: values.rounds === undefined ? (quick ? ROUNDS_QUICK : ROUNDS_DEFAULT) : parseCount('rounds', values.rounds),
     peerRounds: values['peer-rounds'] === undefined ? Infinity : parseCount('peer-rounds', values['peer-rounds']),

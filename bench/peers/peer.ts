@@ -34,6 +34,8 @@ export interface Peer {
   readonly openText?: (options: PeerOptions, shape: Shape) => Promise<PeerWriter<Message>>;
   /** Opens a new store for a service. Without it, the engine takes no part in their workloads. */
   readonly openService?: (dir: string) => Promise<ServiceStore>;
+  /** Makes an empty store whose log has its final size, so that a run does not count writes that happen only once. */
+  readonly preallocate?: (dir: string) => Promise<void>;
   /** Only a build of millrace has it. */
   readonly openStore?: (dir: string) => Promise<Store>;
 }

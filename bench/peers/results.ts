@@ -14,7 +14,7 @@ export interface PeerDescription {
   readonly durable: boolean;
 }
 
-/** An engine that could not take part. */
+/** An engine or a workload that could not take part. */
 export interface AbsentPeer {
   readonly name: string;
   /** With the remedy. */

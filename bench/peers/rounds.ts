@@ -1,6 +1,6 @@
 /** Runs the jobs: rounds outside, peers inside, so that what changes on the machine in an hour changes for all. */
 import { rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Ballast } from '../ballast.ts';
 import { figureLabel, peerLabel } from '../format.ts';
 import { makeDirectory } from '../options.ts';
@@ -8,6 +8,7 @@ import { runChild } from '../processes.ts';
 import { quietRound, type Steal } from '../steal.ts';
 import { isOwn, judgeBudgets, JUDGED } from './budgets.ts';
 import type { PeerJob, PeerValues } from './child.ts';
+import { slowSyncs } from './http/slow-syncs.ts';
 import type { PeerBenchOptions } from './options.ts';
 import { paceOf } from './pace.ts';
 import { leastCertain } from './pairs.ts';
@@ -160,12 +161,17 @@ async function runOnce({ workload, peer, rate }: Run, { options, dir, signal }: 
   }
 }
 
-async function valuesOf({ kind }: PeerWorkload, job: Omit<PeerJob, 'step'>, signal: AbortSignal): Promise<PeerValues> {
+async function valuesOf(
+  { kind, syncDelay }: PeerWorkload,
+  job: Omit<PeerJob, 'step'>,
+  signal: AbortSignal,
+): Promise<PeerValues> {
+  const env = syncDelay === undefined ? process.env : slowSyncs(dirname(job.dir), syncDelay);
   const step = async (name: PeerJob['step'], { records = job.records }: PeerValues = {}): Promise<PeerValues> => {
     const dies = name === 'load and die';
     const child = { ...job, records, step: name } satisfies PeerJob;
     const timeout = name === 'trickle' ? TRICKLE_TIMEOUT : TIMEOUT;
-    return (await runChild(ENTRY, child, { timeout, dies, sourceMaps: false, signal })) as PeerValues;
+    return (await runChild(ENTRY, child, { timeout, dies, env, sourceMaps: false, signal })) as PeerValues;
   };
   if (kind !== 'read' && kind !== 'reopen') return step(kind);
   const loaded = await step(kind === 'read' ? 'load' : 'load and die');

@@ -1,9 +1,11 @@
 /** What every peer has to do. */
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { Figure } from '../workload.ts';
+import { noStorage } from './adapters/no-storage.ts';
 import { isOwn } from './budgets.ts';
 import type { PeerJob } from './child.ts';
 import { type Corpus, REAL_RECORD_BYTES } from './corpora.ts';
+import { HTTP_SECONDS, HTTP_WORKLOADS } from './http/workloads.ts';
 import type { Shape } from './messages.ts';
 import { chosen, type PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
@@ -26,6 +28,8 @@ export interface PeerWorkload {
   readonly streams: number;
   /** Each append names the number that it must get in its stream. Default false. */
   readonly conditional?: boolean;
+  /** Milliseconds that each sync takes longer. */
+  readonly syncDelay?: number;
   /** User bytes at most, in a full run. */
   readonly bytes: number;
   readonly figures: readonly Figure[];
@@ -104,8 +108,9 @@ const RIVALS = ['lmdb', 'better-sqlite3'];
 const BESIDE_LOG = ['lmdb', 'async-append-only-log'];
 /** The judged workloads, and the engines that can decide them. `--judged` runs these, millrace and the reference. */
 export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
-  ['orders', RIVALS],
-  ['accounts', RIVALS],
+  ['http-inbox-128', RIVALS],
+  ['http-accounts-128', RIVALS],
+  ['http-orders-128', RIVALS],
   ['gateway', RIVALS],
   ['topic', RIVALS],
   ['trickle', ['better-sqlite3']],
@@ -132,6 +137,7 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
 const WIDE_INGEST = { kind: 'ingest', window: WIDE, streams: 1, bytes: INGEST_BYTES, figures: INGEST_FIGURES } as const;
 
 export const PEER_WORKLOADS: readonly PeerWorkload[] = [
+  ...HTTP_WORKLOADS,
   ...SERVICE_WORKLOADS,
   ...TEXTS.map(({ how, ...text }): PeerWorkload => ({
     ...WIDE_INGEST,
@@ -219,9 +225,9 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
 ];
 
 /** Those asked for, and the one that an open loop among them needs. */
-export function workloadsFor({ judged, only }: PeerBenchOptions): PeerWorkload[] {
+export function workloadsFor({ judged, only, skip }: PeerBenchOptions): PeerWorkload[] {
   const offered = PEER_WORKLOADS.filter(({ name }) => !judged || JUDGED_WORKLOADS.has(name));
-  const asked = chosen(offered, only);
+  const asked = chosen(offered, only).filter(({ name }) => !skip.some((part) => name.includes(part)));
   const paced = asked.some(({ kind }) => kind === 'open loop');
   return offered.filter((workload) => asked.includes(workload) || (paced && workload.name === PACED_BY));
 }
@@ -229,6 +235,8 @@ export function workloadsFor({ judged, only }: PeerBenchOptions): PeerWorkload[]
 /** Whether a peer can do it at all, and is wanted: `--peers` overrides the choice that `--judged` makes. */
 export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): boolean {
   const { name, kind, streams, conditional, shape } = workload;
+  if (peer === noStorage) return HTTP_WORKLOADS.includes(workload) && workload.syncDelay === undefined;
+  if (HTTP_WORKLOADS.includes(workload)) return peer.openService !== undefined;
   if (SERVICE_WORKLOADS.includes(workload) && peer.openService === undefined) return false;
   if (kind === 'short reads' && peer.openStore === undefined) return false;
   if (shape !== undefined && peer.openText === undefined) return false;
@@ -265,6 +273,7 @@ export function jobFor(
 }
 
 function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): number {
+  if (HTTP_WORKLOADS.includes(workload)) return options.seconds ?? (options.quick ? 1 : HTTP_SECONDS);
   if (SERVICE_WORKLOADS.includes(workload))
     return options.seconds ?? (isOwn(peer.name) ? UNLIMITED : options.capSeconds);
   return ingestSeconds(options) * (workload.kind === 'ingest' || workload.kind === 'open loop' ? 1 : LOAD_SHARE);
@@ -301,6 +310,7 @@ export function lengthText(options: PeerBenchOptions): string {
   return (
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Services do a fixed number of operations. ` +
-    `Other engines stop at ${options.capSeconds} s, except in the trickle. Other ingests last ${limit}.`
+    `Other engines stop at ${options.capSeconds} s, except in the trickle. Other ingests last ${limit}. ` +
+    `HTTP runs last ${HTTP_SECONDS} s for every engine.`
   );
 }

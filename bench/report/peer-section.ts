@@ -1,5 +1,6 @@
 /** The part of the report on millrace beside other engines. */
 import { figureLabel, formatSpread, formatTick, formatValue, peerLabel } from '../format.ts';
+import { noStorage } from '../peers/adapters/no-storage.ts';
 import { isOwn } from '../peers/budgets.ts';
 import type { PeerDescription, PeerResults, PeerRow, PeerWorkloadResult } from '../peers/results.ts';
 import { SHORT_READS } from '../peers/services/workloads.ts';
@@ -16,6 +17,8 @@ const CHARTED = new Set([
   'time',
   'disk bytes a user byte',
   'CPU time per operation',
+  'p99',
+  'written per operation',
   ...SHORT_READS,
 ]);
 const OVERVIEW = 'rate';
@@ -27,8 +30,8 @@ export function peerSection({ peers, absent, workloads }: PeerResults): string {
     '<p>All engines use the same records, in-flight limits and machine. Rounds are interleaved, and each run has its',
     'own process. Bars show medians, and thin lines the range over the rounds. Engines marked * acknowledge before',
     'syncing. Because that guarantee is weaker, they run one round and never count as the best engine. The baseline',
-    'copies the records into a file and syncs, with no format, checksum or index. For servers, figures include both',
-    'the client and the server.</p>',
+    'copies the records into a file and syncs, with no format, checksum or index. For brokers, figures include both',
+    'the client and the server. In the HTTP workloads, they leave out the client.</p>',
     guaranteeTable(peers),
     ...absent.map(({ name, reason }) => `<p class="note">Skipped ${escape(name)}: ${escape(reason)}.</p>`),
     overview(workloads, peers),
@@ -41,7 +44,8 @@ function labelOf({ name, durable }: PeerDescription): string {
   return durable ? peerLabel(name) : `${name} *`;
 }
 
-function guaranteeNote({ durable }: PeerDescription): string {
+function guaranteeNote({ name, durable }: PeerDescription): string {
+  if (name === noStorage.name) return 'nowhere';
   return durable ? 'on disk' : 'page cache';
 }
 

@@ -67,9 +67,13 @@ function buildIn(checkout: string, append: Append): Pick<Peer, 'load' | 'open'> 
   return { load: () => load(checkout), open: (options) => openStore(checkout, options, append) };
 }
 
-function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService'> {
+function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService' | 'preallocate'> {
   const open = async (dir: string): Promise<Millrace.Store> => (await load(checkout)).open({ dir });
-  return { openStore: open, openService: async (dir) => millraceService(await open(dir)) };
+  return {
+    openStore: open,
+    openService: async (dir) => millraceService(await open(dir)),
+    preallocate: async (dir) => (await (await load(checkout)).open({ dir, wal: { preallocate: true } })).close(),
+  };
 }
 
 function load(checkout: string): Promise<typeof Millrace> {

@@ -9,10 +9,10 @@ export interface ServiceLoad {
   readonly window: number;
 }
 
-/** Serves one request, or all those of one order. */
-type Handler = () => PromiseLike<unknown>;
+/** Serves one request. */
+export type Handler = () => PromiseLike<unknown>;
 
-export const EVENTS_PER_ORDER = 4;
+const EVENTS_PER_ORDER = 4;
 const CREATIONS_AT_ONCE = 100;
 const STREAMS_VERIFIED = 200;
 const RECORDS_VERIFIED = 50_000;
@@ -58,8 +58,15 @@ export class Service {
 
   async #handler(name: ServiceName, index: number, { streams, window }: ServiceLoad): Promise<Handler> {
     switch (name) {
+      case 'inbox': {
+        const handles = await Promise.all(this.#counts.map(async (_, stream) => this.#store.find(stream)));
+        return () => {
+          const stream = this.#random.below(streams);
+          return this.#append(handles[stream], stream);
+        };
+      }
       case 'orders':
-        return () => this.#order();
+        return this.#orderHandler();
       case 'accounts':
         // No two handlers share an account, so each knows which event must be the last.
         return () => this.#account(index + window * this.#random.below(Math.ceil((streams - index) / window)));
@@ -80,14 +87,18 @@ export class Service {
     }
   }
 
-  async #order(): Promise<void> {
-    const stream = this.#counts.push(0) - 1;
-    await this.#store.create(stream);
-    for (let event = 0; event < EVENTS_PER_ORDER; event += 1) {
+  #orderHandler(): Handler {
+    let stream: number | undefined;
+    return async () => {
+      if (stream === undefined || this.#counts[stream] === EVENTS_PER_ORDER) {
+        stream = this.#counts.push(0) - 1;
+        await this.#store.create(stream);
+      }
       const handle = await this.#store.find(stream);
       this.#checkAll(stream, await this.#store.read(handle));
-      await this.#store.appendIfNext(handle, this.#next(stream), this.#message(stream, event).value);
-    }
+      const sequence = this.#next(stream);
+      await this.#store.appendIfNext(handle, sequence, this.#message(stream, sequence).value);
+    };
   }
 
   async #account(stream: number): Promise<void> {

@@ -29,6 +29,7 @@ export function millraceService(store: Store): ServiceStore<Stream> {
       return last;
     },
     flush: () => store.flush(),
+    flushCount: () => store.stats().flush!.segments,
     close: () => store.close(),
   };
 }

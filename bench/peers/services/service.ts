@@ -1,7 +1,7 @@
 /** What the request handlers of a service ask of an engine. Streams have numbers, and values are JSON strings. */
 import type { Message } from '../messages.ts';
 
-export type ServiceName = 'orders' | 'accounts' | 'gateway' | 'topic' | 'trickle';
+export type ServiceName = 'inbox' | 'orders' | 'accounts' | 'gateway' | 'topic' | 'trickle';
 
 export type Send = (sequence: number, message: Message) => PromiseLike<unknown>;
 
@@ -18,5 +18,7 @@ export interface ServiceStore<Handle = unknown> {
   last(handle: Handle): string | undefined | Promise<string | undefined>;
   /** Does the work that the engine has put off. */
   flush(): Promise<unknown>;
+  /** Segments flushed so far. Only millrace has it. */
+  flushCount?(): number;
   close(): Promise<void>;
 }

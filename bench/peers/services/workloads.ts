@@ -1,7 +1,6 @@
 /** The workloads that use an engine as a service does. Their counts are fixed, because memory grows with the work. */
 import type { Figure } from '../../workload.ts';
 import type { PeerWorkload } from '../workloads.ts';
-import { EVENTS_PER_ORDER } from './handlers.ts';
 
 const COSTS: readonly Figure[] = [
   { name: 'CPU time per operation', unit: 'us', better: 'lower' },
@@ -23,24 +22,6 @@ function sized(records: number): Pick<PeerWorkload, 'recordBytes' | 'bytes'> {
 }
 
 export const SERVICE_WORKLOADS: readonly PeerWorkload[] = [
-  {
-    name: 'orders',
-    what: '64 handlers create a stream, then four times read it and append conditionally',
-    kind: 'orders',
-    window: 64,
-    streams: 0,
-    ...sized(30_000 * EVENTS_PER_ORDER),
-    figures: FIGURES,
-  },
-  {
-    name: 'accounts',
-    what: '64 handlers read the last event of one of 20,000 streams, and append',
-    kind: 'accounts',
-    window: 64,
-    streams: 20_000,
-    ...sized(120_000),
-    figures: FIGURES,
-  },
   {
     name: 'gateway',
     what: '1,024 streams, each with a publisher, a key and two headers',

@@ -85,10 +85,11 @@ suite('budgets beside other engines', () => {
     assert.equal(unpaired.find(({ rival }) => rival === AGAINST)?.verdict, 'not measured');
   });
 
-  test('hold the memory of a service to a size, whatever other engines take', () => {
-    const met = judgedFigure('orders', 'peak memory', { millrace: 250 * 2 ** 20, lean: 1 });
-    assert.deepEqual(budgetCells(met), ['orders peak memory <= 250 MiB', 'met', '250 MiB', '-', '-']);
-    assert.equal(judgedFigure('orders', 'peak memory', { millrace: 251 * 2 ** 20 }).verdict, 'missed');
+  test('hold what a request writes to a size, whatever other engines write', () => {
+    const [name, figure] = ['http-inbox-128', 'written per operation'];
+    const met = judgedFigure(name, figure, { millrace: 699, lean: 1 });
+    assert.deepEqual(budgetCells(met), [`${name} ${figure} <= 700 B`, 'met', '699 B', '-', '-']);
+    assert.equal(judgedFigure(name, figure, { millrace: 701 }).verdict, 'missed');
   });
 
   test('compare a short read with a get of the same build', () => {
@@ -131,7 +132,7 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 82);
+    assert.equal(judged.length, 89);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
     for (const { workload, rival = 'lmdb' } of judged) {
       assert.ok(['millrace', AGAINST, ...JUDGED_WORKLOADS.get(workload)!].includes(rival));

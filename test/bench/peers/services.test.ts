@@ -12,17 +12,18 @@ const POOL = realMessages();
 
 suite('services', () => {
   for (const [name, streams, records] of [
-    ['orders', 0, 32],
-    ['accounts', 6, 14],
-    ['gateway', 4, 8],
-    ['topic', 2, 8],
-    ['trickle', 8, 8],
+    ['inbox', 2, 20],
+    ['orders', 0, 20],
+    ['accounts', 6, 26],
+    ['gateway', 4, 20],
+    ['topic', 2, 20],
+    ['trickle', 8, 20],
   ] as const) {
     test(`${name} counts its appends, and notices a record that it did not write`, async (t) => {
       const store = await openInThread(t);
       const service = new Service(millraceService(store), POOL);
       const handlers = await service.prepare(name, { streams, window: 4 });
-      for (let round = 0; round < 2; round += 1) await Promise.all(handlers.map((handler) => handler()));
+      for (let round = 0; round < 5; round += 1) await Promise.all(handlers.map((handler) => handler()));
       assert.equal(service.operations, records);
       await service.verify();
       await (await store.stream('stream-0')).append('stray');

@@ -17,6 +17,7 @@ import {
   type PeerWorkload,
   roundsFor,
   takesPart,
+  workloadsFor,
 } from '../../../bench/peers/workloads.ts';
 
 const CHECKOUT = join(import.meta.dirname, '..', '..', '..', '..');
@@ -88,9 +89,17 @@ suite('judged runs', () => {
     const engines = PEERS.filter(({ name }) => ['millrace', AGAINST, 'lmdb'].includes(name));
     const rounds = (workload: string, ...args: string[]): number[] =>
       engines.map((peer) => roundsFor(peer, workloadOf(workload), parsePeerOptions(args)));
-    assert.deepEqual(rounds('orders'), [3, 3, 3]);
-    assert.deepEqual(rounds('orders', '--peer-rounds', '2'), [3, 3, 2]);
+    assert.deepEqual(rounds('topic'), [3, 3, 3]);
+    assert.deepEqual(rounds('topic', '--peer-rounds', '2'), [3, 3, 2]);
     assert.deepEqual(rounds('trickle'), [1, 1, 1]);
+  });
+
+  test('include HTTP with 128 connections, beside a server without storage', () => {
+    const names = (...args: string[]): string[] => workloadsFor(parsePeerOptions(args)).map(({ name }) => name);
+    assert.deepEqual(names('--judged', '--only', 'inbox'), ['http-inbox-128']);
+    assert.deepEqual(names('--only', 'inbox', '--skip', '128'), ['http-inbox-8', 'http-inbox-slow']);
+    assert.deepEqual(enginesOf('http-inbox-128', '--judged'), ['no storage', ...enginesOf('topic')]);
+    assert.ok(!enginesOf('ingest-1k-64').includes('no storage'));
   });
 
   test('scan in whole passes', async () => {

@@ -1,0 +1,12 @@
+/** The ceiling of the HTTP workloads: a server that answers at once. */
+import type { Peer } from '../peer.ts';
+
+export const noStorage: Peer = {
+  name: 'no storage',
+  packages: [],
+  guarantee: 'nowhere: the HTTP server answers at once',
+  durable: false,
+  groups: 1,
+  reads: false,
+  open: () => Promise.reject(new Error('the server without storage has no log')),
+};
