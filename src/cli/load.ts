@@ -104,8 +104,8 @@ function withResults(command: Command): void {
   command
     .option(
       '--threshold <limit>',
-      "such as 'p99<50ms', 'rate>=19000', 'errors<0.1%' or 'follower.p99<1s'; latencies are p50, p99, p999 and max; " +
-        'can be repeated',
+      "such as 'p99<50ms', 'rate>=19000', 'errors<0.1%' or 'follower.p99<1s'; " +
+        'latencies are p50, p90, p95, p99, p999 and max; can be repeated',
       (text: string, before: readonly string[] | undefined) => [...(before ?? []), text],
     )
     .option('--find-max', 'search for the highest rate that meets the thresholds, starting at --rate')

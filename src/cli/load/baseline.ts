@@ -9,6 +9,8 @@ import { METRICS, valueOf } from './thresholds.ts';
 
 /** Settings that differ between runs of the same test. */
 const INCIDENTAL: ReadonlySet<string> = new Set(['dir', 'url', 'prefix']);
+/** Metrics that are compared only if a threshold names them. */
+const ON_REQUEST = /p9[05]$/;
 
 export function readBaseline(given: string | LoadResult): LoadResult {
   const what = typeof given === 'string' ? `the baseline ${given}` : 'the baseline';
@@ -47,7 +49,8 @@ export function compare(baseline: LoadResult, current: LoadResult): LoadComparis
     if (INCIDENTAL.has(name) || isUnused || earlier === undefined || earlier === value) return [];
     return printable(`${name} was ${JSON.stringify(earlier)} and is ${JSON.stringify(value ?? null)}`);
   });
-  const figures = METRICS.map((metric) => ({
+  const named = new Set(current.thresholds.map(({ metric }) => metric));
+  const figures = METRICS.filter((metric) => named.has(metric) || !ON_REQUEST.test(metric)).map((metric) => ({
     metric,
     baseline: valueOf(metric, baseline),
     current: valueOf(metric, current),

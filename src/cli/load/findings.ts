@@ -1,6 +1,7 @@
 /** Thresholds, verification, search and baseline in words and rows, for both the terminal and the report. */
 import { significant } from '../../report/format.ts';
 import { count, counted } from '../text.ts';
+import type { Percentiles } from './histogram.ts';
 import type { LoadComparison, LoadResult, LoadSearch, LoadThreshold, LoadTrial, LoadVerification } from './result.ts';
 import { unitOf } from './thresholds.ts';
 import { windowFlags } from './verdict.ts';
@@ -126,8 +127,9 @@ function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
   };
 }
 
-export function timeText(latency: LoadTrial['latency'], name: keyof typeof latency): string {
-  return latency.count === 0 ? '-' : significant(latency[name]);
+export function timeText(times: Percentiles, at: keyof Percentiles): string {
+  const time = times[at];
+  return times.count === 0 || time === undefined ? '-' : significant(time);
 }
 
 function figureText(value: number | null, unit: LoadThreshold['unit']): string {

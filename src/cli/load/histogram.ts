@@ -9,7 +9,12 @@ const COUNT_BITS = 32;
 const TICKS_PER_HALF = 5;
 
 /** Milliseconds, except for the `count` of records. */
-export type Percentiles = Readonly<Record<'count' | 'mean' | 'p50' | 'p90' | 'p99' | 'p999' | 'p9999' | 'max', number>>;
+export type Percentiles = Readonly<
+  Record<'count' | 'mean' | 'p50' | 'p90' | 'p99' | 'p999' | 'p9999' | 'max', number> & {
+    /** Missing in results of 0.4.0 and earlier. */
+    p95?: number;
+  }
+>;
 
 export class TimeHistogram {
   #histogram: Histogram = build({
@@ -61,6 +66,7 @@ export class TimeHistogram {
       mean: histogram.totalCount === 0 ? 0 : histogram.mean / MICROSECONDS,
       p50: this.#at(50),
       p90: this.#at(90),
+      p95: this.#at(95),
       p99: this.#at(99),
       p999: this.#at(99.9),
       p9999: this.#at(99.99),

@@ -73,11 +73,15 @@ function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
   if (search === undefined) return [];
   const trials = byRate(search.trials);
   const common = { x: trials.map(({ rate }) => rate), xText: (rate: number): string => `${shortScaled(rate)}/s` };
-  const times = (name: string, of: 'latency' | 'endToEnd', at: keyof Percentiles): Line => ({
-    name,
-    values: trials.map((trial) => (trial[of].count === 0 ? undefined : trial[of][at])),
-  });
+  const times = (name: string): Line => {
+    const at = name.replace('follower.', '') as keyof Percentiles;
+    const of = at === name ? 'latency' : 'endToEnd';
+    return { name, values: trials.map((trial) => (trial[of].count === 0 ? undefined : trial[of][at])) };
+  };
   const bound = thresholds.find(({ unit, limit }) => unit === 'ms' && limit > 0);
+  const metrics = new Set(['p50', 'p99', 'p999', 'max']);
+  if (settings.followers > 0) metrics.add('follower.p99');
+  if (bound !== undefined) metrics.add(bound.metric);
   return [
     '<div class="plots">',
     linePlot({
@@ -85,10 +89,7 @@ function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
       title: 'Latency against rate',
       note: 'ms, logarithmic',
       scale: 'log',
-      lines: [
-        ...(['p50', 'p99', 'p999', 'max'] as const).map((name) => times(name, 'latency', name)),
-        ...(settings.followers > 0 ? [times('follower.p99', 'endToEnd', 'p99')] : []),
-      ],
+      lines: [...metrics].map(times),
       ...(bound && { limit: { name: bound.threshold, value: bound.limit } }),
     }),
     linePlot({
@@ -188,13 +189,13 @@ function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): 
 }
 
 function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
-  const row = (name: string, { count: records, mean, p50, p90, p99, p999, p9999, max }: Percentiles): string[] => [
+  const row = (name: string, times: Percentiles): string[] => [
     name,
-    count(records),
-    ...[mean, p50, p90, p99, p999, p9999, max].map((time) => (records === 0 ? '-' : significant(time))),
+    count(times.count),
+    ...(['mean', 'p50', 'p90', 'p95', 'p99', 'p999', 'p9999', 'max'] as const).map((at) => timeText(times, at)),
   ];
   return htmlTable(
-    ['milliseconds', 'records', 'mean', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'slowest'],
+    ['milliseconds', 'records', 'mean', 'p50', 'p90', 'p95', 'p99', 'p99.9', 'p99.99', 'slowest'],
     [
       row('due to acknowledged', latency),
       ...(endToEnd.count === 0 ? [] : [row('due to read', endToEnd)]),

@@ -121,7 +121,7 @@ export interface LoadVerdict {
 }
 
 /** What a threshold can limit. */
-export type LoadMetric = 'rate' | 'errors' | `${'' | 'follower.'}${'p50' | 'p99' | 'p999' | 'max'}`;
+export type LoadMetric = 'rate' | 'errors' | `${'' | 'follower.'}${'p50' | 'p90' | 'p95' | 'p99' | 'p999' | 'max'}`;
 
 /** A threshold, and how the test did. */
 export interface LoadThreshold {
@@ -203,7 +203,7 @@ export interface LoadSearch {
 export interface LoadComparison extends Pick<LoadFigures, 'startedAt' | 'latencyCurve'> {
   /** The settings that differ, in words. */
   readonly differences: readonly string[];
-  /** Each metric that either run has. */
+  /** Each metric that either run has; p90 and p95 only if a threshold names them. */
   readonly figures: readonly ComparedFigure[];
 }
 

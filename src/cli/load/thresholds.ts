@@ -4,7 +4,7 @@ import { usageError } from '../failure.ts';
 import type { LoadFigures, LoadMetric, LoadThreshold } from './result.ts';
 import { achievedRateOf } from './verdict.ts';
 
-const PERCENTILES = ['p50', 'p99', 'p999', 'max'] as const;
+const PERCENTILES = ['p50', 'p90', 'p95', 'p99', 'p999', 'max'] as const;
 const FOLLOWER = 'follower.';
 
 export const METRICS: readonly LoadMetric[] = [
@@ -45,7 +45,10 @@ export function unitOf(metric: LoadMetric): LoadThreshold['unit'] {
   return metric === 'rate' ? 'records/s' : metric === 'errors' ? 'records' : 'ms';
 }
 
-/** `null` for a latency without records, and for that of followers that left the slowest records unread. */
+/**
+ * `null` for a latency without records, for that of followers that left the slowest records unread, and for the p95 of
+ * a release that did not record it.
+ */
 export function valueOf(metric: LoadMetric, figures: LoadFigures): number | null {
   const { failed, unsent, unanswered, latency, endToEnd, followersCaughtUp, settings } = figures;
   if (metric === 'rate') return achievedRateOf(figures);
@@ -53,7 +56,7 @@ export function valueOf(metric: LoadMetric, figures: LoadFigures): number | null
   const isRead = metric.startsWith(FOLLOWER);
   const times = isRead ? endToEnd : latency;
   if (times.count === 0 || (isRead && followersCaughtUp < settings.followers)) return null;
-  return times[metric.replace(FOLLOWER, '') as (typeof PERCENTILES)[number]];
+  return { p95: null, ...times }[metric.replace(FOLLOWER, '') as (typeof PERCENTILES)[number]];
 }
 
 export function judge(threshold: Threshold, figures: LoadFigures): LoadThreshold {

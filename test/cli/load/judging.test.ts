@@ -142,3 +142,13 @@ test('a baseline needs no verdict, and its other settings are named', () => {
   assert.deepEqual(finding!.rows[3], ['p99 (ms)', '20.0', '10.0', '-50.0 %']);
   assert.throws(() => readBaseline({ ...old, latency: {} } as LoadResult), /lacks figures/);
 });
+
+test('p90 and p95 are judged, and compared with a baseline that has no p95', () => {
+  const changed = { latency: { ...times(10), p90: 7, p95: 8 }, endToEnd: { ...times(100), p90: 70, p95: 80 } };
+  const current = resultOf(1_000, ['p90==7', 'p95==8ms', 'follower.p90==70', 'follower.p95==0.08s'], changed);
+  assert.equal(current.outcome, 'passed');
+  assert.deepEqual(compare(readBaseline(resultOf(1_000, [])), current).figures.slice(3, 5), [
+    { metric: 'p90', baseline: 10, current: 7 },
+    { metric: 'p95', baseline: null, current: 8 },
+  ]);
+});
