@@ -54,11 +54,15 @@ export async function loadTest(options: LoadOptions, caller: Caller): Promise<Lo
   const parts = { command: caller.command, signal, progress, warn, payload, own: record && recordsOfFunction(record) };
   const isSearch = options.findMax === true;
   const prefix = common.target === 'directory' ? STREAM_PREFIX : `${STREAM_PREFIX}${randomBytes(6).toString('hex')}-`;
+  const tried = new Set<number>();
   const test = async (rate: number): Promise<LoadResult> => {
     const settings = { ...common, prefix, rate };
     const plan = planOf(settings, isSearch);
     const ledger = settings.verify ? new Ledger(plan.records, settings) : undefined;
-    const figures = await testOnce({ ...parts, settings, plan, ledger }, options, rate !== common.rate);
+    // A request that one trial has given up could otherwise land in the next.
+    const own = isSearch && common.target !== 'directory' ? `${rate}-${tried.has(rate) ? 'again-' : ''}` : '';
+    const figures = await testOnce({ ...parts, settings, plan, ledger, prefix: prefix + own }, options, tried.size > 0);
+    tried.add(rate);
     const judged = { ...figures, verdict: verdictOf(figures), thresholds: limits.map((one) => judge(one, figures)) };
     return { ...judged, outcome: outcomeOf(judged) };
   };
@@ -96,10 +100,8 @@ async function openTarget({ settings, signal, warn }: Run, options: LoadOptions,
 }
 
 async function testStreams(target: Target, run: Run, options: LoadOptions): Promise<Measured> {
-  const { settings, ledger, signal, warn } = run;
+  const { settings, prefix, ledger, signal, warn } = run;
   const isGuest = settings.target !== 'directory';
-  // A request that one trial has given up could otherwise land in the next.
-  const prefix = isGuest && options.findMax === true ? `${settings.prefix}${settings.rate}-` : settings.prefix;
   const names = Array.from({ length: settings.streams }, (_, index) => streamName(prefix, index));
   const streams: TargetStream[] = [];
   let begun = 0;

@@ -71,7 +71,8 @@ function findingSection({ title, summary, isGood, heading, rows }: Finding): str
 
 function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
   if (search === undefined) return [];
-  const trials = byRate(search.trials);
+  // Of two trials at one rate, the later counts.
+  const trials = byRate([...new Map(search.trials.map((trial) => [trial.rate, trial])).values()]);
   const common = { x: trials.map(({ rate }) => rate), xText: (rate: number): string => `${shortScaled(rate)}/s` };
   const times = (name: string): Line => {
     const at = name.replace('follower.', '') as keyof Percentiles;

@@ -193,7 +193,7 @@ export interface LoadSearch {
   readonly maxRate: number | null;
   /** That of the lowest rate that did not pass. */
   readonly limitedBy: LoadTrial['limitedBy'];
-  /** In the order in which they ran. */
+  /** In the order in which they ran. A rate that failed may have a second trial, which then counts. */
   readonly trials: readonly LoadTrial[];
   /** Why the next trial could not run, which ended the search. */
   readonly error?: string;

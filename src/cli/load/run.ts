@@ -28,6 +28,8 @@ const FOLLOW_POLL = 5;
 
 export interface Run extends Sending {
   readonly plan: Plan;
+  /** Of its streams. That of the settings covers all trials of a search. */
+  readonly prefix: string;
   /** How the test is repeated. */
   readonly command: string;
   readonly signal: AbortSignal;

@@ -26,8 +26,12 @@ export async function findMax(
     trials.push(trial);
     onTrial?.(trial);
     if (trial.passed) best = last;
-    else limit = trial;
-    const rate = nextRate(best?.settings.rate ?? 0, limit?.rate ?? Infinity);
+    const passed = best?.settings.rate ?? 0;
+    const failed = Math.min(...trials.map(({ rate }) => rate).filter((rate) => rate > passed));
+    const failures = trials.filter(({ rate }) => rate === failed);
+    limit = failures.at(-1);
+    // One pause can fail a trial at any rate, so the failure that ends the search must happen twice.
+    const rate = nextRate(passed, failed) ?? (failures.length === 1 ? failed : undefined);
     if (rate === undefined || last.verification?.ok === false) break;
     try {
       last = await test(rate);

@@ -145,6 +145,13 @@ test('a search shows each trial and plots them', async (t) => {
   assert.match(readFileSync(pathOf('p'), 'utf8'), /<figcaption>Latency against rate/);
 });
 
+test('a repeated trial has streams of its own', async (t) => {
+  const { store, target } = await served(t);
+  const options = { ...SHORT, target, token, rate: 1, findMax: true, thresholds: ['p95<1us'], verify: true };
+  const { search, verification } = await load(options);
+  assert.deepEqual([search!.trials.length, verification!.ok, (await store.streams()).length], [2, true, 2]);
+});
+
 test('wrong options are refused by their names, before a store is made', async (t) => {
   const { dir, parent } = new StoreFolder(t);
   const file = join(parent, 'file');

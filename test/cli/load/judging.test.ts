@@ -83,10 +83,20 @@ test('the search comes within 5% of the limit from either side', async () => {
     const { search: found, settings, outcome } = await search(capacity, ['p99<50ms'], { latency: times(60) });
     assert.ok(found!.maxRate! <= capacity && found!.maxRate! >= capacity / 1.05, `${found!.maxRate} of ${capacity}`);
     assert.deepEqual([settings.rate, outcome, found!.limitedBy], [found!.maxRate, 'passed', 'store']);
-    assert.ok(found!.trials.length <= 13);
+    assert.ok(found!.trials.length <= 14);
   }
   const none = await search(0, [], { seconds: 12 });
   assert.deepEqual([none.search!.maxRate, none.outcome], [null, 'missed']);
+});
+
+test('a pause in any one trial does not decide the search, whose limit has failed twice', async () => {
+  for (let paused = 0; paused < 10; paused += 1) {
+    let count = 0;
+    const trial = async (rate: number) => resultOf(rate, [], count++ === paused || rate > 700 ? { seconds: 12 } : {});
+    const { maxRate, trials } = (await findMax(100, trial, {})).search!;
+    assert.ok(maxRate! <= 700 && maxRate! >= 700 / 1.05, `${maxRate} after a pause in trial ${paused}`);
+    assert.equal(trials.filter(({ rate, passed }) => !passed && rate === trials.at(-1)!.rate).length, 2);
+  }
 });
 
 test('a lower bound on the rate judges the result of a search, not its trials', async () => {
