@@ -27,26 +27,26 @@ export function loadPage(result: LoadResult): string {
     '<p>Latency is measured from the time a record was due to be sent, not from when it was sent, so a stall ' +
       'counts',
     'for every record that it delays.</p>',
-    '<div class="plots">',
-    latencyPlot(result, 'Due to acknowledged', ({ latency }) => latency),
-    ...(result.endToEnd.count === 0
-      ? []
-      : [latencyPlot(result, 'Due to read by a follower', ({ endToEnd }) => endToEnd)]),
-    percentilePlot(result),
-    '</div>',
+    ...plotGroup(result, [
+      latencyPlot(result, 'Due to acknowledged', ({ latency }) => latency),
+      latencyPlot(result, 'Due to read by a follower', ({ endToEnd }) => endToEnd),
+      percentilePlot(result),
+    ]),
     percentileTable(result),
-    '<h2>Throughput and resource use</h2>',
-    '<div class="plots">',
-    ...resourcePlots(result),
-    '</div>',
-    '<h2>Storage and compaction</h2>',
-    '<div class="plots">',
-    ...storagePlots(result),
-    '</div>',
+    ...plotGroup(result, resourcePlots(result), '<h2>Throughput and resource use</h2>'),
+    ...plotGroup(result, storagePlots(result), '<h2>Storage and compaction</h2>'),
     '<h2>Machine</h2>',
     `<pre>${escape(machineText(result.machine).trimEnd())}\nstarted      ${escape(result.startedAt)}</pre>`,
     `<p>To repeat it: <code>${escape(result.command)}</code></p>`,
   ]);
+}
+
+/** Leaves out plots without values. A remote store's zeros count as none: they also stand for unreported figures. */
+function plotGroup({ settings }: LoadResult, plots: readonly LinePlot[], heading: string = ''): string[] {
+  const isValue = (value: number | undefined): boolean =>
+    value !== undefined && (value !== 0 || settings.target === 'directory');
+  const shown = plots.filter(({ lines }) => lines.some(({ values }) => values.some(isValue)));
+  return shown.length === 0 ? [] : [`${heading}<div class="plots">`, ...shown.map(linePlot), '</div>'];
 }
 
 function headline(result: LoadResult): string {
@@ -59,7 +59,7 @@ function headline(result: LoadResult): string {
 function targetNote({ settings }: LoadResult): string {
   return (
     `<p>Target: ${escape(targetText(settings))}. Memory, cores, event loop and machine are those of the process ` +
-    'that ran the test. The plots of ring and storage cover the whole store.</p>'
+    'that ran the test. Plots of ring and storage cover the whole store. Plots that stay at zero are left out.</p>'
   );
 }
 
@@ -69,7 +69,8 @@ function findingSection({ title, summary, isGood, heading, rows }: Finding): str
   return rows.length === 0 ? parts : [...parts, htmlTable(heading, rows)];
 }
 
-function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
+function searchPlots(result: LoadResult): string[] {
+  const { search, thresholds, settings } = result;
   if (search === undefined) return [];
   // Of two trials at one rate, the later counts.
   const trials = byRate([...new Map(search.trials.map((trial) => [trial.rate, trial])).values()]);
@@ -83,17 +84,16 @@ function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
   const metrics = new Set(['p50', 'p99', 'p999', 'max']);
   if (settings.followers > 0) metrics.add('follower.p99');
   if (bound !== undefined) metrics.add(bound.metric);
-  return [
-    '<div class="plots">',
-    linePlot({
+  const plots = plotGroup(result, [
+    {
       ...common,
       title: 'Latency against rate',
       note: 'ms, logarithmic',
       scale: 'log',
       lines: [...metrics].map(times),
       ...(bound && { limit: { name: bound.threshold, value: bound.limit } }),
-    }),
-    linePlot({
+    },
+    {
       ...common,
       title: 'Achieved against asked rate',
       yText: shortScaled,
@@ -101,10 +101,9 @@ function searchPlots({ search, thresholds, settings }: LoadResult): string[] {
         { name: 'asked', values: common.x },
         { name: 'acknowledged', values: trials.map(({ achievedRate }) => achievedRate) },
       ],
-    }),
-    '</div>',
-    `<p>All other figures are those of the trial at ${count(settings.rate)} records/s.</p>`,
-  ];
+    },
+  ]);
+  return [...plots, `<p>All other figures are those of the trial at ${count(settings.rate)} records/s.</p>`];
 }
 
 function cards({
@@ -135,19 +134,19 @@ function cards({
 }
 
 /** A plot over the time of the test. */
-function overTime(result: LoadResult, plot: Omit<LinePlot, 'x' | 'xText'>): string {
-  return linePlot({
+function overTime(result: LoadResult, plot: Omit<LinePlot, 'x' | 'xText'>): LinePlot {
+  return {
     ...plot,
     x: result.samples.map(({ seconds }) => seconds),
     xText: (value) => `${short(value)} s`,
-  });
+  };
 }
 
 function valuesOf<T>(result: LoadResult, of: (sample: LoadSample) => T): T[] {
   return result.samples.map(of);
 }
 
-function latencyPlot(result: LoadResult, title: string, of: (sample: LoadSample) => Percentiles | undefined): string {
+function latencyPlot(result: LoadResult, title: string, of: (sample: LoadSample) => Percentiles | undefined): LinePlot {
   const values = (pick: (percentiles: Percentiles) => number): (number | undefined)[] =>
     valuesOf(result, (sample) => {
       const percentiles = of(sample);
@@ -166,7 +165,7 @@ function latencyPlot(result: LoadResult, title: string, of: (sample: LoadSample)
   });
 }
 
-function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): string {
+function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): LinePlot {
   const earlier = baseline?.latencyCurve ?? [];
   const percentiles = [...new Set([...latencyCurve, ...endToEndCurve, ...earlier].map(([percentile]) => percentile))];
   percentiles.sort((left, right) => left - right);
@@ -174,7 +173,7 @@ function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): 
     const byPercentile = new Map(curve);
     return percentiles.map((percentile) => byPercentile.get(percentile));
   };
-  return linePlot({
+  return {
     title: 'By percentile',
     note: 'ms, logarithmic, whole test',
     x: percentiles,
@@ -186,7 +185,7 @@ function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): 
       ...(endToEndCurve.length === 0 ? [] : [{ name: 'due to read', values: values(endToEndCurve) }]),
       ...(earlier.length === 0 ? [] : [{ name: 'baseline, due to acknowledged', values: values(earlier) }]),
     ],
-  });
+  };
 }
 
 function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
@@ -205,7 +204,7 @@ function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
   );
 }
 
-function resourcePlots(result: LoadResult): string[] {
+function resourcePlots(result: LoadResult): LinePlot[] {
   const hasRing = result.settings.target !== 'server';
   return [
     overTime(result, {
@@ -253,7 +252,7 @@ function resourcePlots(result: LoadResult): string[] {
   ];
 }
 
-function storagePlots(result: LoadResult): string[] {
+function storagePlots(result: LoadResult): LinePlot[] {
   return [
     overTime(result, {
       title: 'Compaction backlog',

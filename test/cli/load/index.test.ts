@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { load, type LoadOptions, type LoadResult } from '../../../src/cli/load/index.ts';
+import { loadPage } from '../../../src/cli/load/page.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { serve } from '../../../src/server.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -69,6 +70,18 @@ test('a missed threshold exits with 4, and every output names it, the baseline a
   assert.match(second.stdout, /metric +baseline +this run[^]*\nThresholds: missed p99<1us\n/);
   assert.match(page, /"missed">Missed p99&lt;1us[^]*<h2>Baseline[^]*baseline, due to acknowledged/);
   assert.doesNotMatch(page + first.stdout + second.stdout, /secret|NaN|undefined|Infinity/);
+});
+
+test("a server's report has no empty plots, and no heading without plots", async (t) => {
+  const { target, pathOf } = await served(t);
+  const result = await load({ ...SHORT, target, token, report: pathOf('page') });
+  const page = readFileSync(pathOf('page'), 'utf8');
+  assert.match(page, /<figcaption>Due to acknowledged[^]*<figcaption>Records per second/);
+  assert.doesNotMatch(page, /Storage and compaction|<figcaption>(Dead bytes|Compaction)/);
+  const samples = result.samples.map((sample) => ({ ...sample, objects: 1, slotsInUse: 0, latency: undefined }));
+  const other = loadPage({ ...result, samples });
+  assert.match(other, /Storage and compaction[^]*<figcaption>Compaction backlog/);
+  assert.doesNotMatch(other, /<figcaption>(Dead bytes|Ring|Due to acknowledged)/);
 });
 
 test('a malformed threshold is a usage error before a store is made', async (t) => {
