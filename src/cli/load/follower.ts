@@ -9,6 +9,8 @@ import type { TargetStream } from './targets.ts';
 export class Follower {
   readonly stream: TargetStream;
   nextOffset: number;
+  /** A server answers a follower before there are records. */
+  isAnswered: boolean = false;
   hasEnded: boolean = false;
   /** When the measurement begins, by `preciseNow`. */
   start: number = 0;
@@ -47,6 +49,7 @@ export class Follower {
           this.#latency.record(elapsed - 1_000 * schedule.dueOf(Math.floor((id - firstId) / senders)));
         }
         this.nextOffset = nextOffset;
+        this.isAnswered = true;
       }
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

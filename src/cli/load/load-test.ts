@@ -11,6 +11,7 @@ import { isInFeed } from '../../record/feed-definition.ts';
 import { usageError } from '../failure.ts';
 import { awaitOutcome } from '../interruption.ts';
 import { compare, readBaseline } from './baseline.ts';
+import { ConnectionPool } from './connection-pool.ts';
 import { Ledger } from './ledger.ts';
 import { recordsOfFunction } from './makers.ts';
 import { formatOf, settingsOf } from './option-checks.ts';
@@ -42,7 +43,7 @@ type Measured = LoadFigures & Pick<LoadResult, 'verification'>;
 export async function loadTest(options: LoadOptions, caller: Caller): Promise<LoadResult> {
   const warn = onceEach(caller.warn);
   const common = settingsOf(options, warn);
-  const { payloadFile, record, report, progress } = options;
+  const { payloadFile, record, report, progress, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
   const signal = AbortSignal.any(options.signal === undefined ? [] : [options.signal]);
   setMaxListeners(0, signal);
   const limits = (options.thresholds ?? []).map((text) => parseThreshold(text, common.followers));
@@ -55,26 +56,33 @@ export async function loadTest(options: LoadOptions, caller: Caller): Promise<Lo
   const isSearch = options.findMax === true;
   const prefix = common.target === 'directory' ? STREAM_PREFIX : `${STREAM_PREFIX}${randomBytes(6).toString('hex')}-`;
   const tried = new Set<number>();
+  const pool = common.url === undefined ? undefined : new ConnectionPool({ url: common.url, token });
+  const openTarget = async (): Promise<Target> => {
+    const { coordinator, objects, inline = false } = options;
+    if (common.dir !== undefined) return openDirectoryTarget(common.dir, common, warn);
+    if (pool !== undefined) return new ServerTarget(pool, signal, warn, tried.size > 0);
+    return openSharedTarget({ coordinator, objects }, inline, warn);
+  };
   const test = async (rate: number): Promise<LoadResult> => {
     const settings = { ...common, prefix, rate };
     const plan = planOf(settings, isSearch);
     const ledger = settings.verify ? new Ledger(plan.records, settings) : undefined;
     // A request that one trial has given up could otherwise land in the next.
     const own = isSearch && common.target !== 'directory' ? `${rate}-${tried.has(rate) ? 'again-' : ''}` : '';
-    const figures = await testOnce({ ...parts, settings, plan, ledger, prefix: prefix + own }, options, tried.size > 0);
+    const figures = await testOnce({ ...parts, settings, plan, ledger, prefix: prefix + own }, options, openTarget);
     tried.add(rate);
     const judged = { ...figures, verdict: verdictOf(figures), thresholds: limits.map((one) => judge(one, figures)) };
     return { ...judged, outcome: outcomeOf(judged) };
   };
   const testing = isSearch ? findMax(common.rate, test, options) : test(common.rate);
-  const found = await testing.finally(() => payload?.close());
+  const found = await testing.finally(() => pool?.close()).finally(() => payload?.close());
   const result = baseline === undefined ? found : { ...found, baseline: compare(baseline, found) };
   await caller.finished?.(result);
   if (report !== undefined) writeFileSync(report, loadPage(result));
   return result;
 }
 
-async function testOnce(run: Run, options: LoadOptions, isRepeat: boolean): Promise<Measured> {
+async function testOnce(run: Run, options: LoadOptions, openTarget: () => Promise<Target>): Promise<Measured> {
   const { dir } = run.settings;
   let doomed = options.remove === true ? dir : undefined;
   if (doomed !== undefined && existsSync(doomed)) {
@@ -82,21 +90,13 @@ async function testOnce(run: Run, options: LoadOptions, isRepeat: boolean): Prom
     doomed = undefined;
   }
   try {
-    const target = await openTarget(run, options, isRepeat);
+    const target = await openTarget();
     const testing = testStreams(target, run, options).finally(() => target.close());
     // In an outage, the store's time limits add up to more than a stall, which would end the command without a result.
     return await (run.settings.target === 'shared' ? awaitOutcome(testing) : testing);
   } finally {
     if (doomed !== undefined) removeTreeSync(doomed);
   }
-}
-
-async function openTarget({ settings, signal, warn }: Run, options: LoadOptions, isRepeat: boolean): Promise<Target> {
-  const { dir, url } = settings;
-  const { coordinator, objects, inline = false, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
-  if (dir !== undefined) return openDirectoryTarget(dir, settings, warn);
-  if (url !== undefined) return new ServerTarget({ url, token }, signal, warn, isRepeat);
-  return openSharedTarget({ coordinator, objects }, inline, warn);
 }
 
 async function testStreams(target: Target, run: Run, options: LoadOptions): Promise<Measured> {

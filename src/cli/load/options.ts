@@ -89,7 +89,7 @@ export interface LoadOptions extends PayloadOptions {
   readonly followers?: number | undefined;
   /** The most unacknowledged records of a thread. Default 65,536. */
   readonly maxInFlight?: number | undefined;
-  /** The most unanswered requests to a server. Default 64. */
+  /** The most unanswered requests to a server. Their connections are opened before the warm-up. Default 64. */
   readonly connections?: number | undefined;
   /** For a directory: merges segments after seconds instead of minutes. */
   readonly eagerCompaction?: boolean | undefined;

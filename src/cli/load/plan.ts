@@ -23,6 +23,14 @@ export function sendersOf({ threads }: Pick<LoadSettings, 'threads'>): number {
   return Math.max(1, threads);
 }
 
+/** The most requests that each sender can have in flight; only for a server. */
+export function connectionsOf(settings: LoadSettings): number | undefined {
+  const { connections, publishers, producers, streams, maxInFlight } = settings;
+  // A publisher has one request in flight on each of its streams.
+  const usable = publishers ? Math.max(producers, streams) : Infinity;
+  return connections && Math.min(Math.ceil(connections / sendersOf(settings)), usable, maxInFlight);
+}
+
 /** The number of a made-up record's key. */
 export function keyNumberOf(id: number, settings: Pick<LoadSettings, 'threads' | 'keys'>): number {
   return Math.floor(id / sendersOf(settings)) % settings.keys;

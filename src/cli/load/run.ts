@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Warn } from '../../lines/input-forms.ts';
 import { machineFacts } from '../machine.ts';
+import { awaitFollowers, connect } from './connecting.ts';
 import { Follower } from './follower.ts';
 import type { LoadOptions } from './options.ts';
 import type { Plan } from './plan.ts';
@@ -41,13 +42,15 @@ export interface Run extends Sending {
 export async function runLoad(target: Target, streams: readonly TargetStream[], run: Run): Promise<LoadFigures> {
   const { settings, plan, signal } = run;
   const senders: LoadSource[] = [];
-  const followers = Array.from(
-    { length: settings.followers },
-    (_, index) => new Follower(streams[index % streams.length] as TargetStream, plan),
-  );
+  const followers: Follower[] = [];
   try {
     if (settings.threads === 0) senders.push(await startHere(streams, run));
     while (senders.length < settings.threads) senders.push(await startThread(senders.length, target, streams, run));
+    await connect(target, senders, run);
+    while (followers.length < settings.followers) {
+      followers.push(new Follower(streams[followers.length % streams.length] as TargetStream, plan));
+    }
+    await awaitFollowers(followers, run);
     // A server's arrive in time for the first sample.
     target.stats();
     // This compiles the code and touches the memory. Nothing of it is counted.

@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { MIB } from '../../limits/limits.ts';
+import type { Connections } from './connection-pool.ts';
 import { TimeHistogram } from './histogram.ts';
 import type { Call, Maker } from './makers.ts';
 import { type Phase, sendersOf } from './plan.ts';
@@ -36,6 +37,8 @@ export interface SenderCounts {
 
 /** A sender as it is watched, in this thread or another. */
 export interface LoadSource {
+  /** Those of its own thread. Without any, it uses the target's. */
+  readonly connections?: Connections;
   /** Records sent and not answered yet. */
   readonly inFlight: number;
   /** Records that were never sent. */

@@ -2,6 +2,7 @@
 import type { Ledger } from './ledger.ts';
 import { makerOf, type OwnRecords, recordsOfParts } from './makers.ts';
 import type { PayloadFile } from './payload-file.ts';
+import { connectionsOf } from './plan.ts';
 import { type LoadSource, Sender } from './sender.ts';
 import type { LoadSettings } from './settings.ts';
 import { producersOf, type Target, type TargetStream } from './targets.ts';
@@ -17,14 +18,12 @@ export interface Sending {
 
 export async function startHere(streams: readonly TargetStream[], sending: Sending): Promise<LoadSource> {
   const { settings, ledger, payload, own } = sending;
-  const { producers, publishers, connections } = settings;
+  const { producers, publishers } = settings;
   const appenders = await producersOf([...streams.keys()], producers, ledger, (stream, producer) =>
     (streams[stream] as TargetStream).appender(publishers ? `producer-${producer}` : undefined),
   );
   const maker = makerOf(settings, payload === undefined ? own : await recordsOfParts(payload.nextPart));
-  // A publisher has one request in flight on each of its streams.
-  const usable = connections && Math.min(connections, publishers ? Math.max(producers, streams.length) : Infinity);
-  return new Sender({ ...settings, connections: usable, number: 0, appenders, maker });
+  return new Sender({ ...settings, connections: connectionsOf(settings), number: 0, appenders, maker });
 }
 
 /** Every thread has a share of the rate, the streams, the producers and the connections. */
@@ -34,10 +33,10 @@ export async function startThread(
   streams: readonly TargetStream[],
   { settings, ledger, payload }: Sending,
 ): Promise<LoadSource> {
-  const { threads, producers, connections } = settings;
+  const { threads, producers } = settings;
   const shares = {
     producers: Math.ceil(producers / threads),
-    connections: connections && Math.ceil(connections / threads),
+    connections: connectionsOf(settings),
   };
   const names = streams.map(({ name }, index) => [index, name] as const);
   const data = {

@@ -9,11 +9,12 @@ import type { Warn } from '../../lines/input-forms.ts';
 import type { FeedDescription } from '../../record/feed-definition.ts';
 import type { OffsetRange } from '../../server/append-tally.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
-import { type Call as Request, Client, objectIn } from '../remote/client.ts';
+import { type Call as Request, type Client, objectIn } from '../remote/client.ts';
 import { notMillrace, problemFailure, readOnlyServer } from '../remote/failures.ts';
 import { RecordEvents } from '../remote/remote-reader.ts';
 import { encodeRecords, PLAIN_LINES } from '../remote/request-lines.ts';
 import { decoded, type WireRecord } from '../remote/wire-records.ts';
+import type { ConnectionPool } from './connection-pool.ts';
 import type { Call } from './makers.ts';
 import { idOf, preciseNow } from './stamp.ts';
 import type { Appender, ReadIds, Stored, Target, TargetStream } from './targets.ts';
@@ -38,12 +39,10 @@ interface Appended {
 }
 
 export class ServerTarget implements Target {
+  readonly connections: ConnectionPool;
   readonly #access: ServerAccess;
   readonly #signal: AbortSignal | undefined;
   readonly #warn: Warn | undefined;
-  /** Each has one connection. */
-  readonly #clients: Client[] = [];
-  readonly #idle: Client[] = [];
   /** When a request last succeeded. */
   #answeredAt: number;
   #stats: Stats | undefined;
@@ -51,10 +50,11 @@ export class ServerTarget implements Target {
   #hasGivenUp = false;
   #isClosed = false;
 
-  /** After `signal`, no request is repeated. */
-  constructor(access: ServerAccess, signal?: AbortSignal, warn?: Warn, hasAnswered: boolean = false) {
+  /** After `signal`, no request is repeated. The caller closes `connections`, which outlast a trial. */
+  constructor(connections: ConnectionPool, signal?: AbortSignal, warn?: Warn, hasAnswered: boolean = false) {
     this.#answeredAt = hasAnswered ? preciseNow() : -Infinity;
-    this.#access = access;
+    this.connections = connections;
+    this.#access = connections.access;
     this.#signal = signal;
     this.#warn = warn;
   }
@@ -119,7 +119,7 @@ export class ServerTarget implements Target {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const client of this.#clients) client.close();
+    this.connections.abandon();
   }
 
   async #append(path: string, call: Call, more?: Partial<Request>): Promise<Stored> {
@@ -157,7 +157,7 @@ export class ServerTarget implements Target {
 
   /** Ends with a warning if the server refuses it, as after a loss of records. */
   async *#follow(name: string, signal: AbortSignal): AsyncGenerator<ReadIds> {
-    const client = this.#connect();
+    const client = await this.connections.take();
     for (let from = 0, attempts = 0; ;) {
       if (attempts++ > 0) await sleep(RETRY_DELAY);
       const request = { path: `${pathOf(name)}/follow`, query: { from, onTrimmed: 'skip' }, signal };
@@ -196,22 +196,16 @@ export class ServerTarget implements Target {
   }
 
   async #use<T>(work: (client: Client) => Promise<T>): Promise<T> {
-    if (this.#isClosed) throwIfAborted(AbortSignal.abort());
-    const client = this.#idle.pop() ?? this.#connect();
+    const client = await this.connections.take();
     try {
+      if (this.#isClosed) throwIfAborted(AbortSignal.abort());
       const result = await work(client);
       this.#answeredAt = preciseNow();
       this.#hasGivenUp = false;
       return result;
     } finally {
-      this.#idle.push(client);
+      this.connections.release(client);
     }
-  }
-
-  #connect(): Client {
-    const client = new Client(this.#access.url, this.#access.token);
-    this.#clients.push(client);
-    return client;
   }
 
   async #patiently<T>(attempt: (silenceMax: number) => Promise<T>): Promise<T> {

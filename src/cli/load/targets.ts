@@ -3,6 +3,7 @@ import type { OffsetRange } from '../../server/append-tally.ts';
 import type { ProducerStream } from '../../store/producers/guest.ts';
 import type { Store } from '../../store/store.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
+import type { Connections } from './connection-pool.ts';
 import type { Call } from './makers.ts';
 import type { ThreadAccess } from './thread-messages.ts';
 
@@ -32,6 +33,8 @@ export interface TargetStream {
 }
 
 export interface Target {
+  /** Those of this thread, to a server. */
+  readonly connections?: Connections;
   stream(name: string, options: StreamOptions): Promise<TargetStream>;
   deleteStream(name: string): Promise<unknown>;
   feeds: Store['feeds'];

@@ -28,6 +28,9 @@ export type LoadOrder =
   /** Send this phase, which begins at `start` of `preciseNow`. */
   | { readonly type: 'run'; readonly phase: Phase; readonly start: number }
   | { readonly type: 'part'; readonly part: PayloadPart | Error }
+  /** For its connections. */
+  | { readonly type: 'open'; readonly count: number }
+  | { readonly type: 'close' }
   | { readonly type: 'stop' };
 
 /** From a thread. */
@@ -50,5 +53,5 @@ export type LoadReply =
       readonly held: number;
       readonly utilization: number;
     }
-  /** The schedule is over; its last counts came before. */
-  | { readonly type: 'done' };
+  /** An order is carried out. The last counts of a schedule came before. `refusal` is the result of `open`. */
+  | { readonly type: 'done'; readonly refusal?: string | undefined };

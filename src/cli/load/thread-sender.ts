@@ -2,6 +2,7 @@
 import { Worker } from 'node:worker_threads';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
+import type { Connections } from './connection-pool.ts';
 import { TimeHistogram } from './histogram.ts';
 import type { PayloadFile } from './payload-file.ts';
 import type { Phase } from './plan.ts';
@@ -13,12 +14,19 @@ export class ThreadSender implements LoadSource {
   unsent: number = 0;
   held: number = 0;
   utilization: number = 0;
+  /** Only for a server. */
+  readonly connections: Connections = {
+    open: (count, signal) => this.#carryOut({ type: 'open', count }, signal),
+    close: async () => {
+      await this.#carryOut({ type: 'close' });
+    },
+  };
   readonly #worker: Worker;
-  readonly #ready: Promise<void>;
+  readonly #ready: Promise<unknown>;
   #counts: SenderCounts = newCounts();
   /** A thread that reaches it throws a copy, which has no code. */
   #payloadFailure: Error | undefined;
-  #done: () => void = () => undefined;
+  #done: (refusal: string | undefined) => void = () => undefined;
   #failed: (error: unknown) => void = () => undefined;
 
   private constructor(data: LoadThreadData, payload: PayloadFile | undefined) {
@@ -52,23 +60,27 @@ export class ThreadSender implements LoadSource {
   }
 
   async run(phase: Phase, start: number, signal: AbortSignal): Promise<void> {
-    const done = this.#awaited();
-    const stop = (): void => {
-      this.#order({ type: 'stop' });
-    };
     this.takeCounts();
-    if (signal.aborted) stop();
-    this.#order({ type: 'run', phase, start });
-    signal.addEventListener('abort', stop, { once: true });
-    try {
-      await done;
-    } finally {
-      signal.removeEventListener('abort', stop);
-    }
+    await this.#carryOut({ type: 'run', phase, start }, signal);
   }
 
   async stop(): Promise<void> {
     await this.#worker.terminate();
+  }
+
+  async #carryOut(order: LoadOrder, signal?: AbortSignal): Promise<string | undefined> {
+    const done = this.#awaited();
+    const stop = (): void => {
+      this.#order({ type: 'stop' });
+    };
+    if (signal?.aborted === true) stop();
+    this.#order(order);
+    signal?.addEventListener('abort', stop, { once: true });
+    try {
+      return await done;
+    } finally {
+      signal?.removeEventListener('abort', stop);
+    }
   }
 
   async #sendPart(payload: PayloadFile): Promise<void> {
@@ -76,7 +88,7 @@ export class ThreadSender implements LoadSource {
     this.#order({ type: 'part', part });
   }
 
-  #awaited(): Promise<void> {
+  #awaited(): Promise<string | undefined> {
     return new Promise((resolve, reject) => {
       this.#done = resolve;
       this.#failed = reject;
@@ -89,7 +101,7 @@ export class ThreadSender implements LoadSource {
 
   #receive(reply: LoadReply): void {
     if (reply.type !== 'counts') {
-      this.#done();
+      this.#done(reply.type === 'done' ? reply.refusal : undefined);
       return;
     }
     const { sent, bytes, acknowledged, failed, inFlight, unsent, held, utilization } = reply;

@@ -1,5 +1,6 @@
 /** A thread that sends a share of the records, through its own producer or connections. Runs in the load worker. */
 import { attachProducer } from '../../store/producers/guest.ts';
+import { ConnectionPool } from './connection-pool.ts';
 import { Ledger } from './ledger.ts';
 import { makerOf, type PayloadPart, recordsOfParts } from './makers.ts';
 import { Sender } from './sender.ts';
@@ -17,7 +18,7 @@ const COUNTS_INTERVAL = 200;
 
 export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort): Promise<void> {
   const { number, access, streams, settings } = data;
-  const open = await openerOf(access);
+  const { open, pool } = await attach(access);
   const ledger = data.ledger && new Ledger(data.ledger, settings);
   const appenders = await producersOf([...streams.keys()], settings.producers, ledger, (stream) =>
     open(streams.get(stream) as string),
@@ -27,6 +28,10 @@ export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort):
   const controller = new AbortController();
   port.onOrder((order) => {
     if (order.type === 'stop') controller.abort();
+    if (order.type === 'close') void pool?.close().then(() => port.send({ type: 'done' }));
+    if (order.type === 'open') {
+      void pool?.open(order.count, controller.signal).then((refusal) => port.send({ type: 'done', refusal }));
+    }
     if (order.type !== 'run') return;
     const timer = setInterval(() => {
       sendCounts(sender, port);
@@ -40,13 +45,18 @@ export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort):
   port.send({ type: 'ready' });
 }
 
-async function openerOf(access: ThreadAccess): Promise<(stream: string) => Promise<Appender>> {
+interface Attached {
+  readonly open: (stream: string) => Promise<Appender>;
+  readonly pool?: ConnectionPool;
+}
+
+async function attach(access: ThreadAccess): Promise<Attached> {
   if ('url' in access) {
-    const server = new ServerTarget(access);
-    return async (stream) => server.appender(stream);
+    const server = new ServerTarget(new ConnectionPool(access));
+    return { open: async (stream) => server.appender(stream), pool: server.connections };
   }
   const producer = await attachProducer(access.handle);
-  return async (stream) => appending(await producer.stream(stream));
+  return { open: async (stream) => appending(await producer.stream(stream)) };
 }
 
 function partsFrom(port: LoadThreadPort): () => Promise<PayloadPart> {

@@ -4,6 +4,8 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http';
 import { Agent as TlsAgent } from 'node:https';
+import type { Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import { systemClock } from '../../base/clock.ts';
 import { noteProgress } from '../../base/stall-watch.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
@@ -54,6 +56,7 @@ export class Client {
   readonly #agent: Agent;
   readonly #authorization: Readonly<Record<string, string>>;
   readonly #silenceMax: number;
+  #reuseIdleMax = REUSE_IDLE_MAX;
   #idleSince = 0;
 
   /** Errors repeat neither `url` nor `token`: a wrong URL may hold a password. */
@@ -81,8 +84,19 @@ export class Client {
 
   /** For a call whose answer has no body. */
   async noContent(call: Call): Promise<void> {
-    const { statusCode } = (await this.#send(call)).resume();
-    if (statusCode !== 204) throw notMillrace(this.url, 'expected the status 204');
+    const response = (await this.#send(call)).resume();
+    if (response.statusCode !== 204) throw notMillrace(this.url, 'expected the status 204');
+    await this.#drain(response);
+  }
+
+  /** Takes any answer but one of overload or failure, and leaves the connection open. */
+  async ping(call: Call): Promise<void> {
+    const response = await this.#respond(call);
+    call.answered?.(response.headersDistinct);
+    await this.#drain(response);
+    const { statusCode = 0 } = response;
+    if (statusCode === 429 || statusCode >= 500) throw answerFailure(this.url, response, {});
+    noteProgress();
   }
 
   /** The lines of the answer as they arrive. Throws behind the last whole one if the answer breaks off. */
@@ -99,6 +113,13 @@ export class Client {
       if (lines.length > 0) yield lines;
     }
     if (pending !== '') throw new ConnectionLost(this.url);
+  }
+
+  /** For a caller that knows how long the server keeps an idle connection. */
+  reuseFor(milliseconds: number): void {
+    this.#reuseIdleMax = milliseconds;
+    // Node's own rule keeps no connection to a server that announces a timeout of one second.
+    Object.assign(this.#agent, { keepSocketAlive: (socket: Socket) => socket.setTimeout(0).unref() });
   }
 
   close(): void {
@@ -121,7 +142,7 @@ export class Client {
   }
 
   #respond(call: Call): Promise<IncomingMessage> {
-    if (systemClock.monotonic() - this.#idleSince > REUSE_IDLE_MAX) this.#agent.destroy();
+    if (systemClock.monotonic() - this.#idleSince > this.#reuseIdleMax) this.#agent.destroy();
     const request = this.#start(call);
     let stage: Stage = 'connecting';
     request.once('socket', (socket) => {
@@ -160,6 +181,12 @@ export class Client {
       request.destroy(Object.assign(new Error(`no answer for ${timeout / 1_000} s`), { code: 'ETIMEDOUT' }));
     });
     return request.end(areBytes ? body : body && JSON.stringify(body));
+  }
+
+  /** A connection is free for the next request only after the end of the answer, whose body does not matter here. */
+  async #drain(response: IncomingMessage): Promise<void> {
+    await finished(response.resume()).catch(() => undefined);
+    this.#idleSince = systemClock.monotonic();
   }
 
   /** Empty if the body is no JSON object. */
