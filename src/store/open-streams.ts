@@ -17,6 +17,7 @@ import type { StreamConfig, StreamDescription } from '../record/stream-config.ts
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { checkStreamName } from '../stream/name.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
+import type { Soon } from '../read/steps.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import {
@@ -29,7 +30,7 @@ import {
 import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
-import { RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
+import { keptStreams, RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
 
 /** Streams whose configuration is looked up at once, besides the recently used ones. */
 const CONFIGS_AT_ONCE = 8_192;
@@ -48,7 +49,7 @@ export class OpenStreams {
   readonly #parts: Parts;
   readonly #segments: SegmentAccess;
   readonly #context: StreamContext;
-  readonly #streams = new StreamRegistry<OpenStream>((streamId) => this.#released(streamId));
+  readonly #streams: StreamRegistry<OpenStream>;
   readonly #heapBytes = oldSpaceBytes();
   readonly #refusals: Refusals = new Map();
   /** Openings that no user waits for: one at a time, however many streams retention has trimmed. */
@@ -64,7 +65,10 @@ export class OpenStreams {
     this.#parts = parts;
     this.#segments = segments;
     this.#context = context;
-    const { writer, recovered } = parts;
+    const { writer, recovered, shared } = parts;
+    // Where other processes write, the settings of every open stream are polled.
+    const kept = shared || writer === undefined ? RECENT_STREAMS : keptStreams(this.#heapBytes);
+    this.#streams = new StreamRegistry(kept, (streamId) => this.#released(streamId));
     if (writer === undefined) return;
     const { holds, failure } = writer.lane;
     writer.trackers.attach({
@@ -81,11 +85,14 @@ export class OpenStreams {
   }
 
   /** Makes the stream where there is none, and takes over the options given. */
-  async open(name: string, given?: StreamOptions): Promise<Stream> {
-    if (given === undefined) {
-      checkStreamName(name);
-      return (this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, configOf({}))))).handle;
-    }
+  open(name: string, given?: StreamOptions): Soon<Stream> {
+    if (given !== undefined) return this.#openWith(name, given);
+    checkStreamName(name);
+    const settled = this.#settled(name);
+    return settled?.handle ?? this.#inTurn(name, () => this.#open(name, configOf({}))).then(({ handle }) => handle);
+  }
+
+  async #openWith(name: string, given: StreamOptions): Promise<Stream> {
     const options = copyOptions(given);
     if (this.#parts.writer !== undefined) checkOptionSupport(this.#parts.coordinator, options);
     const config = configOf(options);

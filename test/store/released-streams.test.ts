@@ -17,6 +17,8 @@ const MODES = {
   'without a WAL': { wal: false, diskless: { slots: 3, slotBytes: 64 * 1024, interval: 2 } },
 } as const;
 const OTHERS = numbered(RECENT_STREAMS, 'other ');
+// Stores then size themselves for a heap in which no more than those stay open.
+process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --max-old-space-size=64`;
 
 /** Uses streams without ever holding one. */
 class Subject {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { RECENT_STREAMS, StreamRegistry } from '../../src/store/stream-registry.ts';
+import { keptStreams, RECENT_STREAMS, StreamRegistry } from '../../src/store/stream-registry.ts';
 
 interface Open {
   readonly name: string;
@@ -14,8 +14,9 @@ class Subject {
   readonly registry: StreamRegistry<Open>;
   readonly #collectors = new Map<number, () => () => void>();
 
-  constructor(count: number) {
+  constructor(count: number, kept = RECENT_STREAMS) {
     this.registry = new StreamRegistry<Open>(
+      kept,
       (streamId) => this.released.push(streamId),
       (collected) => (open) => {
         let target: Open | undefined = open;
@@ -100,4 +101,18 @@ test('streams that are collected together are released over several turns of the
   subject.registry.add({ name: `s${count}`, streamId: count });
   for (let turn = 0; turn < 40; turn += 1) await setImmediate();
   assert.deepEqual([subject.released.length, subject.registry.size], [count, RECENT_STREAMS + 1]);
+});
+
+test('a larger heap keeps more streams open, but periodic work looks at no more of them', () => {
+  assert.deepEqual(
+    [16, 256, 2_048, 65_536].map((mebibytes) => keptStreams(mebibytes * 2 ** 20)),
+    [1_024, 4_096, 32_768, 32_768],
+  );
+  for (const count of [2_000, 20_000]) {
+    const subject = new Subject(count, 32_768);
+    const { registry } = subject;
+    subject.collect(1);
+    assert.equal(registry.use('s1')?.streamId, 1);
+    assert.deepEqual([[...registry.recent()].length, registry.nextIds(0).length], [RECENT_STREAMS, RECENT_STREAMS]);
+  }
 });
