@@ -324,7 +324,7 @@ export class Memtable {
 
 function joined(frames: readonly Uint8Array[], total: number): Uint8Array | undefined {
   if (total === 0) return undefined;
-  const copy = new Uint8Array(total);
+  const copy = Buffer.allocUnsafe(total);
   let at = 0;
   for (const frame of frames) {
     copy.set(frame, at);

@@ -74,6 +74,7 @@ export class StreamIndex {
 
   /** Index of the last frame whose first offset is at or below `offset`; -1 when every frame begins above it. */
   floor(offset: number): number {
+    if (this.length > 0 && this.#pool.get(this.#block, 2 * this.#end - 2) <= offset) return this.length - 1;
     let low = this.#start;
     let high = this.#end;
     while (low < high) {
@@ -86,6 +87,7 @@ export class StreamIndex {
 
   /** Number of frames that begin before log position `end`. */
   countBefore(end: number): number {
+    if (this.length > 0 && this.#pool.get(this.#block, 2 * this.#end - 1) < end) return this.length;
     let low = this.#start;
     let high = this.#end;
     while (low < high) {

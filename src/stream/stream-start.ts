@@ -9,7 +9,7 @@ import { type ReadFrom, type ReadOptions, timestampOf } from '../read/read-optio
 import type { Soon } from '../read/steps.ts';
 import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
-import { newestRecord } from './newest-record.ts';
+import { endsInMemory, newestRecord } from './newest-record.ts';
 import { checkOffset, outOfRange } from '../errors/offset-checks.ts';
 
 /** Milliseconds after which a lookup counts as held up by an outage: poolers and dead connections delay, not fail. */
@@ -84,6 +84,8 @@ function placeIn(
   if (from === 'first') return oldest;
   const next = context.tail.durableNextOffset(streamId, found);
   if (from === 'next' && attempt.begunAt === undefined) return movedTo(oldest, next);
+  if (from === 'last' && attempt.begunAt === undefined && endsInMemory(context, stream, oldest, next))
+    return movedTo(oldest, next - 1);
   if (typeof from === 'number') {
     checkOffset(from);
     const end = Math.max(next, assigned.nextOffset);

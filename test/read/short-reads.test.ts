@@ -54,6 +54,17 @@ for (const compression of ['lz4', 'none'] as const) {
   });
 }
 
+test('short reads of unflushed records share their allocations, and stay valid', async (t) => {
+  const stream = await (await openInThread(t)).stream('a');
+  const values = [];
+  for (const record of numbered(100)) {
+    await stream.append(record);
+    for await (const { value } of stream.read({ from: 'last' })) values.push(value!);
+  }
+  assert.deepEqual(values.map(String), numbered(100));
+  assert.ok(new Set(values.map(({ buffer }) => buffer)).size < 20);
+});
+
 test('a lookup of an open stream waits for its deletion that was called before', async (t) => {
   const store = await openInThread(t);
   const old = await store.stream('a');
