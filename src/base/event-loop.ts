@@ -2,6 +2,7 @@
  * Node's own scheduling functions and monotonic clock, unaffected by a test's fake timers. A store waits for real
  * disks and threads: an append that depended on a fake tick would never resolve.
  */
+import { executionAsyncResource } from 'node:async_hooks';
 import { scheduler } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
 
@@ -45,3 +46,10 @@ export const setInterval: typeof globalThis.setInterval = timer('setInterval');
 export const clearInterval: typeof globalThis.clearInterval = timer('clearInterval');
 export const performance: { now(): number } =
   'clock' in host.performance ? { now: () => host.performance.now() } : host.performance;
+
+/**
+ * A full collection that finds no object of `nextTick` alive may drop their hidden class, and V8 then builds every
+ * later one in its runtime, five times slower. A request of `node:http` takes several ticks, so one object is kept.
+ */
+const kept: { tick?: object } = {};
+if (nextTick === host.process.nextTick) nextTick(() => (kept.tick = executionAsyncResource()));
