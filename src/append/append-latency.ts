@@ -13,6 +13,8 @@ export class AppendLatency {
   readonly histogram: LatencyHistogram = new LatencyHistogram();
   readonly #clock: Clock;
   readonly #settleDurable: (settle: Settle) => void;
+  /** Of the block's earlier ticks, in pairs: when each began, and its appends. */
+  #earlier: number[] = [];
   /** Whose appends are counted. */
   #tick: Tick | undefined;
   #appends = 0;
@@ -26,7 +28,7 @@ export class AppendLatency {
   /** An append that came in `tick` is in the log. */
   placed(tick: Tick): void {
     if (tick !== this.#tick) {
-      this.measure();
+      this.#endTick();
       this.#tick = tick;
     }
     this.#appends += 1;
@@ -34,18 +36,27 @@ export class AppendLatency {
 
   /** Measures those counted so far, before others that became durable later are counted with them. */
   measure(): void {
-    const { start } = this.#tick ?? { start: 0 };
-    const appends = this.#appends;
-    if (appends === 0) return;
-    this.#appends = 0;
-    this.#settleDurable({ resolve: this.timed(ignore, start, appends), reject: ignore });
+    this.#endTick();
+    const ticks = this.#earlier;
+    if (ticks.length === 0) return;
+    this.#earlier = [];
+    const resolve = (): void => {
+      const now = this.#clock.monotonic();
+      for (let at = 0; at < ticks.length; at += 2) this.histogram.record(now - (ticks[at] as number), ticks[at + 1]);
+    };
+    this.#settleDurable({ resolve, reject: ignore });
   }
 
-  /** `resolve`, and the latency of the `appends` that came at `since`. */
-  timed(resolve: (offset: number) => void, since: number, appends = 1): (offset: number) => void {
+  /** `resolve`, and the latency of an append that came at `since`. */
+  timed(resolve: (offset: number) => void, since: number): (offset: number) => void {
     return (offset) => {
-      this.histogram.record(this.#clock.monotonic() - since, appends);
+      this.histogram.record(this.#clock.monotonic() - since);
       resolve(offset);
     };
+  }
+
+  #endTick(): void {
+    if (this.#tick !== undefined && this.#appends > 0) this.#earlier.push(this.#tick.start, this.#appends);
+    this.#appends = 0;
   }
 }

@@ -5,6 +5,7 @@ import type { Doorbell } from '../ring/doorbell.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
 import type { LaneIdentity, LaneStart, SealedSlot } from '../ring/producer.ts';
+import type { LaneRole } from './block-closer.ts';
 import type { Durability, DurabilityObserver, WaitDurable } from './durability.ts';
 
 /** A memtable, and the log positions that it was built with. */
@@ -19,6 +20,8 @@ export interface LaneOptions {
   /** What a slot holds unless a batch makes it grow. Default all of it. */
   readonly usualSlotBytes?: number;
   readonly identity: LaneIdentity;
+  /** `undefined` without a WAL: nothing is written before the filling ends, which closes its last block. */
+  readonly role: LaneRole | undefined;
   readonly start: LaneStart;
   /** Fillings up to this one are free. */
   readonly released: number;

@@ -1,7 +1,6 @@
 /**
- * A lane: one producer thread's way into the store. It encodes appends into the ring, closes blocks at the end of a
- * tick at the latest, settles acknowledgements when the WAL worker publishes durability, and lets appends wait while
- * the ring is full.
+ * A lane: one producer thread's way into the store. It encodes appends into the ring, settles acknowledgements when
+ * the WAL worker publishes durability, and lets appends wait while the ring is full.
  */
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
@@ -21,6 +20,7 @@ import { plainRecord } from '../record/record-snapshot.ts';
 import { type AppendKey, encodedKey, isTextKey } from '../record/text-key.ts';
 import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
+import { BlockCloser } from './block-closer.ts';
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
 import { FeedTap } from './feed-tap.ts';
@@ -55,16 +55,17 @@ export class Lane {
   readonly #queue = new TurnQueue();
   readonly #arena = new StagingArena();
   readonly #latency: AppendLatency;
+  readonly #closer: BlockCloser | undefined;
   readonly #heldBack = new HeldFlushes();
   /** Log position one past the last closed block. */
   #closedEnd: number;
   /** User bytes that may still be placed in this turn of the event loop. */
   #slice = Infinity;
-  #closeScheduled = false;
+  #isInTick = false;
   #awaitsDurability = false;
   #now = 0;
   #tick: Tick = { now: 0, start: 0 };
-  /** Of the latest `publish`, until the block closes or a call comes that must be answered before the next one. */
+  /** Of the latest `publish`, until its tick or block ends, or a call must be answered before the next one. */
   #sharedAck: SharedAck | undefined;
   #failure: MillraceError | undefined;
 
@@ -90,9 +91,11 @@ export class Lane {
         },
         closed: (nextBlock, logEnd) => {
           this.#closedEnd = logEnd;
+          this.#closer?.reset();
           this.#sharedAck = undefined;
           this.#now = this.#options.clock.now();
           this.#durability.closed(nextBlock, logEnd);
+          this.#publishBacklog();
           if (!announcer.isHeard('append')) return;
           // Not now: an append may be half done, and who hears of it may append.
           queueMicrotask(() => {
@@ -107,12 +110,14 @@ export class Lane {
     );
     this.producer.words.reset(options.start.blockSequence);
     this.memtable = options.index?.memtable ?? new Memtable(options.ring, this.producer.positions, options.followed);
+    this.#closer = options.role && new BlockCloser(this.producer, options.clock, options.role, () => this.close());
     this.holds = new UnflushedHolds(this.producer);
     this.feeds = new FeedTap(options.ring, this.producer, this.memtable, options.clock);
     this.#appender = new FrameAppender(options.ring, this.producer, this.memtable, this.feeds);
     this.#closedEnd = this.producer.logEnd;
     const durabilityObserver = {
       durable: (): void => {
+        this.#closer?.durable();
         observer.durable();
       },
       waiting: (waits: boolean): void => {
@@ -239,7 +244,7 @@ export class Lane {
     tag: PublisherTag | undefined,
   ): boolean {
     if (this.#failure !== undefined) throw this.pending.refused(stream.streamId, this.#failure);
-    if (!this.#closeScheduled) this.#scheduleClose();
+    if (!this.#isInTick) this.#beginTick();
     const isNext = this.#queue.length === 0;
     const time = timestamp === undefined ? this.#now : timestamp;
     if (!(isNext && isTextKey(key) && this.#appender.join(stream, key, value, this.maxRecordBytes, time, tag))) {
@@ -284,7 +289,7 @@ export class Lane {
   ): Promise<number> {
     if (this.#failure !== undefined) throw this.pending.refused(stream.streamId, this.#failure);
     throwIfAborted(signal);
-    if (!this.#closeScheduled) this.#scheduleClose();
+    if (!this.#isInTick) this.#beginTick();
     this.#appender.writeJoined();
     this.#sharedAck = undefined;
     const group = groupOf(records, published);
@@ -312,7 +317,7 @@ export class Lane {
   ): Promise<number[]> {
     if (this.#failure !== undefined) throw this.#refused(appends, this.#failure);
     throwIfAborted(signal);
-    this.#scheduleClose();
+    this.#beginTick();
     const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes: 0 };
     const batch = new AtomicBatch(appends, judge, this.producer, context);
     if (bounded && this.#isFull(batch.bytes)) throw this.#refused(appends);
@@ -371,9 +376,9 @@ export class Lane {
     return this.appendFrames(() => true);
   }
 
-  /** Closes the open block now instead of at the end of the tick. */
+  /** Closes the open block now. */
   close(): void {
-    this.producer.closeBlock();
+    if (this.#failure === undefined) this.producer.closeBlock();
   }
 
   /** Ends the current filling, so that it is flushed. */
@@ -417,6 +422,7 @@ export class Lane {
   fail(error: MillraceError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
+    this.#closer?.reset();
     const queued = this.#queue.clear();
     this.#arena.clear();
     this.#durability.fail(error);
@@ -493,7 +499,7 @@ export class Lane {
   #takeTurn(turn: Turn, bytes: number = 0, signal?: AbortSignal): Promise<number> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#queue.length > 0) return this.#waitTurn(turn, bytes, signal);
-    this.#scheduleClose();
+    this.#beginTick();
     this.#appender.writeJoined();
     this.#sharedAck = undefined;
     try {
@@ -547,39 +553,43 @@ export class Lane {
     if (this.#queue.length === 0) this.#arena.clear();
     const more = this.#slice <= 0 && this.#queue.length > 0;
     this.#slice = Infinity;
-    if (this.producer.hasOpenBlock) this.#scheduleClose();
+    if (this.producer.hasOpenBlock) this.#beginTick();
     this.#publishBacklog();
     if (more) setImmediate(this.#drainQueue);
   };
 
   /**
-   * Blocks close at the end of the tick, if not earlier. `nextTick` runs after all promise callbacks of the turn, so
-   * that what was appended by continuations of one batch of acknowledgements shares the next block.
+   * The appends of a tick share a reading of the clock, and may share a frame. `nextTick` runs after all promise
+   * callbacks that are due, so the continuations of one batch of acknowledgements are one tick.
    */
-  #scheduleClose(): void {
-    if (this.#closeScheduled) return;
-    this.#closeScheduled = true;
+  #beginTick(): void {
+    if (this.#isInTick) return;
+    this.#isInTick = true;
     this.#now = this.#options.clock.now();
     this.#tick = { now: this.#now, start: this.#options.clock.monotonic() };
-    nextTick(this.#closeTick);
+    nextTick(this.#endTick);
+    this.#closer?.tickBegan(this.#tick.start);
     this.#publishBacklog();
   }
 
   /** Only for a producer thread: the store's thread looks at its own lane directly. */
   #publishBacklog(): void {
     if (this.#options.identity.lane === 0 || this.#failure !== undefined) return;
-    this.producer.words.publishBacklog(this.#closeScheduled || this.hasQueue || !this.pending.isEmpty);
+    const { words, hasOpenBlock } = this.producer;
+    words.publishBacklog(this.#isInTick || hasOpenBlock || this.hasQueue || !this.pending.isEmpty);
   }
 
   /** Milliseconds since the tick's first append. */
   readonly #elapsed = (): number => this.#options.clock.monotonic() - this.#tick.start;
 
-  readonly #closeTick = (): void => {
-    this.#closeScheduled = false;
+  readonly #endTick = (): void => {
+    this.#isInTick = false;
     if (this.#failure !== undefined) return;
+    this.#appender.finish();
+    this.#sharedAck = undefined;
     const slot = this.producer.slotSequence;
     if (isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot))) this.seal();
-    else this.producer.closeBlock();
+    else this.#closer?.tickEnded(this.#tick.start);
     this.#publishBacklog();
   };
 }

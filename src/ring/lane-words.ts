@@ -127,6 +127,15 @@ export class LaneWords {
     return wait.async ? wait.value : undefined;
   }
 
+  /** Blocks the producer until what it has published is durable, or a write takes over `patience` milliseconds. */
+  blockUntilDurable(patience: number): void {
+    for (;;) {
+      const durable = Atomics.load(this.#words, DURABLE_BLOCKS);
+      if (durable === Atomics.load(this.#words, CLOSED_BLOCKS) || this.failed) return;
+      if (Atomics.wait(this.#words, DURABLE_BLOCKS, durable, patience) === 'timed-out') return;
+    }
+  }
+
   /** Wakes whoever waits, though nothing has changed: they have something else to look at. */
   wake(): void {
     Atomics.notify(this.#words, DURABLE_BLOCKS);

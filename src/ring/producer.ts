@@ -118,6 +118,11 @@ export class RingProducer {
     return this.#blockStart !== NO_BLOCK;
   }
 
+  /** Of the open block, with its header. */
+  get openBytes(): number {
+    return this.hasOpenBlock ? this.#position - this.#blockStart : 0;
+  }
+
   /** Bytes used in the current filling. */
   get slotUsedBytes(): number {
     return this.#slotOpen ? this.#position - this.#base : 0;

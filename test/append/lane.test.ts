@@ -65,12 +65,13 @@ describe('appends to a lane', () => {
     await wal.write();
   });
 
-  it('of one turn share a block, those of the next have another', async () => {
+  it('of one turn share a block, those after its write have another', async () => {
     const wal = await SteppedWal.open();
     void wal.lane.append(wal.stream(1), 'a', null, undefined);
     void wal.lane.append(wal.stream(2), 'b', null, undefined);
     await wal.turn();
     assert.equal(wal.lane.producer.blockSequence, 1);
+    await wal.write();
     void wal.lane.append(wal.stream(1), 'c', null, undefined);
     await wal.turn();
     assert.equal(wal.lane.producer.blockSequence, 2);

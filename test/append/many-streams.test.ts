@@ -15,6 +15,7 @@ test('a filling ends with the tick in which it has very many streams, although i
   let sealed = 0;
   const lane = new Lane(
     {
+      role: 'simulated',
       ring: new SharedArrayBuffer(ringBytes(geometry, false)),
       geometry,
       identity: { lane: 0, storeId: new Uint8Array(16) },

@@ -13,6 +13,8 @@ import { DIRECTORY, recover, SMALL_RING, STORE_ID } from './stepped-lane.ts';
 import { newStream } from './stream-state.ts';
 
 export interface WalSettings {
+  /** As the lane knows itself; its files are those of lane 0. */
+  readonly lane?: number;
   readonly fileSystem: FileSystem;
   readonly geometry: RingGeometry;
   readonly maxRecordBytes: number;
@@ -44,15 +46,26 @@ export class SteppedWal {
   }
 
   private constructor(
-    { fileSystem, geometry, maxRecordBytes, maxQueuedBytes }: WalSettings,
+    { lane = 0, fileSystem, geometry, maxRecordBytes, maxQueuedBytes }: WalSettings,
     ring: SharedArrayBuffer,
     { start, released }: { start: { slotSequence: number; blockSequence: number }; released: number },
   ) {
     const { clock } = this;
-    const identity = { lane: 0, storeId: STORE_ID };
+    const identity = { lane, storeId: STORE_ID };
     const doorbell = new Doorbell(allocateDoorbell());
     this.lane = new Lane(
-      { ring, geometry, identity, start, released, doorbell, clock, maxRecordBytes, maxQueuedBytes },
+      {
+        role: lane === 0 ? 'store' : 'producer',
+        ring,
+        geometry,
+        identity,
+        start,
+        released,
+        doorbell,
+        clock,
+        maxRecordBytes,
+        maxQueuedBytes,
+      },
       {
         sealed: (slot) => this.sealed.push(slot),
         durable: () => undefined,

@@ -2,6 +2,7 @@
 import { mkdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { basename, dirname, join, sep } from 'node:path';
+import { atExit } from '../../base/at-exit.ts';
 import { identityAt } from '../../base/fence.ts';
 import type { Platform } from '../../base/platform.ts';
 import { removeTreeSync } from '../../base/remove.ts';
@@ -17,13 +18,6 @@ const GUARD_ATTEMPTS = 200;
 export const SHARED_TEMPORARY: string = join(sep, 'tmp');
 
 export type Release = () => void;
-
-/** Sockets whose files are removed at exit: `fs.cp` refuses a directory that holds one. */
-const held = new Set<Release>();
-
-function releaseAll(): void {
-  for (const release of held) release();
-}
 
 /** `undefined` when the name is taken. */
 export function listen(path: string, platform: Platform): Promise<Release | undefined> {
@@ -56,13 +50,12 @@ export async function takeSocket(path: string, platform: Platform): Promise<Rele
   }
   const identity = identityAt(path);
   const release = (): void => {
-    held.delete(release);
-    if (held.size === 0) process.off('exit', releaseAll);
+    cancelExit();
     if (identityAt(path) === identity) removeLockEntry(path);
     close();
   };
-  if (held.size === 0) process.on('exit', releaseAll);
-  held.add(release);
+  // `fs.cp` refuses a directory that holds a socket.
+  const cancelExit = atExit(release);
   return release;
 }
 

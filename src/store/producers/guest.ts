@@ -105,6 +105,7 @@ export class Producer {
     });
     this.#lane = new Lane(
       {
+        role: 'producer',
         ring,
         geometry,
         identity,

@@ -72,6 +72,7 @@ export class DisklessWriter implements StoreWriter {
     const made: { durability?: CommitDurability } = {};
     this.lane = new Lane(
       {
+        role: undefined,
         ring: this.#ring,
         geometry,
         identity: { lane: LANE, storeId },

@@ -138,6 +138,7 @@ export class LocalWriter implements WalStoreWriter {
     });
     this.lane = new Lane(
       {
+        role: this.#wal.waitDurable === undefined ? 'store' : 'simulated',
         ring,
         geometry,
         identity: { lane: LANE, storeId },

@@ -1,0 +1,168 @@
+/** Which appends share a block, when each comes from a callback of its own. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { test, type TestContext } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { PAGE_BYTES } from '../../src/base/bytes.ts';
+import { loadChecksum } from '../../src/codec/checksum.ts';
+import type { Store, Stream } from '../../src/index.ts';
+import { RecordBatch } from '../../src/record/record-batch.ts';
+import { openIn, SimulatedDisk, SimulatedEnvironment } from '../../src/testing/index.ts';
+import { SteppedWal } from '../support/stepped-wal.ts';
+import { numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+
+/** Runs the actions as separate callbacks of one turn of the event loop, and lets that turn end. */
+async function inOneTurn(...actions: (() => unknown)[]): Promise<void> {
+  for (const action of actions) setImmediate(action);
+  await nextTurn();
+  await nextTurn();
+}
+
+/** A lane whose last turn had several appending callbacks. `blocks` counts those closed since. */
+async function busyLane(lane = 0) {
+  await loadChecksum();
+  const wal = await SteppedWal.open({ lane });
+  const append = (value = 'a') => wal.lane.append(wal.stream(1), value, null, undefined);
+  await inOneTurn(append, append);
+  await wal.write();
+  await wal.write();
+  const before = wal.lane.producer.blockSequence;
+  const blocks = () => wal.lane.producer.blockSequence - before;
+  const seen: number[] = [];
+  return { wal, append, blocks, seen, look: () => seen.push(blocks()) };
+}
+
+test('the callbacks of a turn share a block, each with its own timestamp and latency', async () => {
+  const { wal, append, blocks } = await busyLane();
+  await inOneTurn(append, () => wal.clock.jump(5_000), append, append);
+  assert.equal(blocks(), 1);
+  await inOneTurn(append, () => wal.clock.advance(7), append);
+  await wal.write();
+  await wal.write();
+  const frames = wal.lane.memtable.read(1, 2, wal.lane.durableEnd, Infinity)!;
+  const records = RecordBatch.decode(frames, { name: '', baseOffset: 0 }, 2, Infinity);
+  assert.deepEqual(
+    Array.from(records, ({ timestamp }) => timestamp),
+    [1_000, 5_000, 5_000, 5_000, 5_007],
+  );
+  const { count, sum } = wal.lane.latency.snapshot();
+  assert.deepEqual([count, sum], [7, 4 * 7]);
+});
+
+test('sequential appends do not wait for the end of the turn', async () => {
+  const { wal, append, seen, look } = await busyLane();
+  await inOneTurn(append, look);
+  await wal.write();
+  await inOneTurn(append, look);
+  assert.deepEqual(seen, [0, 2]);
+});
+
+test('the first append after a pause does not wait for the end of the turn', async () => {
+  const { wal, append, seen, look } = await busyLane();
+  wal.clock.advance(1_000);
+  await inOneTurn(append, look, append, look);
+  assert.deepEqual(seen, [1, 1]);
+});
+
+test('a long turn of appends is written while it lasts', async () => {
+  const { wal, append, seen, look } = await busyLane();
+  await inOneTurn(append, look, () => wal.clock.advance(2), append, look);
+  assert.deepEqual(seen, [0, 1]);
+});
+
+test('after a turn with a long callback, appends do not wait for the next one, until turns are short again', async () => {
+  const { wal, append, seen, look } = await busyLane();
+  await inOneTurn(append, append, look, () => wal.clock.advance(80));
+  await inOneTurn(append, append, look);
+  await inOneTurn(append, append, look);
+  assert.deepEqual(seen, [0, 3, 3]);
+});
+
+test('the turns during a write share a block, which closes after that write or when it fills a page', async () => {
+  const { wal, append, blocks } = await busyLane();
+  for (let turn = 0; turn < 10; turn += 1) await inOneTurn(append);
+  assert.equal(blocks(), 1);
+  await inOneTurn(() => append('a'.repeat(PAGE_BYTES)));
+  assert.equal(blocks(), 2);
+  const last = append();
+  await wal.write();
+  await wal.write();
+  assert.deepEqual([await last, blocks()], [13, 3]);
+});
+
+test('a producer thread reports an open block as backlog, and keeps none beyond its turn', async () => {
+  const { wal, append, blocks } = await busyLane(1);
+  const { words } = wal.lane.producer;
+  const backlog: boolean[] = [];
+  const look = () => backlog.push(words.hasBacklog(1));
+  await inOneTurn(append, append);
+  words.markBacklog(1);
+  await inOneTurn(append, append, look);
+  look();
+  assert.deepEqual([backlog, blocks()], [[true, false], 2]);
+});
+
+test('a lane that is not busy keeps no block beyond its turn, and a producer thread none beyond its tick', async () => {
+  const [store, producer] = [await busyLane(), await busyLane(1)];
+  for (const { wal } of [store, producer]) wal.clock.advance(1_000);
+  for (let turn = 0; turn < 4; turn += 1) await inOneTurn(store.append);
+  await inOneTurn(producer.append, producer.append, producer.append, producer.look);
+  assert.deepEqual([store.blocks(), producer.seen], [4, [3]]);
+});
+
+const CALLS: Record<string, (stream: Stream, store: Store) => Promise<unknown>> = {
+  appends: (stream) => stream.append('a'),
+  groups: (stream) => stream.appendMany(['a', 'b']),
+  publishers: (stream) => stream.publisher('p').append(1, 'a'),
+  batches: (stream, store) => store.batch().append(stream, ['a'], { expectedOffset: 1 }).commit(),
+  'durable offsets': (stream) => stream.storeOffset('c', 0, { durable: true }),
+};
+
+/** Its clock stands still. */
+async function simulatedStore(t: TestContext, wal: typeof SMALL_WAL | false) {
+  const environment = new SimulatedEnvironment({ fileSystem: new SimulatedDisk() });
+  const store = await openIn(environment, { dir: '/store', wal });
+  const counts = { blocks: 0 };
+  const count = () => (counts.blocks += 1);
+  subscribe('millrace:append', count);
+  t.after(async () => {
+    unsubscribe('millrace:append', count);
+    await store.close();
+    environment.dispose();
+  });
+  return { store, counts, streams: await Promise.all(numbered(50).map((name) => store.stream(name))) };
+}
+
+for (const [name, call] of Object.entries(CALLS)) {
+  test(`${name} from 50 callbacks of a turn take two blocks at most`, async (t) => {
+    const { store, counts, streams } = await simulatedStore(t, SMALL_WAL);
+    await Promise.all(streams.map((stream) => stream.append('first')));
+    counts.blocks = 0;
+    await Promise.all(streams.map((stream) => nextTurn().then(() => call(stream, store))));
+    assert.ok(counts.blocks === 1 || counts.blocks === 2, `${counts.blocks}`);
+  });
+}
+
+test('without a WAL, all turns until the upload share a block', async (t) => {
+  const { store, counts, streams } = await simulatedStore(t, false);
+  const appends: Promise<number>[] = [];
+  for (const stream of streams) await inOneTurn(() => appends.push(stream.append('a')));
+  await Promise.all([store.flush(), ...appends]);
+  assert.equal(counts.blocks, 1);
+});
+
+test('process.exit() writes what earlier callbacks of its turn have appended', async (t) => {
+  const folder = new StoreFolder(t);
+  const program = `
+    import { open } from ${JSON.stringify(new URL('../../src/index.js', import.meta.url))};
+    // However slow the disk is.
+    const { wait } = Atomics;
+    Atomics.wait = (words, index, value) => wait(words, index, value);
+    const stream = await (await open(${JSON.stringify({ dir: folder.dir, wal: SMALL_WAL })})).stream('s');
+    for (let index = 0; index < 5; index += 1) setImmediate(() => stream.append('record ' + index));
+    setImmediate(() => process.exit());`;
+  const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
+  assert.equal(status, 0, stderr);
+  assert.deepEqual(await texts((await (await folder.open()).stream('s')).read()), numbered(5));
+});
