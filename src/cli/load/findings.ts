@@ -44,8 +44,10 @@ export function trialText({ rate, latency, passed, reasons }: LoadTrial): string
 
 function searchFinding(
   { maxRate, limitedBy, trials, error }: LoadSearch,
-  { interrupted, settings }: LoadResult,
+  { interrupted, settings, thresholds }: LoadResult,
 ): Finding {
+  const named = (['p90', 'p95'] as const).filter((at) => thresholds.some(({ metric }) => metric === at));
+  const percentiles = ['p50', ...named, 'p99'] as const;
   const cause = interrupted ?? error;
   const sofar = cause === undefined ? '' : ` before the search was cut short (${cause})`;
   const found =
@@ -62,12 +64,11 @@ function searchFinding(
     title: 'Search',
     summary: limitedBy === null ? found : `${found}; ${limits[limitedBy]}`,
     isGood: maxRate !== null && cause === undefined,
-    heading: ['records/s', 'achieved', 'p50 ms', 'p99 ms', 'result'],
+    heading: ['records/s', 'achieved', ...percentiles.map((at) => `${at} ms`), 'result'],
     rows: byRate(trials).map(({ rate, achievedRate, latency, passed, reasons }) => [
       count(rate),
       significant(achievedRate),
-      timeText(latency, 'p50'),
-      timeText(latency, 'p99'),
+      ...percentiles.map((at) => timeText(latency, at)),
       passed ? 'passed' : reasons.join(', '),
     ]),
   };
