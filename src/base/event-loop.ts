@@ -52,4 +52,4 @@ export const performance: { now(): number } =
  * later one in its runtime, five times slower. A request of `node:http` takes several ticks, so one object is kept.
  */
 const kept: { tick?: object } = {};
-if (nextTick === host.process.nextTick) nextTick(() => (kept.tick = executionAsyncResource()));
+if (nextTick === host.process.nextTick && !('Bun' in host)) nextTick(() => (kept.tick = executionAsyncResource()));
