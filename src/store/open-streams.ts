@@ -17,7 +17,6 @@ import type { StreamConfig, StreamDescription } from '../record/stream-config.ts
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { checkStreamName } from '../stream/name.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
-import type { Soon } from '../read/steps.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Stream } from '../stream/stream.ts';
 import {
@@ -85,14 +84,11 @@ export class OpenStreams {
   }
 
   /** Makes the stream where there is none, and takes over the options given. */
-  open(name: string, given?: StreamOptions): Soon<Stream> {
-    if (given !== undefined) return this.#openWith(name, given);
-    checkStreamName(name);
-    const settled = this.#settled(name);
-    return settled?.handle ?? this.#inTurn(name, () => this.#open(name, configOf({}))).then(({ handle }) => handle);
-  }
-
-  async #openWith(name: string, given: StreamOptions): Promise<Stream> {
+  async open(name: string, given?: StreamOptions): Promise<Stream> {
+    if (given === undefined) {
+      checkStreamName(name);
+      return (this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, configOf({}))))).handle;
+    }
     const options = copyOptions(given);
     if (this.#parts.writer !== undefined) checkOptionSupport(this.#parts.coordinator, options);
     const config = configOf(options);

@@ -65,6 +65,13 @@ test('short reads of unflushed records share their allocations, and stay valid',
   assert.ok(new Set(values.map(({ buffer }) => buffer)).size < 20);
 });
 
+test('lookups of an open stream resolve in call order, whatever their kind', async (t) => {
+  const store = await openInThread(t);
+  await store.stream('a');
+  const lookups = [store.findStream('a'), store.stream('a', {}), store.stream('a')];
+  assert.deepEqual(await Promise.all(lookups.map(async (lookup) => (await lookup)!.append('a'))), [0, 1, 2]);
+});
+
 test('a lookup of an open stream waits for its deletion that was called before', async (t) => {
   const store = await openInThread(t);
   const old = await store.stream('a');
