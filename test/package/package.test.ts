@@ -143,7 +143,13 @@ suite('installed into an empty project', () => {
        }
        export const opened: Promise<Store> = open('./data');
        // @ts-expect-error: an option that there is none of
-       void open({ dir: './data', wall: false });`,
+       void open({ dir: './data', wall: false });
+       import { load, type LoadMetric } from 'millrace/load';
+       type Released = 'rate' | 'errors' | \`\${'' | 'follower.'}\${'p50' | 'p99' | 'p999' | 'max'}\`;
+       export const released = (metric: LoadMetric): Released => metric;
+       export const inferred = (result: Awaited<ReturnType<typeof load>>): Released => result.thresholds[0].metric;
+       void load({ thresholds: ['p99<5'] }).then(({ thresholds }) => released(thresholds[0].metric));
+       void load({ thresholds: ['p95<5'] }).then(({ thresholds }) => thresholds[0].metric === 'p95');`,
     );
     const common = { target: 'es2023', lib: ['es2023', 'es2024.sharedmemory', 'esnext.disposable'], types: ['node'] };
     const strict = { strict: true, noEmit: true, skipLibCheck: false, exactOptionalPropertyTypes: true };

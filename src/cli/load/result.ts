@@ -207,8 +207,8 @@ export interface LoadComparison extends Pick<LoadFigures, 'startedAt' | 'latency
   readonly figures: readonly ComparedFigure[];
 }
 
-interface ComparedFigure {
-  readonly metric: LoadMetric;
+export interface ComparedFigure<Metric = LoadMetric> {
+  readonly metric: Metric;
   readonly baseline: number | null;
   readonly current: number | null;
 }
