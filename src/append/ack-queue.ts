@@ -90,6 +90,11 @@ export class AckQueue {
     this.#durableBlocks = nextBlock;
   }
 
+  /** One past the last published block. */
+  get nextBlock(): number {
+    return this.#nextBlock;
+  }
+
   /** One past the last block that was settled. */
   get durableBlocks(): number {
     return this.#durableBlocks;

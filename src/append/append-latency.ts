@@ -19,7 +19,7 @@ export class AppendLatency {
   #tick: Tick | undefined;
   #appends = 0;
 
-  /** `settleDurable`: settles once everything that is in the log by now is durable. */
+  /** `settleDurable`: settles once the block that `measure` is called for is durable. */
   constructor(clock: Clock, settleDurable: (settle: Settle) => void) {
     this.#clock = clock;
     this.#settleDurable = settleDurable;

@@ -146,7 +146,9 @@ export class WalDurability implements Durability {
 
   /** Takes over what the WAL worker has published. */
   poll(): void {
-    const logEnd = this.#acks.settle(this.#words.durableBlocks(this.#acks.durableBlocks));
+    const { durableBlocks, nextBlock } = this.#acks;
+    // It may have written a parked block that is still open here.
+    const logEnd = this.#acks.settle(Math.min(this.#words.durableBlocks(durableBlocks), nextBlock));
     if (logEnd === undefined) return;
     this.#durableEnd = logEnd;
     this.#waits.settle(logEnd);

@@ -74,7 +74,7 @@ export class Lane {
     this.clock = options.clock;
     this.maxRecordBytes = options.maxRecordBytes;
     this.#observer = observer;
-    this.#latency = new AppendLatency(options.clock, this.#settleDurable);
+    this.#latency = new AppendLatency(options.clock, this.#settleWithBlock);
     const announcer = new Announcer(options.identity.storeId);
     this.producer = new RingProducer(
       options.ring,
@@ -87,15 +87,14 @@ export class Lane {
         closing: () => {
           this.#appender.finish();
           this.feeds.closing();
-          this.#latency.measure();
         },
         closed: (nextBlock, logEnd) => {
+          this.#latency.measure();
           this.#closedEnd = logEnd;
           this.#closer?.reset();
           this.#sharedAck = undefined;
           this.#now = this.#options.clock.now();
           this.#durability.closed(nextBlock, logEnd);
-          this.#publishBacklog();
           if (!announcer.isHeard('append')) return;
           // Not now: an append may be half done, and who hears of it may append.
           queueMicrotask(() => {
@@ -509,6 +508,7 @@ export class Lane {
     }
     return new Promise((resolve, reject) => {
       turn.placed({ resolve, reject });
+      this.producer.repark();
     });
   }
 
@@ -533,12 +533,11 @@ export class Lane {
     return this.#queue.add(waiting);
   }
 
+  readonly #settleWithBlock = ({ resolve, reject }: Settle): void => this.#durability.push(resolve, reject, 0, 0);
+
   /** Settles once everything that is in the log by now is durable. */
   readonly #settleDurable = ({ resolve, reject }: Settle): void => {
-    if (this.producer.hasOpenBlock) {
-      this.#durability.push(resolve, reject, 0, 0);
-      return;
-    }
+    if (this.producer.hasOpenBlock) return this.#settleWithBlock({ resolve, reject });
     this.whenDurable(this.#closedEnd).then(() => {
       resolve(0);
     }, reject);
@@ -553,6 +552,7 @@ export class Lane {
     if (this.#queue.length === 0) this.#arena.clear();
     const more = this.#slice <= 0 && this.#queue.length > 0;
     this.#slice = Infinity;
+    this.producer.repark();
     if (this.producer.hasOpenBlock) this.#beginTick();
     this.#publishBacklog();
     if (more) setImmediate(this.#drainQueue);
@@ -575,8 +575,7 @@ export class Lane {
   /** Only for a producer thread: the store's thread looks at its own lane directly. */
   #publishBacklog(): void {
     if (this.#options.identity.lane === 0 || this.#failure !== undefined) return;
-    const { words, hasOpenBlock } = this.producer;
-    words.publishBacklog(this.#isInTick || hasOpenBlock || this.hasQueue || !this.pending.isEmpty);
+    this.producer.words.publishBacklog(this.#isInTick || this.hasQueue || !this.pending.isEmpty);
   }
 
   /** Milliseconds since the tick's first append. */
@@ -589,7 +588,7 @@ export class Lane {
     this.#sharedAck = undefined;
     const slot = this.producer.slotSequence;
     if (isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot))) this.seal();
-    else this.#closer?.tickEnded(this.#tick.start);
+    else this.#closer?.tickEnded();
     this.#publishBacklog();
   };
 }

@@ -79,6 +79,12 @@ export function writeBlockHeader(view: DataView, at: number, block: ProducedBloc
   view.setUint32(at + BLOCK_HOME, 0, true);
 }
 
+/** Updates the producer's header for more frames. It stays valid if the thread is terminated halfway. */
+export function extendBlock(view: DataView, at: number, payloadBytes: number, hasHeaders: boolean): void {
+  if (hasHeaders) view.setUint16(at + VERSION, BLOCK_VERSION_HEADERS, true);
+  view.setUint32(at + PAYLOAD_BYTES, payloadBytes, true);
+}
+
 /** Makes a copy of the producer's header that of the compressed block. */
 export function markCompressed(view: DataView, at: number, payloadBytes: number): void {
   const hasHeaders = isHeadersVersion(view.getUint16(at + VERSION, true));

@@ -1,7 +1,7 @@
 /**
- * The words that a lane's producer and the WAL worker share, in the first page of the ring. Each word has ONE writer
- * and a cache line of its own; all accesses are sequentially consistent (`Atomics`). `docs/internals/threads.md` gives
- * their order.
+ * The words that a lane's producer and the WAL worker share, in the first page of the ring. Each word has a cache
+ * line of its own and ONE writer, except that the WAL worker may close a parked block. All accesses are sequentially
+ * consistent (`Atomics`). `docs/internals/threads.md` gives their order.
  *
  * Counters are the low 32 bits of a sequence that never goes back; `widen` restores the rest.
  */
@@ -18,13 +18,19 @@ const DURABLE_BLOCKS = 1 * WORD_STRIDE;
 const FAILED = 2 * WORD_STRIDE;
 const COMMIT_TIME = 3 * WORD_STRIDE;
 const BACKLOG = 4 * WORD_STRIDE;
-const SLOT_ENDS = 5 * WORD_STRIDE;
+const WATCHED = 5 * WORD_STRIDE;
+const SLOT_ENDS = 6 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
 /** A bit for each stream id, modulo 32,768. */
 const BACKLOG_STREAMS = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
 const BACKLOG_WORDS = 1_024;
 const WORDS = BACKLOG_STREAMS + BACKLOG_WORDS;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
+
+/** `CLOSED_BLOCKS` counts in fours. The remainder is the state of the open block, or 0 if it was never parked. */
+const STATES = 4;
+const PARKED = 1;
+const RESUMED = 2;
 
 const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
@@ -46,6 +52,10 @@ export function widen(last: number, word: number): number {
   return last + ((word - last) >>> 0);
 }
 
+function closedWord(nextBlock: number, state: number): number {
+  return ((nextBlock % TWO_POW_32) * STATES + state) | 0;
+}
+
 function backlogWordOf(streamId: number): number {
   return BACKLOG_STREAMS + ((streamId >>> 5) % BACKLOG_WORDS);
 }
@@ -61,7 +71,7 @@ export class LaneWords {
 
   /** Sets both counters to the sequence of the next block, before any other thread sees the ring. */
   reset(nextBlock: number): void {
-    Atomics.store(this.#words, CLOSED_BLOCKS, (nextBlock % TWO_POW_32) | 0);
+    this.publishClosed(nextBlock);
     Atomics.store(this.#words, DURABLE_BLOCKS, (nextBlock % TWO_POW_32) | 0);
     Atomics.store(this.#words, FAILED, 0);
     Atomics.store(this.#words, COMMIT_TIME, 0);
@@ -69,7 +79,7 @@ export class LaneWords {
     this.#words.fill(0, BACKLOG_STREAMS);
   }
 
-  /** Writer: a producer thread. Whether it may have appends that are in no closed block yet. */
+  /** Writer: a producer thread. Whether it may have appends that are in no closed or parked block yet. */
   publishBacklog(hasBacklog: boolean): void {
     Atomics.store(this.#words, BACKLOG, hasBacklog ? 1 : 0);
     while (!hasBacklog && this.#marked.length > 0) Atomics.store(this.#words, this.#marked.pop() as number, 0);
@@ -86,7 +96,7 @@ export class LaneWords {
     Atomics.store(this.#words, at, marked);
   }
 
-  /** Reader: the store's thread, before it reads `closedBlocks`. */
+  /** Reader: the store's thread, before it reads `promisedBlocks`. */
   hasBacklog(streamId: number): boolean {
     const word = Atomics.load(this.#words, backlogWordOf(streamId));
     return (word & (1 << streamId)) !== 0 && Atomics.load(this.#words, BACKLOG) !== 0;
@@ -94,12 +104,49 @@ export class LaneWords {
 
   /** Writer: producer. One past the sequence of the last closed block. Publishes the block's bytes. */
   publishClosed(nextBlock: number): void {
-    Atomics.store(this.#words, CLOSED_BLOCKS, (nextBlock % TWO_POW_32) | 0);
+    Atomics.store(this.#words, CLOSED_BLOCKS, closedWord(nextBlock, 0));
   }
 
   /** Reader: WAL worker. `last` is any earlier value. */
   closedBlocks(last: number): number {
-    return widen(last, Atomics.load(this.#words, CLOSED_BLOCKS));
+    return Math.floor(this.#progress(last));
+  }
+
+  /** As `closedBlocks`, with an open block that has been parked: it is written whatever its thread does. */
+  promisedBlocks(last: number): number {
+    return Math.ceil(this.#progress(last));
+  }
+
+  #progress(last: number): number {
+    return widen(last * STATES, Atomics.load(this.#words, CLOSED_BLOCKS)) / STATES;
+  }
+
+  /** Writer: producer. Publishes the open block's bytes so far. Returns whether the WAL worker will look unasked. */
+  park(block: number): boolean {
+    Atomics.store(this.#words, CLOSED_BLOCKS, closedWord(block, PARKED));
+    return Atomics.load(this.#words, WATCHED) !== 0;
+  }
+
+  /** Writer: producer. Takes the parked block back. Returns false if the WAL worker has closed it. */
+  resume(block: number): boolean {
+    const parked = closedWord(block, PARKED);
+    return Atomics.compareExchange(this.#words, CLOSED_BLOCKS, parked, closedWord(block, RESUMED)) === parked;
+  }
+
+  /** Reader: WAL worker. The low bits of its sequence. */
+  get parkedBlock(): number | undefined {
+    const word = Atomics.load(this.#words, CLOSED_BLOCKS);
+    return (word & PARKED) === 0 ? undefined : (word - PARKED) / STATES;
+  }
+
+  /** Writer: WAL worker. Does nothing if the producer has taken the block back. */
+  closeParked(block: number): void {
+    Atomics.compareExchange(this.#words, CLOSED_BLOCKS, closedWord(block, PARKED), closedWord(block + 1, 0));
+  }
+
+  /** Writer: WAL worker, which reads `parkedBlock` again after it clears this. */
+  publishWatched(isWatched: boolean): void {
+    Atomics.store(this.#words, WATCHED, isWatched ? 1 : 0);
   }
 
   /** Writer: WAL worker. One past the sequence of the last durable block; wakes the producer. */
@@ -115,7 +162,7 @@ export class LaneWords {
 
   /** Reader: producer. Whether all blocks before `nextBlock`, the last that was closed included, are durable. */
   allDurable(nextBlock: number): boolean {
-    return Atomics.load(this.#words, DURABLE_BLOCKS) === ((nextBlock % TWO_POW_32) | 0);
+    return ((Atomics.load(this.#words, DURABLE_BLOCKS) - nextBlock) | 0) >= 0;
   }
 
   /**
@@ -131,7 +178,7 @@ export class LaneWords {
   blockUntilDurable(patience: number): void {
     for (;;) {
       const durable = Atomics.load(this.#words, DURABLE_BLOCKS);
-      if (durable === Atomics.load(this.#words, CLOSED_BLOCKS) || this.failed) return;
+      if (this.closedBlocks(durable) === durable || this.failed) return;
       if (Atomics.wait(this.#words, DURABLE_BLOCKS, durable, patience) === 'timed-out') return;
     }
   }

@@ -8,7 +8,7 @@ import { assert } from '../base/assert.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, writeBlockHeader } from './block-format.ts';
+import { BLOCK_HEADER_BYTES, extendBlock, writeBlockHeader } from './block-format.ts';
 import type { Doorbell } from './doorbell.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from './geometry.ts';
 import { LaneWords } from './lane-words.ts';
@@ -27,7 +27,7 @@ export interface LaneIdentity {
 
 /** Told of each step of a producer, inside the call that takes it. */
 export interface ProducerObserver {
-  /** The open block is about to close: the last moment to write into it. */
+  /** The open block is about to close or be parked: maybe the last moment to write into it. */
   closing(): void;
   /** A block was published. `nextBlock` is one past its sequence, `logEnd` the log position one past its bytes. */
   closed(nextBlock: number, logEnd: number): void;
@@ -45,6 +45,8 @@ export interface SealedSlot {
 }
 
 const NO_BLOCK = -1;
+/** Parking ends a frame, so a tick with more calls than this goes on in a block of its own. */
+const REPARKS_MAX = 16;
 
 export class RingProducer {
   readonly geometry: RingGeometry;
@@ -77,6 +79,11 @@ export class RingProducer {
   /** Where the open block is offered next. */
   #offerAt = Infinity;
   #hasHeaders = false;
+  /** Whether the open block has been parked. */
+  #isShared = false;
+  /** Its limit while it is parked, and otherwise 0. Nothing fits meanwhile, so every write passes `reserve`. */
+  #parkedLimit = 0;
+  #reparks = 0;
   /** While it is shut, the WAL worker hears of no block. */
   #gate: ChangeGate | undefined;
 
@@ -148,7 +155,7 @@ export class RingProducer {
    * Closes the open block, and seals the slot, when they have no room. The space is taken by `advance`.
    */
   reserve(bytes: number): number {
-    if (this.fits(bytes)) return this.#position;
+    if (this.fits(bytes) || (this.#resume() && this.fits(bytes))) return this.#position;
     this.closeBlock();
     const needed = BLOCK_HEADER_BYTES + bytes;
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
@@ -197,35 +204,48 @@ export class RingProducer {
    * commit, that much more is not likely to come, and what does come would wait for a second commit.
    */
   offer(elapsed: () => number): void {
+    if (this.#isShared) return this.repark();
     if (this.#position < this.#offerAt) return;
     this.#offerAt = this.#position + BLOCK_BYTES_OFFERED;
     if (this.words.allDurable(this.#blockSequence) && elapsed() >= this.words.commitTime) this.closeBlock();
   }
 
+  /** At the end of a tick: leaves the block open for more, and lets the WAL worker close it if none comes in time. */
+  park(): void {
+    this.#reparks = 0;
+    this.#park();
+  }
+
+  /** Before a call returns to its caller, who may block the thread: what earlier ticks have parked is parked again. */
+  repark(): void {
+    if (!this.#isShared) return;
+    if (this.#reparks++ < REPARKS_MAX) this.#park();
+    else this.closeBlock();
+  }
+
+  #park(): void {
+    if (this.#parkedLimit > 0) return;
+    if (this.openBytes <= BLOCK_HEADER_BYTES || this.#gate?.isOpen === false) return void this.closeBlock();
+    this.#complete();
+    this.#isShared = true;
+    this.#parkedLimit = this.#blockLimit;
+    this.#blockLimit = 0;
+    if (!this.words.park(this.#blockSequence)) this.#doorbell.ring();
+  }
+
   /** Publishes the open block to the WAL worker. Returns whether there was one. */
   closeBlock(): boolean {
     if (this.#blockStart === NO_BLOCK) return false;
-    this.#blockLimit += this.#withheld;
-    this.#withheld = 0;
-    this.#observer.closing();
+    if (this.#parkedLimit === 0) this.#complete();
     const start = this.#blockStart;
-    const payloadBytes = this.#position - start - BLOCK_HEADER_BYTES;
     this.#blockStart = NO_BLOCK;
-    this.#blockLimit = 0;
+    this.#blockLimit = this.#parkedLimit = 0;
+    this.#isShared = false;
     this.#offerAt = Infinity;
-    if (payloadBytes === 0) {
+    if (this.#position === start + BLOCK_HEADER_BYTES) {
       this.#position = start;
       return false;
     }
-    const block = {
-      lane: this.#identity.lane,
-      storeId: this.#identity.storeId,
-      slotSequence: this.#slotSequence,
-      blockSequence: this.#blockSequence,
-      position: start - this.#base,
-      payloadBytes,
-    };
-    writeBlockHeader(this.view, start, block, this.#hasHeaders);
     this.#hasHeaders = false;
     this.#position = this.#base + alignUp(this.#position - this.#base, PAGE_BYTES);
     assert(this.#position <= this.#slotLimit, 'a block ends inside its slot');
@@ -239,7 +259,35 @@ export class RingProducer {
   /** Closed blocks stay in the ring while the gate is shut. */
   holdBehind(gate: ChangeGate): void {
     this.#gate = gate;
-    gate.whenOpened(() => this.#publish());
+    gate.whenOpened(() => (this.#isShared ? this.closeBlock() : this.#publish()));
+  }
+
+  /** Returns false if the WAL worker has closed the block, which then stays as it was parked. */
+  #resume(): boolean {
+    if (this.#parkedLimit === 0) return true;
+    if (!this.words.resume(this.#blockSequence)) return false;
+    this.#blockLimit = this.#parkedLimit;
+    this.#parkedLimit = 0;
+    return true;
+  }
+
+  /** Makes the open block fit to be written as it is. */
+  #complete(): void {
+    this.#blockLimit += this.#withheld;
+    this.#withheld = 0;
+    this.#observer.closing();
+    const start = this.#blockStart;
+    const payloadBytes = this.#position - start - BLOCK_HEADER_BYTES;
+    if (this.#isShared) return extendBlock(this.view, start, payloadBytes, this.#hasHeaders);
+    const block = {
+      lane: this.#identity.lane,
+      storeId: this.#identity.storeId,
+      slotSequence: this.#slotSequence,
+      blockSequence: this.#blockSequence,
+      position: start - this.#base,
+      payloadBytes,
+    };
+    if (payloadBytes > 0) writeBlockHeader(this.view, start, block, this.#hasHeaders);
   }
 
   #publish(): void {

@@ -82,6 +82,11 @@ export class WalService {
     return wrote || (this.#erasure !== undefined && !this.#ended);
   }
 
+  /** Returns the milliseconds until the next call is due. */
+  closeParked(): number {
+    return this.#writer.closeParked();
+  }
+
   /** Fails if the lock or a slot file is gone. Called when idle too, as the main thread may be too busy to poll. */
   check(fence: Fence): void {
     this.#attempt(() => fence.checkLease());
@@ -155,11 +160,14 @@ export async function runWal(
     const seen = doorbell.read();
     if (fence !== undefined) service.check(fence);
     const wrote = service.step();
+    const wait = service.closeParked();
+    // The compressor may have the lane.
+    if (wait === 0) doorbell.ring();
     busy = wrote ? busy + 1 : 0;
     if (wrote && busy % BUSY_STEPS_MAX !== 0) continue;
     const request = service.ended ? undefined : port.receive();
     if (request === undefined) {
-      if (!wrote && !service.ended) doorbell.sleep(seen, SLEEP_MAX);
+      if (!wrote && !service.ended) doorbell.sleep(seen, Math.min(wait, SLEEP_MAX));
     } else if (request.type === 'add-lane') service.add(request.lane, true);
     else if (request.type === 'erase') service.erase(request.lanes);
     else service.stop();

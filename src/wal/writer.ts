@@ -28,11 +28,16 @@ import { CommitTime } from './commit-time.ts';
 import { type FileRange, type LaneErasure, SlotEraser, type WrittenLane } from './eraser.ts';
 import { GrowingFile } from './growing-file.ts';
 import { type CompressorLink, Handover } from './handover.ts';
+import { ParkedWatch } from './parked-watch.ts';
 import { slotFileName, type SlotWriteHandle } from './slot-files.ts';
 import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
 
 const QUAD_BYTES: number = Float64Array.BYTES_PER_ELEMENT;
+/** Milliseconds of waiting that are worth a page. */
+const PAGE_TIME = 1;
+/** Of a commit's time, at most so many milliseconds are added to that. */
+const COMMIT_WAIT_MAX = 9;
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
 export interface LaneAssignment {
@@ -69,6 +74,7 @@ interface Batch {
 
 /** One lane: a cursor over its blocks, and its files. */
 class LaneWriter implements WrittenLane {
+  readonly parked: ParkedWatch;
   readonly #assignment: LaneAssignment;
   readonly #target: WalTarget;
   readonly #words: LaneWords;
@@ -90,6 +96,7 @@ class LaneWriter implements WrittenLane {
     this.#assignment = assignment;
     this.#target = target;
     this.#words = new LaneWords(assignment.ring);
+    this.parked = new ParkedWatch(this.#words);
     this.#bytes = new Uint8Array(assignment.ring);
     this.#view = new DataView(assignment.ring);
     this.#quads = new Float64Array(assignment.ring);
@@ -304,6 +311,18 @@ export class WalWriter {
       if (begun !== undefined && bytes > 0) this.#timed(bytes, begun);
       return bytes;
     });
+  }
+
+  /**
+   * As `ParkedWatch.look`, for all lanes. A block that is closed sooner than a commit takes makes the rest of its turn
+   * wait for two commits.
+   */
+  closeParked(): number {
+    const now = this.#target.clock?.monotonic();
+    const patience = now === undefined ? 0 : PAGE_TIME + Math.min(this.#commitTime.estimate, COMMIT_WAIT_MAX);
+    let wait = Infinity;
+    for (const lane of this.#lanes) wait = Math.min(wait, lane.parked.look(now ?? 0, patience));
+    return wait;
   }
 
   /** One step of growth, for a moment without commits. Returns whether one was due. */

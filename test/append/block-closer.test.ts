@@ -65,18 +65,38 @@ test('the first append after a pause does not wait for the end of the turn', asy
   assert.deepEqual(seen, [1, 1]);
 });
 
-test('a long turn of appends is written while it lasts', async () => {
-  const { wal, append, seen, look } = await busyLane();
-  await inOneTurn(append, look, () => wal.clock.advance(2), append, look);
-  assert.deepEqual(seen, [0, 1]);
+test('the WAL worker closes a block that stays parked, and later appends go into the next one', async () => {
+  const { wal, append, blocks } = await busyLane();
+  const offsets: Promise<number>[] = [];
+  const waits: number[] = [];
+  const add = () => offsets.push(append());
+  const work = () => {
+    waits.push(wal.writer.closeParked(), wal.writer.step());
+    wal.clock.advance(0.5);
+  };
+  await inOneTurn(add, work, add, work, work, work, add);
+  assert.deepEqual(waits, [1, 0, 0.5, 0, 0, PAGE_BYTES, Infinity, 0]);
+  await wal.write();
+  assert.deepEqual([await Promise.all(offsets), blocks()], [[2, 3, 4], 2]);
 });
 
-test('after a turn with a long callback, appends do not wait for the next one, until turns are short again', async () => {
-  const { wal, append, seen, look } = await busyLane();
-  await inOneTurn(append, append, look, () => wal.clock.advance(80));
-  await inOneTurn(append, append, look);
-  await inOneTurn(append, append, look);
-  assert.deepEqual(seen, [0, 3, 3]);
+test('a held block is acknowledged if the WAL worker writes it together with the one before', async () => {
+  const { wal, append, blocks } = await busyLane();
+  await inOneTurn(append);
+  const held = append();
+  await nextTurn();
+  wal.clock.advance(wal.writer.closeParked());
+  assert.deepEqual([wal.writer.closeParked(), wal.writer.step(), blocks()], [0, 2 * PAGE_BYTES, 1]);
+  await wal.write();
+  assert.equal(await held, 3);
+});
+
+test('a tick with many appends goes on in a block of its own', async () => {
+  const { wal, append, blocks } = await busyLane();
+  const before = wal.lane.producer.logEnd;
+  await inOneTurn(append, () => Array.from({ length: 500 }, () => append()));
+  assert.equal(blocks(), 2);
+  assert.ok(wal.lane.producer.logEnd - before <= 4 * PAGE_BYTES, 'most of them share a frame');
 });
 
 test('the turns during a write share a block, which closes after that write or when it fills a page', async () => {
@@ -91,24 +111,20 @@ test('the turns during a write share a block, which closes after that write or w
   assert.deepEqual([await last, blocks()], [13, 3]);
 });
 
-test('a producer thread reports an open block as backlog, and keeps none beyond its turn', async () => {
+test('the callbacks of a producer thread share a block, which is no backlog', async () => {
   const { wal, append, blocks } = await busyLane(1);
-  const { words } = wal.lane.producer;
-  const backlog: boolean[] = [];
-  const look = () => backlog.push(words.hasBacklog(1));
-  await inOneTurn(append, append);
+  const { words, blockSequence } = wal.lane.producer;
+  const seen: unknown[] = [];
   words.markBacklog(1);
-  await inOneTurn(append, append, look);
-  look();
-  assert.deepEqual([backlog, blocks()], [[true, false], 2]);
+  await inOneTurn(append, append, () => seen.push(words.hasBacklog(1), words.promisedBlocks(0) - blockSequence));
+  assert.deepEqual([seen, blocks()], [[false, 1], 1]);
 });
 
-test('a lane that is not busy keeps no block beyond its turn, and a producer thread none beyond its tick', async () => {
-  const [store, producer] = [await busyLane(), await busyLane(1)];
-  for (const { wal } of [store, producer]) wal.clock.advance(1_000);
-  for (let turn = 0; turn < 4; turn += 1) await inOneTurn(store.append);
-  await inOneTurn(producer.append, producer.append, producer.append, producer.look);
-  assert.deepEqual([store.blocks(), producer.seen], [4, [3]]);
+test('a lane that is not busy keeps no block beyond its turn', async () => {
+  const { wal, append, blocks } = await busyLane();
+  wal.clock.advance(1_000);
+  for (let turn = 0; turn < 4; turn += 1) await inOneTurn(append);
+  assert.equal(blocks(), 4);
 });
 
 const CALLS: Record<string, (stream: Stream, store: Store) => Promise<unknown>> = {

@@ -174,7 +174,7 @@ export class ProducerHost {
         if (view.words.hasBacklog(streamId)) throw this.#failure ?? notTrimmed('may have ended with its thread', error);
       }
     }
-    await this.#whenSeen(view.words.closedBlocks(view.nextBlock)).finally(systemTimers.hold());
+    await this.#whenSeen(view.words.promisedBlocks(view.nextBlock)).finally(systemTimers.hold());
   }
 
   /** Resolves when the blocks before `nextBlock` are durable. */
@@ -305,8 +305,11 @@ export class ProducerHost {
     this.#options.ended();
   }
 
-  /** The producer writes no more: what it closed becomes durable all the same; what it had not, nobody was told of. */
+  /** The producer writes no more: what it closed or parked becomes durable all the same, and the rest is lost. */
   async #takeBack(): Promise<void> {
+    const doorbell = new Doorbell(this.#options.doorbell);
+    this.view.words.publishClosed(this.view.words.promisedBlocks(this.view.nextBlock));
+    doorbell.ring();
     // Looks first, asks then: behind the last closed block nothing more becomes durable, and a wait would never end.
     this.look();
     while (!this.view.caughtUp && this.#failure === undefined) {
@@ -315,7 +318,7 @@ export class ProducerHost {
     }
     if (this.#failure !== undefined) return;
     this.view.endFilling();
-    new Doorbell(this.#options.doorbell).ring();
+    doorbell.ring();
     await this.#end();
   }
 

@@ -69,9 +69,9 @@ export class LaneView {
     return this.#position > FIRST_BLOCK_POSITION;
   }
 
-  /** Whether every block that the producer has closed was seen. */
+  /** Whether every block that the producer has closed or parked was seen. */
   get caughtUp(): boolean {
-    return this.words.closedBlocks(this.#nextBlock) === this.#nextBlock;
+    return this.words.promisedBlocks(this.#nextBlock) === this.#nextBlock;
   }
 
   /** Takes in what has become durable. */

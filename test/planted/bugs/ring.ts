@@ -16,19 +16,27 @@ export const RING_BUGS: readonly PlantedBug[] = [
   {
     name: 'block published before its header',
     file: PRODUCER,
-    source: `    writeBlockHeader(this.view, start, block, this.#hasHeaders);`,
+    source: `    if (payloadBytes > 0) writeBlockHeader(this.view, start, block, this.#hasHeaders);`,
     replacement: `    this.words.publishClosed(this.#blockSequence + 1);
     writeBlockHeader(this.view, start, block, this.#hasHeaders);`,
     breaks: 'the WAL worker sees a block only when all of it is there',
     caughtBy: test('ring/interleavings', 'agree on one block and the end'),
   },
   {
+    name: 'block extended after the WAL worker has closed it',
+    file: PRODUCER,
+    source: `if (!this.words.resume(this.#blockSequence)) return false;`,
+    replacement: `this.words.resume(this.#blockSequence);`,
+    breaks: 'an append is acknowledged only when it is on disk',
+    caughtBy: test('ring/interleavings', 'agree on a parked block that both want'),
+  },
+  {
     name: 'plain store where an atomic one is needed',
     file: WORDS,
     source: `  publishClosed(nextBlock: number): void {
-    Atomics.store(this.#words, CLOSED_BLOCKS, (nextBlock % TWO_POW_32) | 0);`,
+    Atomics.store(this.#words, CLOSED_BLOCKS, closedWord(nextBlock, 0));`,
     replacement: `  publishClosed(nextBlock: number): void {
-    this.#words[CLOSED_BLOCKS] = (nextBlock % TWO_POW_32) | 0;`,
+    this.#words[CLOSED_BLOCKS] = closedWord(nextBlock, 0);`,
     breaks: 'the WAL worker sees a block only when all of it is there',
     caughtBy: test('ring/interleavings', 'agree on a disk that fails at once'),
   },

@@ -34,6 +34,7 @@ const real = {
   load: Atomics.load.bind(Atomics),
   store: Atomics.store.bind(Atomics),
   add: Atomics.add.bind(Atomics),
+  compareExchange: Atomics.compareExchange.bind(Atomics),
   notify: Atomics.notify.bind(Atomics),
   wait: Atomics.wait.bind(Atomics),
   waitAsync: Atomics.waitAsync.bind(Atomics),
@@ -77,6 +78,8 @@ export function installGates(buffers: readonly SharedArrayBuffer[], keeper: Gate
       access(nameOf(words, index), true, () => real.store(words, index, value)),
     add: (words: Words, index: number, value: number) =>
       access(nameOf(words, index), true, () => real.add(words, index, value)),
+    compareExchange: (words: Words, index: number, expected: number, value: number) =>
+      access(nameOf(words, index), true, () => real.compareExchange(words, index, expected, value)),
     notify: (words: Words, index: number) =>
       access(nameOf(words, index) + WAITERS, true, () => {
         keeper.notify(nameOf(words, index));

@@ -31,10 +31,11 @@ const STREAM_ID = 1;
 const HEAD_BYTES = 128;
 
 /**
- * What the producer does: `block` appends a frame and publishes it, `seal` ends the filling, `release` waits until the
- * oldest sealed filling is durable and frees it, `settle` waits until everything is durable.
+ * What the producer does: `block` appends a frame and publishes it, `park` leaves its block open instead, `seal` ends
+ * the filling, `release` waits until the oldest sealed filling is durable and frees it, `settle` waits until
+ * everything is durable.
  */
-export type Action = 'block' | 'seal' | 'release' | 'settle';
+export type Action = 'block' | 'park' | 'seal' | 'release' | 'settle';
 
 export interface Scenario {
   readonly actions: readonly Action[];
@@ -198,6 +199,8 @@ class Program {
       closing: () => undefined,
       closed: (nextBlock) => {
         this.#closed = nextBlock;
+        const { slotSequence } = this.#producer;
+        this.#slots.set(slotSequence, (this.#slots.get(slotSequence) ?? 0) + 1);
       },
       sealed: (slot) => this.#sealed.push(slot),
     });
@@ -208,11 +211,12 @@ class Program {
     this.#workerFailed = workerFailed;
     for (const action of actions) {
       if (workerFailed()) break;
-      if (action === 'block') this.#block();
+      if (action === 'block' || action === 'park') this.#append(action);
       else if (action === 'seal') this.#producer.sealSlot();
-      else if (action === 'settle') this.#awaitDurable(this.#closed);
+      else if (action === 'settle') this.#awaitDurable(this.#closed + Number(this.#producer.hasOpenBlock));
       else this.#release();
     }
+    this.#producer.closeBlock();
     this.#lockstep.askStop();
     this.#bell.ring();
   }
@@ -235,7 +239,7 @@ class Program {
     }
   }
 
-  #block(): void {
+  #append(action: 'block' | 'park'): void {
     const at = this.#producer.reserve(FRAME_HEADER_BYTES);
     assert.ok(at >= 0, 'the model leaves room');
     const end = finishFrame(this.#memory, at, at + FRAME_HEADER_BYTES, {
@@ -252,9 +256,8 @@ class Program {
     });
     this.#producer.advance(end);
     this.#offset += 1;
-    const { slotSequence } = this.#producer;
-    this.#slots.set(slotSequence, (this.#slots.get(slotSequence) ?? 0) + 1);
-    this.#producer.closeBlock();
+    if (action === 'park') this.#producer.park();
+    else this.#producer.closeBlock();
   }
 
   #release(): void {

@@ -4,6 +4,8 @@ import type { Scenario } from './model.ts';
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'one block and the end': { actions: ['block'] },
   'a disk that fails at once': { actions: ['block', 'settle'], failAt: 0 },
+  'a parked block that both want': { actions: ['park', 'park', 'block'] },
+  'parked blocks that the producer waits for': { actions: ['park', 'settle', 'park', 'settle'] },
   'a filling that ends': { actions: ['block', 'seal'] },
   'two blocks, and a wait for both': { actions: ['block', 'block', 'settle'] },
   'a filling that ends between two blocks': { actions: ['block', 'seal', 'block'] },

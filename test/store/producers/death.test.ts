@@ -29,6 +29,8 @@ const TURNS_MAX = 2_000;
 /** Steps of the thread up to its death. Fillings end with a seal of their own, or in a reservation. */
 const STEPS: readonly ((lane: SteppedLane) => void)[] = [
   (lane) => void lane.append(STREAM, 'open'),
+  (lane) => lane.producer.park(),
+  (lane) => void lane.append(STREAM, 'resumed'),
   (lane) => void lane.producer.closeBlock(),
   (lane) => {
     lane.block(STREAM, pagesOf(3, 'a'));
@@ -129,7 +131,7 @@ async function die({
   for (let turn = 0; !isFree && turn < TURNS_MAX; turn += 1) await nextTurn();
   if (!isFree) return undefined;
   assert.equal(held, undefined, "the stream is the store's");
-  return { slots, closed: lane.producer.words.closedBlocks(0) };
+  return { slots, closed: lane.producer.words.promisedBlocks(0) };
 }
 
 suite("the death of a producer's thread", () => {
