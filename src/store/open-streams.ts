@@ -393,6 +393,7 @@ export class OpenStreams {
     this.#context.configured(description);
     const open = new OpenStream(description, EMPTY, this.#context, this.#refusals);
     this.#streams.add(open);
+    this.#parts.wal?.streamCreated();
     return open;
   }
 

@@ -18,6 +18,7 @@ import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { type AgingFilling, FillingAge } from '../../append/filling-age.ts';
+import { hasManyNewStreams } from '../../append/flush-interval.ts';
 import type { Followers } from '../../read/followers.ts';
 import { Lane } from '../../append/lane.ts';
 import type { LaneIndex } from '../../append/lane-options.ts';
@@ -106,6 +107,8 @@ export class LocalWriter implements WalStoreWriter {
   #closing = false;
   /** End of the last filling that was sealed here, as a log position. */
   #sealedEnd = 0;
+  /** Streams that were created since the last flush began. */
+  #created = 0;
   #mode: 'starting' | 'direct' | 'buffered' = 'starting';
 
   constructor(options: LocalWriterOptions) {
@@ -254,6 +257,13 @@ export class LocalWriter implements WalStoreWriter {
 
   memoryOf(streamId: number): UnflushedMemory {
     return this.producers.viewOf(streamId) ?? this.#options.stranded?.get(streamId) ?? this.lane;
+  }
+
+  streamCreated(): void {
+    this.#created += 1;
+    // Behind another flush, as in an outage, a short filling would only waste its slot.
+    if (this.flush.counters.waiting > 0 || this.lane.failure !== undefined || this.#closing) return;
+    if (hasManyNewStreams(this.#options.settings.wal.flushInterval, this.#created, this.#streams)) this.#endFilling();
   }
 
   /** Moves everything appended so far into segments. */
@@ -454,11 +464,14 @@ export class LocalWriter implements WalStoreWriter {
     };
   }
 
+  readonly #streams = (): number =>
+    Math.max(this.#held.streams, this.lane.memtable.streamsIn(this.lane.producer.slotSequence));
+
   /** What grows old: the filling, and those that are held back. */
   #filling(): AgingFilling {
     return {
       isEmpty: () => this.lane.failure !== undefined || (this.lane.producer.slotUsedBytes === 0 && this.#held.isEmpty),
-      streams: () => Math.max(this.#held.streams, this.lane.memtable.streamsIn(this.lane.producer.slotSequence)),
+      streams: this.#streams,
       extended: () => this.dueFlushes.task.wake(),
       end: () => {
         this.#endFilling();
@@ -484,6 +497,7 @@ export class LocalWriter implements WalStoreWriter {
     this.#age.stop();
     const fillings = this.#held.take();
     if (fillings.length === 0) return;
+    this.#created = 0;
     const { ring, geometry } = this.#options;
     // All lanes commit in one order: those of producers do not wait for a burst of this one.
     const durable = this.producers.isEmpty

@@ -66,4 +66,6 @@ export interface WalStoreWriter extends StoreWriter {
   holdBehind(gate: ChangeGate): void;
   /** As `flushAll` for the store's own lane: it waits for no other thread. */
   flushOwn(): Promise<void>;
+  /** May start a flush. */
+  streamCreated(): void;
 }

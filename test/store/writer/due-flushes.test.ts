@@ -69,6 +69,23 @@ suite('the automatic flush interval', () => {
     );
   });
 
+  test('ends when half of the streams are new, at 2,048 or more', async (t) => {
+    const flushedAfter = async (old: number, created: number, flushInterval: number | 'auto') => {
+      const { store, streams, round, pass } = await fleet(t, {}, { wal: { ...WAL, flushInterval } });
+      await round();
+      await store.flush();
+      await Promise.all(streams.slice(0, old).map((stream) => stream.append('old')));
+      await Promise.all(NAMES.slice(0, created).map(async (name) => (await store.stream(`new-${name}`)).append('new')));
+      await store.stream('one more');
+      await pass(1);
+      return store.stats().flush!.records - NAMES.length;
+    };
+    assert.equal(await flushedAfter(0, 2_048, 'auto'), 2_048);
+    assert.equal(await flushedAfter(0, 2_047, 'auto'), 0);
+    assert.equal(await flushedAfter(4_000, 2_048, 'auto'), 0);
+    assert.equal(await flushedAfter(0, 2_048, 60_000), 0);
+  });
+
   test('is the default, also under distant limits, and info() is current meanwhile', async (t) => {
     const config = { retention: { maxAge: DAY, maxBytes: 1 << 20 }, deletionDeadline: DAY };
     const { host, store, streams, round, pass } = await fleet(t, config);
