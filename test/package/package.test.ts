@@ -149,6 +149,7 @@ suite('installed into an empty project', () => {
        export const released = (metric: LoadMetric): Released => metric;
        export const inferred = (result: Awaited<ReturnType<typeof load>>): Released => result.thresholds[0].metric;
        void load({ thresholds: ['p99<5'] }).then(({ thresholds }) => released(thresholds[0].metric));
+       void load({ thresholds: [JSON.parse('')] }).then(({ thresholds }) => released(thresholds[0].metric));
        void load({ thresholds: ['p95<5'] }).then(({ thresholds }) => thresholds[0].metric === 'p95');`,
     );
     const common = { target: 'es2023', lib: ['es2023', 'es2024.sharedmemory', 'esnext.disposable'], types: ['node'] };

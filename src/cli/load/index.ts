@@ -14,9 +14,11 @@ export type { LoadFault, LoadSample, LoadSearch, LoadTrial, LoadVerdict, LoadVer
 /** What a threshold can limit, except for p90 and p95: a result has those only if a threshold names them. */
 export type LoadMetric = Exclude<Any.LoadMetric, `${string}p9${0 | 5}`>;
 
-type MetricIn<Threshold> = {
-  [Metric in Any.LoadMetric]: Threshold extends `${string}${Metric}${string}` ? Metric : never;
-}[Any.LoadMetric];
+type MetricIn<Threshold> = string extends Threshold
+  ? never
+  : {
+      [Metric in Any.LoadMetric]: Threshold extends `${string}${Metric}${string}` ? Metric : never;
+    }[Any.LoadMetric];
 
 /** A threshold, and how the test did. */
 export interface LoadThreshold<Metric extends Any.LoadMetric = LoadMetric> extends Any.LoadThreshold {
