@@ -50,7 +50,10 @@ export class BlockCloser {
 
   tickEnded(): void {
     if (!this.#producer.hasOpenBlock) return;
-    if (!this.#shares) return this.#close();
+    if (!this.#shares) {
+      this.#close();
+      return;
+    }
     // The WAL worker ends with the store's thread, but outlives that of a producer.
     if (this.#role === 'store') this.#cancelExit ??= atExit(this.#exit);
     this.#producer.park();
@@ -58,13 +61,18 @@ export class BlockCloser {
 
   /** A write has ended. The clients that it answers get one turn to join the held block with their next requests. */
   durable(): void {
+    if (this.#cancelExit !== undefined && !this.#producer.hasOpenBlock && !this.#isWriting) this.stop();
     if (this.#isHeld) setImmediate(this.#answered);
     // An append that follows on the answer to the turn's only one is still sequential.
     else if (this.#ticks === 1 && !this.#producer.hasOpenBlock && !this.#isWriting) this.#ticks = 0;
   }
 
-  /** The block has closed, or never will. */
-  reset(): void {
+  closed(): void {
+    this.#isHeld = false;
+  }
+
+  /** No block waits for the disk any more. */
+  stop(): void {
     this.#isHeld = false;
     this.#cancelExit?.();
     this.#cancelExit = undefined;

@@ -44,6 +44,15 @@ export interface Membership {
   isStale: boolean;
 }
 
+/** A feed as it was before its entries went into pages. */
+interface Unpaged {
+  readonly feed: TappedFeed;
+  readonly index: TappedStream;
+  readonly entries: number;
+  readonly nextOffset: number;
+  readonly userBytes: number;
+}
+
 const NO_FEEDS: readonly TappedFeed[] = [];
 
 export class FeedTap {
@@ -59,6 +68,8 @@ export class FeedTap {
   #entered: readonly TappedFeed[] = NO_FEEDS;
   /** Those with entries for the open block. */
   readonly #due: TappedFeed[] = [];
+  /** Of the last `closing`. */
+  readonly #unpaged: Unpaged[] = [];
   #hasWarned = false;
 
   constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable, clock: Clock) {
@@ -136,15 +147,33 @@ export class FeedTap {
     }
   }
 
-  /** The open block is about to close, and has its withheld room back. */
+  /** The open block is about to be closed or parked, and has its withheld room back. */
   closing(): void {
+    if (this.#unpaged.length > 0) this.#unpaged.length = 0;
     for (let feed = this.#due.pop(); feed !== undefined; feed = this.#due.pop()) {
-      const { entries } = feed;
+      const { entries, index } = feed;
+      const { nextOffset, userBytes } = index;
+      this.#unpaged.push({ feed, index, entries: entries.length, nextOffset, userBytes });
       for (let from = 0; from < entries.length; from += PAGE_ENTRIES_MAX) {
         const page = pageAt(entries, from);
         assert(this.#producer.fits(roomOf(page)) && this.writePage(feed, page), 'a block has room for its pages');
       }
       entries.length = 0;
+    }
+  }
+
+  get canRetract(): boolean {
+    return this.#memtable.retractable >= this.#unpaged.length && this.#unpaged.every(isRetractable);
+  }
+
+  /** Undoes the last `closing`, whose pages are still the end of the open block. */
+  retract(): void {
+    for (let last = this.#unpaged.pop(); last !== undefined; last = this.#unpaged.pop()) {
+      this.#memtable.retract(last.index.streamId);
+      last.index.nextOffset = last.nextOffset;
+      last.index.userBytes = last.userBytes;
+      last.feed.entries.length = last.entries;
+      this.#due.push(last.feed);
     }
   }
 
@@ -179,6 +208,10 @@ export class FeedTap {
     this.#memberships.set(feeds.at(-1), stream.membership);
     return feeds;
   }
+}
+
+function isRetractable({ feed, index, entries }: Unpaged): boolean {
+  return feed.index === index && entries <= PAGE_ENTRIES_MAX;
 }
 
 /** By how much the stream's next frame may lengthen the pages of the open block. */

@@ -104,6 +104,10 @@ export class FrameAppender {
   #flags = 0;
   #publisher: PublisherTag | undefined;
   #publishingId = 0;
+  /** Of the last frame, while only the parking of its block has ended it. */
+  #suspended: WritableStreamState = NO_STREAM;
+  /** Records of the open frame that feeds were told of before it was reopened. */
+  #told = 0;
   /** Records of the open frame that have their offsets, and belong at `#end`. */
   readonly #run = new TextRun();
   #unjoinedFrames = 0;
@@ -356,13 +360,38 @@ export class FrameAppender {
 
   /** Opens a block that takes `bytes` of the stream's frames, as far as any can; false when the ring is full. */
   makeRoom(stream: WritableStreamState, bytes: number): boolean {
+    this.#reopen();
     const framed = alignUp(bytes, FRAME_ALIGNMENT);
     return this.#producer.reserve(this.#feeds?.blockFor(stream, framed) ?? framed) >= 0;
   }
 
-  /** Completes the open frame's header. The producer calls for it before a block closes. */
+  /** As `finish`, before a block is closed or parked. The next append undoes it, unless `finish` comes first. */
+  suspend(): void {
+    this.#suspended = this.#stream;
+    if (this.#stream !== NO_STREAM) this.#complete();
+  }
+
+  /** Lets the calls of a tick share frames and feed pages although their block is parked between them. */
+  #reopen(): void {
+    const stream = this.#suspended;
+    if (stream === NO_STREAM) return;
+    this.#suspended = NO_STREAM;
+    if (this.#feeds?.canRetract === false || !this.#producer.reopen(this.#start, this.#end)) return;
+    this.#feeds?.retract();
+    this.#stream = stream;
+    this.#told = this.#count;
+    this.records -= this.#count;
+    this.userBytes -= this.#userBytes;
+  }
+
+  /** Completes the open frame's header. */
   finish(): void {
-    if (this.#stream === NO_STREAM) return;
+    if (this.#stream !== NO_STREAM) this.#complete();
+    this.#suspended = NO_STREAM;
+    this.#publisher = undefined;
+  }
+
+  #complete(): void {
     this.writeJoined();
     this.#stream.joinsText = false;
     const { bytes, view } = this.#memory;
@@ -383,17 +412,17 @@ export class FrameAppender {
     facts.extensionBytes = reference === undefined ? 0 : publisherExtensionBytes(reference.length);
     const next = finishFrame(this.#memory, this.#start, this.#end, facts);
     this.#producer.advance(next);
-    if (this.#feeds?.isIdle === false)
-      this.#feeds.finished(facts.streamId, this.#firstOffset, this.#count, facts.epoch);
+    if (this.#feeds?.isIdle === false && this.#count > this.#told)
+      this.#feeds.finished(facts.streamId, this.#firstOffset + this.#told, this.#count - this.#told, facts.epoch);
     this.records += this.#count;
     this.userBytes += this.#userBytes;
     this.#stream = NO_STREAM;
-    this.#publisher = undefined;
   }
 
   /** Makes sure that the open frame takes the record. Returns false when the ring is full. */
   #enter(stream: WritableStreamState, needed: number, timestamp: number, publisher: PublisherTag | undefined): boolean {
     if (this.#run.room > 0) this.writeJoined();
+    if (this.#suspended !== NO_STREAM) this.#reopen();
     const sharesFrame = this.#extends(stream, needed, timestamp, publisher);
     if (!sharesFrame && !this.#begin(stream, needed, timestamp, publisher)) return false;
     if (sharesFrame && this.#unjoinedFrames === 0) stream.joinsText = true;
@@ -434,7 +463,7 @@ export class FrameAppender {
     stream.trackingBytes += extensionBytes;
     this.#firstOffset = stream.nextOffset;
     this.#timestamp = timestamp;
-    this.#count = 0;
+    this.#count = this.#told = 0;
     this.#userBytes = 0;
     this.#flags = 0;
     return true;

@@ -85,13 +85,13 @@ export class Lane {
       options.doorbell,
       {
         closing: () => {
-          this.#appender.finish();
+          this.#appender.suspend();
           this.feeds.closing();
         },
         closed: (nextBlock, logEnd) => {
           this.#latency.measure();
           this.#closedEnd = logEnd;
-          this.#closer?.reset();
+          this.#closer?.closed();
           this.#sharedAck = undefined;
           this.#now = this.#options.clock.now();
           this.#durability.closed(nextBlock, logEnd);
@@ -421,7 +421,7 @@ export class Lane {
   fail(error: MillraceError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    this.#closer?.reset();
+    this.#closer?.stop();
     const queued = this.#queue.clear();
     this.#arena.clear();
     this.#durability.fail(error);
@@ -537,7 +537,10 @@ export class Lane {
 
   /** Settles once everything that is in the log by now is durable. */
   readonly #settleDurable = ({ resolve, reject }: Settle): void => {
-    if (this.producer.hasOpenBlock) return this.#settleWithBlock({ resolve, reject });
+    if (this.producer.hasOpenBlock) {
+      this.#settleWithBlock({ resolve, reject });
+      return;
+    }
     this.whenDurable(this.#closedEnd).then(() => {
       resolve(0);
     }, reject);
@@ -568,6 +571,7 @@ export class Lane {
     this.#now = this.#options.clock.now();
     this.#tick = { now: this.#now, start: this.#options.clock.monotonic() };
     nextTick(this.#endTick);
+    this.producer.beginTick();
     this.#closer?.tickBegan(this.#tick.start);
     this.#publishBacklog();
   }

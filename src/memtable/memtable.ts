@@ -3,6 +3,7 @@
  * once, in the ring. Owned and written by the thread that owns the lane; it outlives every slot, and flushed entries
  * are deleted from it.
  */
+import { assert } from '../base/assert.ts';
 import { NumberPool } from '../base/number-pool.ts';
 import { startSlices, visit } from '../base/slices.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
@@ -96,6 +97,17 @@ export class Memtable {
     this.#recentEnd = at + 3;
     if (this.#followed.size === 0 || this.#untold.has(streamId) || !this.#followed.has(streamId)) return;
     this.#untold.set(streamId, position);
+  }
+
+  /** How many of the newest frames can be taken back, because they are in no index yet. */
+  get retractable(): number {
+    return this.#recentEnd / 3;
+  }
+
+  /** Takes back the newest frame, which will be added again further on in its block. */
+  retract(streamId: number): void {
+    this.#recentEnd -= 3;
+    assert(this.#recent[this.#recentEnd] === streamId, 'only the newest frame is retracted');
   }
 
   /** Somebody follows the stream from now on, and has seen what lies before `durableEnd`. */

@@ -79,8 +79,8 @@ export function writeBlockHeader(view: DataView, at: number, block: ProducedBloc
   view.setUint32(at + BLOCK_HOME, 0, true);
 }
 
-/** Updates the producer's header for more frames. It stays valid if the thread is terminated halfway. */
-export function extendBlock(view: DataView, at: number, payloadBytes: number, hasHeaders: boolean): void {
+/** Updates the producer's header for other frames. It stays valid if the thread is terminated halfway. */
+export function resizeBlock(view: DataView, at: number, payloadBytes: number, hasHeaders: boolean): void {
   if (hasHeaders) view.setUint16(at + VERSION, BLOCK_VERSION_HEADERS, true);
   view.setUint32(at + PAYLOAD_BYTES, payloadBytes, true);
 }

@@ -8,7 +8,7 @@ import { assert } from '../base/assert.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET } from '../limits/limits.ts';
-import { BLOCK_HEADER_BYTES, extendBlock, writeBlockHeader } from './block-format.ts';
+import { BLOCK_HEADER_BYTES, resizeBlock, writeBlockHeader } from './block-format.ts';
 import type { Doorbell } from './doorbell.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from './geometry.ts';
 import { LaneWords } from './lane-words.ts';
@@ -45,8 +45,8 @@ export interface SealedSlot {
 }
 
 const NO_BLOCK = -1;
-/** Parking ends a frame, so a tick with more calls than this goes on in a block of its own. */
-const REPARKS_MAX = 16;
+/** A tick with more calls than this is worth a block of its own, which saves parking after each. */
+const SHARING_CALLS_MAX = 32;
 
 export class RingProducer {
   readonly geometry: RingGeometry;
@@ -83,7 +83,10 @@ export class RingProducer {
   #isShared = false;
   /** Its limit while it is parked, and otherwise 0. Nothing fits meanwhile, so every write passes `reserve`. */
   #parkedLimit = 0;
-  #reparks = 0;
+  /** What it had withheld before that. */
+  #parkedWithheld = 0;
+  /** Of this tick. */
+  #calls = 0;
   /** While it is shut, the WAL worker hears of no block. */
   #gate: ChangeGate | undefined;
 
@@ -204,30 +207,46 @@ export class RingProducer {
    * commit, that much more is not likely to come, and what does come would wait for a second commit.
    */
   offer(elapsed: () => number): void {
-    if (this.#isShared) return this.repark();
+    this.repark();
     if (this.#position < this.#offerAt) return;
     this.#offerAt = this.#position + BLOCK_BYTES_OFFERED;
     if (this.words.allDurable(this.#blockSequence) && elapsed() >= this.words.commitTime) this.closeBlock();
   }
 
-  /** At the end of a tick: leaves the block open for more, and lets the WAL worker close it if none comes in time. */
-  park(): void {
-    this.#reparks = 0;
-    this.#park();
+  beginTick(): void {
+    this.#calls = 0;
   }
 
   /** Before a call returns to its caller, who may block the thread: what earlier ticks have parked is parked again. */
   repark(): void {
-    if (!this.#isShared) return;
-    if (this.#reparks++ < REPARKS_MAX) this.#park();
-    else this.closeBlock();
+    this.#calls += 1;
+    if (this.#isShared) this.park();
   }
 
-  #park(): void {
+  /**
+   * Resumes the parked block to rewrite what lies from `from` on, and goes on at `end`. Returns false if it is not
+   * parked any more.
+   */
+  reopen(from: number, end: number): boolean {
+    if (this.#parkedLimit === 0 || !this.#resume()) return false;
+    // If the thread is terminated now, the block is written as its header has it.
+    const payloadBytes = from - this.#blockStart - BLOCK_HEADER_BYTES;
+    assert(payloadBytes > 0, 'what earlier ticks have written stays');
+    resizeBlock(this.view, this.#blockStart, payloadBytes, this.#hasHeaders);
+    this.#position = end;
+    this.withhold(this.#parkedWithheld);
+    return true;
+  }
+
+  /** Leaves the block open for more, and lets the WAL worker close it if none comes in time. */
+  park(): void {
+    if (this.#calls > SHARING_CALLS_MAX) return void this.closeBlock();
     if (this.#parkedLimit > 0) return;
     if (this.openBytes <= BLOCK_HEADER_BYTES || this.#gate?.isOpen === false) return void this.closeBlock();
+    this.#parkedWithheld = this.#withheld;
     this.#complete();
     this.#isShared = true;
+    this.#offerAt = Infinity;
     this.#parkedLimit = this.#blockLimit;
     this.#blockLimit = 0;
     if (!this.words.park(this.#blockSequence)) this.#doorbell.ring();
@@ -278,7 +297,10 @@ export class RingProducer {
     this.#observer.closing();
     const start = this.#blockStart;
     const payloadBytes = this.#position - start - BLOCK_HEADER_BYTES;
-    if (this.#isShared) return extendBlock(this.view, start, payloadBytes, this.#hasHeaders);
+    if (this.#isShared) {
+      resizeBlock(this.view, start, payloadBytes, this.#hasHeaders);
+      return;
+    }
     const block = {
       lane: this.#identity.lane,
       storeId: this.#identity.storeId,

@@ -99,6 +99,20 @@ test('a tick with many appends goes on in a block of its own', async () => {
   assert.ok(wal.lane.producer.logEnd - before <= 4 * PAGE_BYTES, 'most of them share a frame');
 });
 
+test('a frame that the WAL worker has taken in the middle of a tick is not reopened', async () => {
+  const { wal, append, blocks } = await busyLane();
+  const offsets: Promise<number>[] = [];
+  await inOneTurn(append, () => {
+    offsets.push(append(), append());
+    wal.clock.advance(wal.writer.closeParked());
+    wal.writer.closeParked();
+    offsets.push(append());
+  });
+  await wal.write();
+  await wal.write();
+  assert.deepEqual([await Promise.all(offsets), blocks(), wal.lane.written.records], [[3, 4, 5], 2, 6]);
+});
+
 test('the turns during a write share a block, which closes after that write or when it fills a page', async () => {
   const { wal, append, blocks } = await busyLane();
   for (let turn = 0; turn < 10; turn += 1) await inOneTurn(append);
@@ -168,6 +182,31 @@ test('without a WAL, all turns until the upload share a block', async (t) => {
   assert.equal(counts.blocks, 1);
 });
 
+for (const [name, call] of Object.entries<(streams: Stream[], index: number) => Promise<unknown>>({
+  appends: ([stream], index) => stream!.append('a', index === 3 ? { headers: [['h', 'v']] } : {}),
+  'appends to several streams': (streams, index) => streams[index >> 2]!.append('a'),
+  groups: ([stream]) => stream!.appendMany(['a', 'b']),
+  publishers: ([stream], index) => stream!.publisher('p').append(index + 1, 'a'),
+})) {
+  test(`a tick's ${name} are stored alike whether or not it shares its block`, async (t) => {
+    const stored = async (shares: boolean) => {
+      const { store, streams } = await simulatedStore(t, SMALL_WAL);
+      const feeds = [await store.feed('all', { prefix: '' }), await store.feed('one', { prefix: streams[0]!.name })];
+      const calls: Promise<unknown>[] = [];
+      const other = () => calls.push(streams.at(-1)!.append('other'));
+      const ticks = [other, other, () => calls.push(...numbered(10).map((_, index) => call(streams, index)))];
+      if (shares) await inOneTurn(...ticks);
+      else for (const tick of ticks) await inOneTurn(tick);
+      const answers = await Promise.all(calls);
+      const unflushed = await Promise.all(feeds.map((feed) => texts(feed.read())));
+      await store.flush();
+      const { storedBytes } = await streams[0]!.info();
+      return [answers, unflushed, storedBytes, store.stats().objects, store.stats().appends!.userBytes];
+    };
+    assert.deepEqual(await stored(true), await stored(false));
+  });
+}
+
 test('process.exit() writes what earlier callbacks of its turn have appended', async (t) => {
   const folder = new StoreFolder(t);
   const program = `
@@ -177,8 +216,11 @@ test('process.exit() writes what earlier callbacks of its turn have appended', a
     Atomics.wait = (words, index, value) => wait(words, index, value);
     const stream = await (await open(${JSON.stringify({ dir: folder.dir, wal: SMALL_WAL })})).stream('s');
     for (let index = 0; index < 5; index += 1) setImmediate(() => stream.append('record ' + index));
-    setImmediate(() => process.exit());`;
+    setImmediate(() => {
+      for (let index = 5; index < 50; index += 1) stream.append('record ' + index);
+      process.exit();
+    });`;
   const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
   assert.equal(status, 0, stderr);
-  assert.deepEqual(await texts((await (await folder.open()).stream('s')).read()), numbered(5));
+  assert.deepEqual(await texts((await (await folder.open()).stream('s')).read()), numbered(50));
 });
