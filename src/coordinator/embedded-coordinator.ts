@@ -187,7 +187,7 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   createStream(name: string, config: StreamConfig): Promise<{ stream: StreamDescription; created: boolean }> {
-    return this.#ledger.change((state) => createStream(state, name, config), true);
+    return this.#ledger.change((state) => createStream(state, name, config), true, true);
   }
 
   configureStream(streamId: number, change: (config: StreamConfig) => StreamConfig): Promise<StreamDescription> {

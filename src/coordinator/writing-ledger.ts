@@ -20,10 +20,17 @@ import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
 import { manifestFileName, PENDING_TRIMS_VERSION, STEPS_VERSION } from './manifest/format.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
-import { loadManifest, openManifest, removeOthers, swapGeneration, type Generation } from './manifest/manifest.ts';
+import {
+  loadManifest,
+  openManifest,
+  removeOthers,
+  swapGeneration,
+  type Generation,
+  type Meanwhile,
+} from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import { advanceTime, applySliced } from './state/apply.ts';
-import { isBookkeeping } from './state/event.ts';
+import { isBookkeeping, type StateEvent } from './state/event.ts';
 import { callAll, StateGate } from './state-gate.ts';
 import { setTimeBack } from './state/set-time-back.ts';
 import type { State } from './state/state.ts';
@@ -55,8 +62,9 @@ export interface ManifestExtent {
 
 interface Waiting {
   /** Judges the command and applies its events; returns what to do once they are durable, unless it must wait. */
-  readonly decide: () => Sliced<(() => void) | undefined>;
+  readonly decide: (applied?: StateEvent[]) => Sliced<(() => void) | undefined>;
   readonly reject: (error: unknown) => void;
+  readonly isCreation: boolean;
 }
 
 type OpenedManifest = Awaited<ReturnType<typeof openManifest>>;
@@ -109,11 +117,19 @@ export class WritingLedger implements Ledger {
     return { fileNumber: this.#fileNumber, snapshotBytes, logBytes: log.durableBytes };
   }
 
-  change<Answer>(command: SlicedCommand<Answer>, isEdit: boolean = false): Promise<Answer> {
+  change<Answer>(
+    command: SlicedCommand<Answer>,
+    isEdit: boolean = false,
+    isCreation: boolean = false,
+  ): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
       if (this.#failure !== undefined) throw this.#failure;
       this.#refuseClosed();
-      this.#queue.push({ decide: () => this.#decide(command, isEdit, resolve, reject), reject });
+      this.#queue.push({
+        decide: (applied) => this.#decide(command, isEdit, resolve, reject, applied),
+        reject,
+        isCreation,
+      });
       this.#startDraining();
     });
   }
@@ -211,6 +227,7 @@ export class WritingLedger implements Ledger {
     isEdit: boolean,
     resolve: (answer: Answer) => void,
     reject: Waiting['reject'],
+    applied: StateEvent[] | undefined,
   ): Sliced<(() => void) | undefined> {
     if (isEdit && this.#parked.length > 0) return undefined;
     let decision: Decision<Answer>;
@@ -233,6 +250,7 @@ export class WritingLedger implements Ledger {
     for (const event of events) {
       yield* this.#generation.log.add(event);
       yield* applySliced(this.#state, event);
+      applied?.push(event);
       if (!isBookkeeping(event)) this.revision += 1;
     }
     return () => resolve(answer);
@@ -268,13 +286,14 @@ export class WritingLedger implements Ledger {
     return this.#queue.length > 0;
   }
 
-  async #commitBatch(taken: Waiting[]): Promise<void> {
+  /** With `creations`, which gets their events, it takes no other command and leaves the time as it is. */
+  async #commitBatch(taken: Waiting[], creations?: StateEvent[]): Promise<void> {
     const { log } = this.#generation;
     await this.#gate.shut();
-    advanceTime(this.#state, this.#now());
+    if (creations === undefined) advanceTime(this.#state, this.#now());
     log.begin(this.#state.now);
     const [empty, revision] = [log.pendingBytes, this.revision];
-    const answers = await inSlices(this.#decideQueued(taken));
+    const answers = await inSlices(this.#decideQueued(taken, creations));
     this.#queue = this.#queue.slice(taken.length);
     // Nothing but questions, refusals and replays: they rest on what is durable already.
     if (log.pendingBytes > empty) await log.append();
@@ -284,12 +303,13 @@ export class WritingLedger implements Ledger {
   }
 
   /** Commands that arrive between its slices wait for the next batch, or they could prolong this one for ever. */
-  *#decideQueued(taken: Waiting[]): Sliced<(() => void)[]> {
+  *#decideQueued(taken: Waiting[], creations: StateEvent[] | undefined): Sliced<(() => void)[]> {
     const answers: (() => void)[] = [];
     for (const waiting of this.#queue.slice()) {
       if (this.#generation.log.pendingBytes >= BATCH_BYTES_TARGET) break;
+      if (creations !== undefined && !waiting.isCreation) break;
       taken.push(waiting);
-      const answer = yield* waiting.decide();
+      const answer = yield* waiting.decide(creations);
       if (answer === undefined) this.#parked.push(waiting);
       else answers.push(answer);
       yield 5;
@@ -365,12 +385,30 @@ export class WritingLedger implements Ledger {
     return result;
   }
 
+  /** Lets creations pass a snapshot, until another command is next or they amount to a batch. */
+  #meanwhile(): Meanwhile {
+    const { log } = this.#generation;
+    const end = log.durableBytes + BATCH_BYTES_TARGET;
+    const events: StateEvent[] = [];
+    const commit = async (): Promise<void> => {
+      if (this.#queue[0]?.isCreation !== true || log.durableBytes >= end) return;
+      const taken: Waiting[] = [];
+      try {
+        await this.#commitBatch(taken, events);
+      } catch (error) {
+        await this.#fail(error, taken);
+        throw error;
+      }
+    };
+    return { commit, events };
+  }
+
   /** Continues in a new snapshot and an empty log. The last swap must be durable. */
-  async #rotate(): Promise<void> {
+  async #rotate(meanwhile?: Meanwhile): Promise<void> {
     const { log } = this.#generation;
     // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
     removeOthers(this.#options, this.#fileNumber);
-    const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state);
+    const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state, meanwhile);
     this.#generation = next;
     this.revised = next.log.end.previous;
     this.#state.deadMetadata.erased();
@@ -393,8 +431,10 @@ export class WritingLedger implements Ledger {
       : undefined;
     this.#correctsClock = false;
     try {
-      await this.#rotate();
+      // The old log cannot take a time that was set back.
+      await this.#rotate(undo === undefined ? this.#meanwhile() : undefined);
     } catch (error) {
+      if (this.#failure !== undefined) return;
       // The log that CURRENT names stays in use, and a later commit goes on from here.
       const isSwapped = this.#generation.log !== log;
       if (!isSwapped && undo !== undefined) await this.#exclusively(undo);

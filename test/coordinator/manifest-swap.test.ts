@@ -83,6 +83,40 @@ suite('manifest swap', () => {
     assert.ok(swaps > 50);
   });
 
+  test('streams are created while a snapshot is written, and outlive a failure of any operation', async () => {
+    for (let allowed = 0; ; allowed += 1) {
+      const disk = new SimulatedDisk({ directories: ['/store'] });
+      const faulty = new RecordingFileSystem(disk);
+      const clock = new ManualClock(1_000_000);
+      const coordinator = await openOver(faulty, { clock, logBytesMin: 1 });
+      const { failed } = failAfter(faulty, allowed);
+      const acknowledged: string[] = [];
+      const create = async (name: string) => {
+        await coordinator.createStream(name, { ...PLAIN, metadata: { name } });
+        acknowledged.push(name);
+        clock.advance(1);
+        return disk.statSync(pathOf(2, 'log')) === undefined;
+      };
+      try {
+        await Promise.all(Array.from({ length: 1_500 }, (_, index) => create(longName(index))));
+        const passed = [await create('a'), await create('b')];
+        const others = await Promise.all([create('c'), coordinator.deleteStream(1), create('d')]);
+        assert.deepEqual([...passed, ...others], [true, true, true, true, false]);
+      } catch (error) {
+        assert.ok(isMillraceError(error, 'ERR_MILLRACE_WRITE_FAILED'), String(error));
+      }
+      const hasFailed = failed();
+      disk.losePower(survivingPages(() => false));
+      const reopened = await openOver(disk);
+      const streams = await reopened.streams();
+      const found = new Map(streams.map(({ name, config }) => [name, config.metadata]));
+      for (const name of acknowledged.slice(1)) assert.deepEqual(found.get(name), { name }, `after ${allowed}`);
+      assert.deepEqual(await reopened.verify(), []);
+      await reopened.close();
+      if (!hasFailed) break;
+    }
+  });
+
   const surviving: [string, (page: number) => boolean][] = [
     ['no page', () => false],
     ['every page', () => true],

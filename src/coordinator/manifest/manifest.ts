@@ -4,11 +4,13 @@
  */
 import { dirname, join } from 'node:path';
 import type { FileHandle } from '../../base/file-system.ts';
+import { inSlices, Slicer } from '../../base/slices.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX, replaceFile, writeWhole } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
 import { oldSpaceBytes } from '../../limits/heap.ts';
+import type { StateEvent } from '../state/event.ts';
 import { State } from '../state/state.ts';
 import { readCurrentBlock } from './block-reader.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
@@ -190,19 +192,34 @@ export async function writeGeneration(place: ManifestPlace, fileNumber: number, 
   }
 }
 
+/** Streams that are created while a snapshot is written. */
+export interface Meanwhile {
+  /** Commits those that wait to the old log, and adds to `events`. */
+  readonly commit: () => Promise<void>;
+  /** The new log begins with these. */
+  readonly events: StateEvent[];
+}
+
 /**
  * As `writeGeneration`, but CURRENT is durable only once the caller has synced the directory. Its rename is the last
  * step, so after a refusal it still names the old files.
  */
-export async function swapGeneration(place: ManifestPlace, fileNumber: number, state: State): Promise<Generation> {
+export async function swapGeneration(
+  place: ManifestPlace,
+  fileNumber: number,
+  state: State,
+  meanwhile?: Meanwhile,
+): Promise<Generation> {
   const { fileSystem, directory } = place;
   const snapshotPath = join(directory, manifestFileName(fileNumber, 'snapshot'));
   let step = snapshotPath;
   try {
     const identity = identityOf(place, BLOCK_KIND.snapshot, fileNumber);
-    const end = await replaceFile(fileSystem, snapshotPath, (handle) => writeSnapshot(handle, identity, state));
+    const end = await replaceFile(fileSystem, snapshotPath, (handle) =>
+      writeSnapshot(handle, identity, state, meanwhile?.commit),
+    );
     step = join(directory, manifestFileName(fileNumber, 'log'));
-    const log = await startLog(place, fileNumber, end, state.now);
+    const log = await startLog(place, fileNumber, end, state.now, meanwhile?.events ?? []);
     try {
       step = directory;
       fileSystem.syncDirectorySync(directory);
@@ -218,13 +235,27 @@ export async function swapGeneration(place: ManifestPlace, fileNumber: number, s
   }
 }
 
-async function startLog(place: ManifestPlace, fileNumber: number, after: ChainEnd, now: number): Promise<LogWriter> {
+async function startLog(
+  place: ManifestPlace,
+  fileNumber: number,
+  after: ChainEnd,
+  now: number,
+  events: readonly StateEvent[],
+): Promise<LogWriter> {
   const path = join(place.directory, manifestFileName(fileNumber, 'log'));
   const handle = await place.fileSystem.open(path, { access: 'create', isHandedOver: true });
   const start = { ...after, sequence: 0, position: 0 };
   const log = new LogWriter(handle, identityOf(place, BLOCK_KIND.log, fileNumber), start);
   try {
     log.begin(now);
+    await log.append();
+    if (events.length === 0) return log;
+    log.begin(now);
+    const slicer = new Slicer();
+    for (const event of events) {
+      await inSlices(log.add(event), slicer);
+      await slicer.spend(2);
+    }
     await log.append();
     return log;
   } catch (error) {

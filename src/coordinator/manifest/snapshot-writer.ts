@@ -1,4 +1,4 @@
-/** Writes the whole state as a chain of blocks. The state must not change until it is done. */
+/** Writes the whole state as a chain of blocks. Until it is done, the state may only gain streams. */
 import type { FileHandle } from '../../base/file-system.ts';
 import { writeWhole } from '../../base/whole-file.ts';
 import { keptRunOf, RUN } from '../state/run-table.ts';
@@ -11,10 +11,16 @@ const BLOCK_PAYLOAD_BYTES_TARGET = 128 * 1024;
 
 const FILE_START: ChainEnd = { sequence: 0, previous: 0n, position: 0 };
 
-/** Returns where the file ends; it is written, and not yet synced. */
-export async function writeSnapshot(handle: FileHandle, identity: FileIdentity, state: State): Promise<ChainEnd> {
+/** Returns where the file ends; it is written, and not yet synced. It lacks the streams that `between` creates. */
+export async function writeSnapshot(
+  handle: FileHandle,
+  identity: FileIdentity,
+  state: State,
+  between?: () => Promise<void>,
+): Promise<ChainEnd> {
   let end = FILE_START;
   for (const block of snapshotBlocks(identity, FILE_START, rowsOf(state))) {
+    if (between !== undefined && end !== FILE_START) await between();
     await writeWhole(handle, block.bytes, end.position);
     end = block.end;
   }
@@ -48,10 +54,11 @@ export function* snapshotBlocks(
 }
 
 function* rowsOf(state: State): Generator<SnapshotRow> {
+  const { nextStreamId } = state;
   yield headOf(state);
   for (const slot of state.lanes.values()) yield { type: 'lane', ...slot };
   for (const object of state.objects.values()) yield { type: 'object', ...object };
-  yield* streamRowsOf(state);
+  yield* streamRowsOf(state, nextStreamId);
   for (const job of state.jobs.values()) yield { type: 'job', ...job };
   for (const job of state.finishedJobs.values()) yield { type: 'finishedJob', ...job };
 }
@@ -69,9 +76,10 @@ function headOf({ now, nextStreamId, nextObjectNumber, nextJobId }: State): Snap
   return { type: 'head', now, nextStreamId, nextObjectNumber, nextJobId };
 }
 
-function* streamRowsOf(state: State): Generator<SnapshotRow> {
+function* streamRowsOf(state: State, nextStreamId: number = Infinity): Generator<SnapshotRow> {
   for (const stream of state.streams.values()) {
     const { streamId, name, config, firstOffset, nextOffset, epoch } = stream;
+    if (streamId >= nextStreamId) continue;
     yield { type: 'stream', streamId, name, config, firstOffset, nextOffset, epoch };
     for (let index = 0; index < stream.runs.length; index += 1) yield runRowOf(state, stream.runs.at(index));
     if (stream.extras === undefined) continue;
