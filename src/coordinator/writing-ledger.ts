@@ -39,6 +39,8 @@ import { isRefusal } from './manifest/failures.ts';
 
 /** A batch takes no further command once it holds this much. */
 const BATCH_BYTES_TARGET = 4 * 1024 * 1024;
+/** Room for the creations that pass a snapshot, in both logs, and for what others write meanwhile. */
+const SPARE_BYTES: number = 64 * BATCH_BYTES_TARGET;
 /** About what a run takes in a snapshot or a log. */
 const RUN_BYTES: number = 32;
 /** A snapshot that only saves space, and could not be written, is tried again after this. */
@@ -49,6 +51,7 @@ export interface LedgerOptions extends ManifestPlace {
   /** A log smaller than this is not replaced by a snapshot. */
   readonly logBytesMin: number;
   readonly keepsFirstFormat?: boolean | undefined;
+  readonly freeBytes?: (() => number) | undefined;
   /** Told once why nothing is accepted any more. */
   readonly failed?: ((error: Error) => void) | undefined;
 }
@@ -386,8 +389,11 @@ export class WritingLedger implements Ledger {
   }
 
   /** Lets creations pass a snapshot, until another command is next or they amount to a batch. */
-  #meanwhile(): Meanwhile {
-    const { log } = this.#generation;
+  #meanwhile(): Meanwhile | undefined {
+    const { log, snapshotBytes } = this.#generation;
+    // A snapshot that fills the disk is given up, but a commit beside it would stop the store.
+    if ((this.#options.freeBytes?.() ?? Infinity) < snapshotBytes + 2 * log.durableBytes + SPARE_BYTES)
+      return undefined;
     const end = log.durableBytes + BATCH_BYTES_TARGET;
     const events: StateEvent[] = [];
     const commit = async (): Promise<void> => {
@@ -403,14 +409,14 @@ export class WritingLedger implements Ledger {
     return { commit, events };
   }
 
-  /** Continues in a new snapshot and an empty log. The last swap must be durable. */
+  /** Continues in a new snapshot and log. The last swap must be durable. */
   async #rotate(meanwhile?: Meanwhile): Promise<void> {
     const { log } = this.#generation;
     // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
     removeOthers(this.#options, this.#fileNumber);
     const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state, meanwhile);
     this.#generation = next;
-    this.revised = next.log.end.previous;
+    this.revised = next.revised;
     this.#state.deadMetadata.erased();
     this.#forgottenRuns = this.#state.runs.freed;
     this.#fileNumber += 1;

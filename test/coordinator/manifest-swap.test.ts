@@ -117,6 +117,15 @@ suite('manifest swap', () => {
     }
   });
 
+  test('creations wait for a snapshot on a disk with little room', async () => {
+    const disk = new SimulatedDisk({ directories: ['/store'] });
+    const coordinator = await openOver(disk, { logBytesMin: 1, freeBytes: () => 1_000_000 });
+    await Promise.all(Array.from({ length: 1_500 }, (_, index) => makeStream(coordinator, longName(index))));
+    await makeStream(coordinator, 'a');
+    assert.equal(disk.statSync(pathOf(1, 'log')), undefined);
+    await coordinator.close();
+  });
+
   const surviving: [string, (page: number) => boolean][] = [
     ['no page', () => false],
     ['every page', () => true],

@@ -209,7 +209,7 @@ export async function swapGeneration(
   fileNumber: number,
   state: State,
   meanwhile?: Meanwhile,
-): Promise<Generation> {
+): Promise<Generation & StartedLog> {
   const { fileSystem, directory } = place;
   const snapshotPath = join(directory, manifestFileName(fileNumber, 'snapshot'));
   let step = snapshotPath;
@@ -219,7 +219,7 @@ export async function swapGeneration(
       writeSnapshot(handle, identity, state, meanwhile?.commit),
     );
     step = join(directory, manifestFileName(fileNumber, 'log'));
-    const log = await startLog(place, fileNumber, end, state.now, meanwhile?.events ?? []);
+    const { log, revised } = await startLog(place, fileNumber, end, state.now, meanwhile?.events ?? []);
     try {
       step = directory;
       fileSystem.syncDirectorySync(directory);
@@ -229,10 +229,16 @@ export async function swapGeneration(
       await log.close();
       throw error;
     }
-    return { log, snapshotBytes: end.position };
+    return { log, revised, snapshotBytes: end.position };
   } catch (error) {
     throw writeFailure(step, error);
   }
+}
+
+interface StartedLog {
+  readonly log: LogWriter;
+  /** As `LogReplay.revised`. */
+  readonly revised: bigint;
 }
 
 async function startLog(
@@ -241,7 +247,7 @@ async function startLog(
   after: ChainEnd,
   now: number,
   events: readonly StateEvent[],
-): Promise<LogWriter> {
+): Promise<StartedLog> {
   const path = join(place.directory, manifestFileName(fileNumber, 'log'));
   const handle = await place.fileSystem.open(path, { access: 'create', isHandedOver: true });
   const start = { ...after, sequence: 0, position: 0 };
@@ -249,7 +255,7 @@ async function startLog(
   try {
     log.begin(now);
     await log.append();
-    if (events.length === 0) return log;
+    if (events.length === 0) return { log, revised: log.end.previous };
     log.begin(now);
     const slicer = new Slicer();
     for (const event of events) {
@@ -257,7 +263,11 @@ async function startLog(
       await slicer.spend(2);
     }
     await log.append();
-    return log;
+    const revised = log.end.previous;
+    // Damage to a last block would pass for a torn write.
+    log.begin(now);
+    await log.append();
+    return { log, revised };
   } catch (error) {
     await handle.close();
     throw error;

@@ -37,6 +37,7 @@ export async function openManifest(
     isDiskless: !hasWal,
     failed,
     keepsFirstFormat,
+    freeBytes: reserve?.freeBytes,
     times: { deleteGrace: settings.compaction.deleteGrace },
   });
   const { coordinator, timings } = timedCoordinator(embedded, clock);
