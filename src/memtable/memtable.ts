@@ -336,7 +336,8 @@ export class Memtable {
 
 function joined(frames: readonly Uint8Array[], total: number): Uint8Array | undefined {
   if (total === 0) return undefined;
-  const copy = Buffer.allocUnsafe(total);
+  // Not from Node's buffer pool, which a reader could not transfer to another thread.
+  const copy = new Uint8Array(total);
   let at = 0;
   for (const frame of frames) {
     copy.set(frame, at);

@@ -54,15 +54,18 @@ for (const compression of ['lz4', 'none'] as const) {
   });
 }
 
-test('short reads of unflushed records share their allocations, and stay valid', async (t) => {
-  const stream = await (await openInThread(t)).stream('a');
-  const values = [];
-  for (const record of numbered(100)) {
-    await stream.append(record);
-    for await (const { value } of stream.read({ from: 'last' })) values.push(value!);
+test('the buffer of a short read can be transferred, and later reads are unharmed', async (t) => {
+  const store = await openInThread(t);
+  const stream = await store.stream('a');
+  await stream.append('flour');
+  for (const place of ['memtable', 'segment']) {
+    for (const options of [{}, { from: 'last' }, { reverse: true, limit: 1 }] as const) {
+      const value = (await stream.read(options).next()).value.value as Buffer<ArrayBuffer>;
+      const moved = structuredClone(value, { transfer: [value.buffer] });
+      assert.deepEqual([Buffer.from(moved).toString(), value.length], ['flour', 0], place);
+    }
+    await store.flush();
   }
-  assert.deepEqual(values.map(String), numbered(100));
-  assert.ok(new Set(values.map(({ buffer }) => buffer)).size < 20);
 });
 
 test('lookups of an open stream resolve in call order, whatever their kind', async (t) => {
