@@ -49,9 +49,15 @@ export class Doorbell {
     for (let look = 0; this.#spins && look < LOOKS; look += 1) {
       if (Atomics.load(this.#words, BELL) !== seen) return;
     }
+    this.rest(seen, timeout);
+    this.#spins = this.#clock !== undefined && this.#clock.monotonic() - begun < SOON;
+  }
+
+  /** As `sleep`, where no ring is expected soon: it does not spin, and neither does the next `sleep`. */
+  rest(seen: number, timeout: number): void {
+    this.#spins = false;
     Atomics.add(this.#words, SLEEPING, 1);
     Atomics.wait(this.#words, BELL, seen, timeout);
     Atomics.add(this.#words, SLEEPING, -1);
-    this.#spins = this.#clock !== undefined && this.#clock.monotonic() - begun < SOON;
   }
 }

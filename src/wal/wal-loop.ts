@@ -167,7 +167,9 @@ export async function runWal(
     if (wrote && busy % BUSY_STEPS_MAX !== 0) continue;
     const request = service.ended ? undefined : port.receive();
     if (request === undefined) {
-      if (!wrote && !service.ended) doorbell.sleep(seen, Math.min(wait, SLEEP_MAX));
+      if (wrote || service.ended) continue;
+      if (wait === Infinity) doorbell.sleep(seen, SLEEP_MAX);
+      else doorbell.rest(seen, wait);
     } else if (request.type === 'add-lane') service.add(request.lane, true);
     else if (request.type === 'erase') service.erase(request.lanes);
     else service.stop();

@@ -1,6 +1,7 @@
 /** The life of the WAL worker, run in this thread over real files. */
 import assert from 'node:assert/strict';
 import { afterEach, before, beforeEach, describe, it } from 'node:test';
+import { ManualClock } from '../../src/base/clock.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { Memtable } from '../../src/memtable/memtable.ts';
@@ -23,8 +24,8 @@ const START = { slotSequence: 0, blockSequence: 0 };
 let directory: TemporaryDirectory;
 let doorbell: SharedArrayBuffer;
 
-/** A lane with one closed block that holds `values`. */
-async function laneWith(lane: number, values: readonly string[], streamId = 1): Promise<LaneAssignment> {
+/** A lane with one closed or parked block that holds `values`. */
+async function laneWith(lane: number, values: readonly string[], streamId = 1, parks = false): Promise<LaneAssignment> {
   await createSlotFiles(
     { fileSystem: new NodeFileSystem(), directory: directory.path, storeId: STORE_ID, lane },
     SMALL_RING,
@@ -42,7 +43,8 @@ async function laneWith(lane: number, values: readonly string[], streamId = 1): 
   const appender = new FrameAppender(ring, producer, new Memtable(ring, producer.positions));
   const stream = newStream(streamId);
   for (const value of values) appender.append(stream, null, value, value.length * 3, 0);
-  producer.closeBlock();
+  if (parks) producer.park();
+  else producer.closeBlock();
   return { lane, ring, geometry: SMALL_RING, start: START, nextOffsets: new Float64Array(4) };
 }
 
@@ -92,6 +94,19 @@ describe('the WAL worker', () => {
     );
     assert.ok(replies[0]?.type === 'ready' && ['direct', 'buffered'].includes(replies[0].mode));
     assert.deepEqual((await recover(0)).text.get(1), ['0:a', '1:b']);
+  });
+
+  it('does not spin while it waits to close a parked block', async (t) => {
+    const lanes = [await laneWith(0, ['a'], 1, true)];
+    const clock = new ManualClock(0);
+    const receive = (): WalRequest | undefined => {
+      clock.advance(0.25);
+      return new LaneWords(lanes[0]!.ring).allDurable(1) ? { type: 'stop' } : undefined;
+    };
+    const loads = t.mock.method(Atomics, 'load');
+    await runWal({ directory: directory.path, doorbell, lanes }, { receive, send: () => undefined }, undefined, clock);
+    assert.ok(loads.mock.callCount() < 5_000, `${loads.mock.callCount()} loads`);
+    assert.deepEqual((await recover(0)).text.get(1), ['0:a']);
   });
 
   it('serves a lane that comes later', async () => {
