@@ -117,6 +117,24 @@ suite('manifest swap', () => {
     }
   });
 
+  test('beyond 4 MiB, creations wait for the snapshot and then go on', async () => {
+    const disk = new SimulatedDisk({ directories: ['/store'] });
+    const coordinator = await openOver(disk, { logBytesMin: 1 });
+    await Promise.all(Array.from({ length: 5_000 }, (_, index) => makeStream(coordinator, longName(index))));
+    const config = { ...PLAIN, metadata: { text: 'x'.repeat(16_000) } };
+    const create = async (name: string) => {
+      await coordinator.createStream(name, config);
+      return disk.statSync(pathOf(1, 'log')) !== undefined;
+    };
+    const passed = await Promise.all(Array.from({ length: 600 }, (_, index) => create(`late-${index}`)));
+    assert.equal(Math.round((passed.filter(Boolean).length * 16_000) / 2 ** 20), 4);
+    await coordinator.close();
+    const reopened = await openOver(disk);
+    assert.equal((await reopened.streams()).length, 5_600);
+    assert.deepEqual(await reopened.verify(), []);
+    await reopened.close();
+  });
+
   test('creations wait for a snapshot on a disk with little room', async () => {
     const disk = new SimulatedDisk({ directories: ['/store'] });
     const coordinator = await openOver(disk, { logBytesMin: 1, freeBytes: () => 1_000_000 });
