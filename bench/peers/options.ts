@@ -52,7 +52,7 @@ machine. Rounds are interleaved, and each run has its own process.
                     seconds (default 10), except behind HTTP
   --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
                     loading data for reads takes up to four times as long; the trickle has no time limit;
-                    also the length of HTTP runs (default 21 or 41, quick 1)
+                    also the length of HTTP runs (default 21 or 81, quick 1)
   --minutes <n>     skip rounds that would probably end after this limit (default 25), and repeat none after it;
                     the first round and the open loop always run
   --settle <n>      then spend up to this many minutes on more rounds of millrace and the other build, where the

@@ -5,7 +5,7 @@ import { noStorage } from './adapters/no-storage.ts';
 import { isOwn } from './budgets.ts';
 import type { PeerJob } from './child.ts';
 import { type Corpus, REAL_RECORD_BYTES } from './corpora.ts';
-import { HTTP_SECONDS, HTTP_WORKLOADS, MANY_STREAMS_SECONDS } from './http/workloads.ts';
+import { ACCOUNTS_SECONDS, HTTP_SECONDS, HTTP_WORKLOADS } from './http/workloads.ts';
 import type { Shape } from './messages.ts';
 import { chosen, type PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
@@ -274,7 +274,7 @@ export function jobFor(
 
 function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): number {
   if (HTTP_WORKLOADS.includes(workload)) {
-    const seconds = isOwn(peer.name) && workload.kind !== 'inbox' ? MANY_STREAMS_SECONDS : HTTP_SECONDS;
+    const seconds = isOwn(peer.name) && workload.kind === 'accounts' ? ACCOUNTS_SECONDS : HTTP_SECONDS;
     return options.seconds ?? (options.quick ? 1 : seconds);
   }
   if (SERVICE_WORKLOADS.includes(workload))
@@ -314,6 +314,6 @@ export function lengthText(options: PeerBenchOptions): string {
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Services do a fixed number of operations. ` +
     `Other engines stop at ${options.capSeconds} s, except in the trickle. Other ingests last ${limit}. ` +
-    `HTTP runs last ${HTTP_SECONDS} s, and those of millrace with many streams ${MANY_STREAMS_SECONDS} s.`
+    `HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
   );
 }

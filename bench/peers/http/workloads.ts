@@ -8,8 +8,8 @@ import { WRK } from './wrk.ts';
 
 /** wrk takes whole seconds, and at least 20 must remain after it has connected. */
 export const HTTP_SECONDS = 21;
-/** With many streams, millrace flushes two slots at once, so several flushes take longer. */
-export const MANY_STREAMS_SECONDS = 41;
+/** For `accounts`, millrace flushes two slots at once, so several flushes take longer. */
+export const ACCOUNTS_SECONDS = 81;
 
 const FIGURES: readonly Figure[] = [
   { name: 'rate', unit: 'operations/s', better: 'higher' },
