@@ -376,7 +376,7 @@ export class FrameAppender {
     const stream = this.#suspended;
     if (stream === NO_STREAM) return;
     this.#suspended = NO_STREAM;
-    if (this.#feeds?.canRetract === false || !this.#producer.reopen(this.#start, this.#end)) return;
+    if (this.#feeds?.canRetract === false || !this.#producer.reopen(this.#end)) return;
     this.#feeds?.retract();
     this.#stream = stream;
     this.#told = this.#count;

@@ -85,6 +85,8 @@ export class RingProducer {
   #parkedLimit = 0;
   /** What it had withheld before that. */
   #parkedWithheld = 0;
+  /** Of a shared block, the payload that earlier ticks have written. */
+  #settledBytes = 0;
   /** Of this tick. */
   #calls = 0;
   /** While it is shut, the WAL worker hears of no block. */
@@ -220,26 +222,27 @@ export class RingProducer {
   /** Before a call returns to its caller, who may block the thread: what earlier ticks have parked is parked again. */
   repark(): void {
     this.#calls += 1;
-    if (this.#isShared) this.park();
+    if (this.#isShared) this.#park();
   }
 
-  /**
-   * Resumes the parked block to rewrite what lies from `from` on, and goes on at `end`. Returns false if it is not
-   * parked any more.
-   */
-  reopen(from: number, end: number): boolean {
+  /** Resumes the parked block to rewrite this tick's part, from `end` on. Returns false if it is not parked any more. */
+  reopen(end: number): boolean {
     if (this.#parkedLimit === 0 || !this.#resume()) return false;
-    // If the thread is terminated now, the block is written as its header has it.
-    const payloadBytes = from - this.#blockStart - BLOCK_HEADER_BYTES;
-    assert(payloadBytes > 0, 'what earlier ticks have written stays');
-    resizeBlock(this.view, this.#blockStart, payloadBytes, this.#hasHeaders);
+    // If the thread is terminated now, the block is written as its header has it, which must not cut an atomic group.
+    assert(end > this.#blockStart + BLOCK_HEADER_BYTES + this.#settledBytes, 'what earlier ticks have written stays');
+    resizeBlock(this.view, this.#blockStart, this.#settledBytes, this.#hasHeaders);
     this.#position = end;
     this.withhold(this.#parkedWithheld);
     return true;
   }
 
-  /** Leaves the block open for more, and lets the WAL worker close it if none comes in time. */
+  /** After a tick: leaves the block open for more, and lets the WAL worker close it if none comes in time. */
   park(): void {
+    this.#park();
+    this.#settledBytes = this.openBytes - BLOCK_HEADER_BYTES;
+  }
+
+  #park(): void {
     if (this.#calls > SHARING_CALLS_MAX) return void this.closeBlock();
     if (this.#parkedLimit > 0) return;
     if (this.openBytes <= BLOCK_HEADER_BYTES || this.#gate?.isOpen === false) return void this.closeBlock();

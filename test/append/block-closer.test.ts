@@ -8,6 +8,7 @@ import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { Store, Stream } from '../../src/index.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
+import { payloadBytesAt } from '../../src/ring/block-format.ts';
 import { openIn, SimulatedDisk, SimulatedEnvironment } from '../../src/testing/index.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 import { numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
@@ -111,6 +112,30 @@ test('a frame that the WAL worker has taken in the middle of a tick is not reope
   await wal.write();
   await wal.write();
   assert.deepEqual([await Promise.all(offsets), blocks(), wal.lane.written.records], [[3, 4, 5], 2, 6]);
+});
+
+test('wherever a thread is terminated, the header of its shared block ends between two calls', async (t) => {
+  const { wal, append } = await busyLane(1);
+  const { producer } = wal.lane;
+  const start = producer.positions.inRing(producer.logEnd);
+  const covered = () => payloadBytesAt(producer.view, start);
+  const twoFrames = [0, 2 ** 40].map((timestamp) => ({ value: 'a', timestamp }));
+  const between: number[] = [];
+  const during: number[] = [];
+  await inOneTurn(append, () => {
+    const advance = producer.advance.bind(producer);
+    t.mock.method(producer, 'advance', (end: number) => {
+      during.push(covered());
+      advance(end);
+    });
+    for (let call = 0; call < 3; call += 1) {
+      between.push(covered());
+      void wal.lane.appendMany(wal.stream(1), twoFrames);
+    }
+  });
+  await wal.write();
+  assert.ok(new Set(between).size === 3 && during.length > 6, 'the calls share a block');
+  assert.deepEqual(new Set([...between, ...during]), new Set(between));
 });
 
 test('the turns during a write share a block, which closes after that write or when it fills a page', async () => {
