@@ -13,7 +13,12 @@ import type { AppendKey } from '../record/text-key.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
 import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, copyRecords, plainRecord, appendKey, snapshotValue } from '../record/record-snapshot.ts';
-import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import {
+  haveSameSettings,
+  metadataTextOf,
+  type StreamConfig,
+  type StreamDescription,
+} from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
 import { lagsIn, type LagUnit } from './consumer-lag.ts';
@@ -445,7 +450,10 @@ export class Stream {
   takeOver(options: StreamOptions): Promise<void> {
     return this.#inTurn(async () => {
       const wanted = configOf(options, this.config);
-      if (JSON.stringify(wanted) !== JSON.stringify(this.config)) await this.#configure(options);
+      const isSet = haveSameSettings(wanted, this.config) && metadataTextOf(wanted) === metadataTextOf(this.config);
+      // Where other processes configure too, only the coordinator knows what is set.
+      if (!isSet || this.#context.shared) await this.#configure(options);
+      else this.#check();
     });
   }
 

@@ -68,6 +68,27 @@ test('the buffer of a short read can be transferred, and later reads are unharme
   }
 });
 
+test('a lookup with options configures its stream only if they differ from what is set', async (t) => {
+  const store = await openInThread(t);
+  const configurations = () => store.stats().coordinator['configureStream']?.durations.count ?? 0;
+  const changes = [
+    { retention: { maxAge: 60_000 } },
+    { retention: { maxAge: 60_000, maxBytes: 1e9 } },
+    { retention: { maxAge: 60_000, maxBytes: 1e9, deleteWhenEmpty: true } },
+    { metadata: { owner: 'a' } },
+    { metadata: { owner: 'b' } },
+    { compression: 'none' },
+    { cleanup: 'compact' },
+    { deletionDeadline: 1e9 },
+  ] as const;
+  for (const [index, options] of changes.entries()) {
+    await store.stream('a', options);
+    await store.stream('a', options);
+    const { config } = (await store.streams())[0]!;
+    assert.deepEqual([configurations(), { ...config }], [index, { ...config, ...options }]);
+  }
+});
+
 test('lookups of an open stream resolve in call order, whatever their kind', async (t) => {
   const store = await openInThread(t);
   await store.stream('a');
