@@ -394,6 +394,8 @@ export class WritingLedger implements Ledger {
     // A snapshot that fills the disk is given up, but a commit beside it would stop the store.
     if ((this.#options.freeBytes?.() ?? Infinity) < snapshotBytes + 2 * log.durableBytes + SPARE_BYTES)
       return undefined;
+    // Free space does not show a quota, but a snapshot that has just failed may.
+    if (this.#options.clock.monotonic() < this.#shrinksFrom) return undefined;
     const end = log.durableBytes + BATCH_BYTES_TARGET;
     const events: StateEvent[] = [];
     const commit = async (): Promise<void> => {

@@ -144,6 +144,21 @@ suite('manifest swap', () => {
     await coordinator.close();
   });
 
+  test('creations wait for a snapshot after one has exceeded a quota', async () => {
+    const disk = new SimulatedDisk({ directories: ['/store'] });
+    const faulty = new RecordingFileSystem(disk);
+    const coordinator = await openOver(faulty, { logBytesMin: 1 });
+    let attempts = 0;
+    faulty.on('open', ({ path }) => {
+      if (path.includes('.snapshot') && attempts++ === 0) throw systemError('EDQUOT');
+    });
+    await Promise.all(Array.from({ length: 1_500 }, (_, index) => makeStream(coordinator, longName(index))));
+    await makeStream(coordinator, 'a');
+    await makeStream(coordinator, 'b');
+    assert.deepEqual([attempts, disk.statSync(pathOf(1, 'log'))], [2, undefined]);
+    await coordinator.close();
+  });
+
   const surviving: [string, (page: number) => boolean][] = [
     ['no page', () => false],
     ['every page', () => true],
