@@ -225,7 +225,7 @@ export class RingProducer {
     if (this.#isShared) this.#park();
   }
 
-  /** Resumes the parked block to rewrite this tick's part, from `end` on. Returns false if it is not parked any more. */
+  /** Resumes the parked block to rewrite this tick's part, from `end` on. Returns false if it is not parked. */
   reopen(end: number): boolean {
     if (this.#parkedLimit === 0 || !this.#resume()) return false;
     // If the thread is terminated now, the block is written as its header has it, which must not cut an atomic group.

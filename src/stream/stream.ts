@@ -4,6 +4,7 @@ import { inspect } from 'node:util';
 import { required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import { copyConfig } from '../coordinator/state/shared-config.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
@@ -18,6 +19,7 @@ import {
   metadataTextOf,
   type StreamConfig,
   type StreamDescription,
+  withMetadata,
 } from '../record/stream-config.ts';
 import { BatchIterator } from '../read/batch-iterator.ts';
 import { type ConsumerOffset, consumerOffsets, consumerPosition, visibleOffset } from '../tracking/consumers.ts';
@@ -69,6 +71,8 @@ const NO_OPTIONS: AppendOptions & AppendControl = {};
  */
 export class Stream {
   #config: StreamConfig;
+  /** The copy that callers get, whose changes must not pass for what is set. */
+  #shownConfig: StreamConfig | undefined;
   readonly #state: StreamState;
   readonly #context: StreamContext;
   #publishers: PublisherHandles | undefined;
@@ -102,7 +106,7 @@ export class Stream {
 
   /** Its settings now. */
   get config(): StreamConfig {
-    return this.#config;
+    return (this.#shownConfig ??= withMetadata(copyConfig(this.#config), metadataTextOf(this.#config)));
   }
 
   get #description(): StreamDescription {
@@ -333,7 +337,7 @@ export class Stream {
    */
   async truncate(options: { readonly after: number }): Promise<void> {
     this.#writer();
-    const handle = { config: () => this.config, publishers: () => this.#publishers };
+    const handle = { config: () => this.#config, publishers: () => this.#publishers };
     await truncateInTurn(this.#context, this.#state, options, handle);
   }
 
@@ -449,11 +453,11 @@ export class Stream {
   /** @internal As `configure`, where the options may be what is set. */
   takeOver(options: StreamOptions): Promise<void> {
     return this.#inTurn(async () => {
-      const wanted = configOf(options, this.config);
-      const isSet = haveSameSettings(wanted, this.config) && metadataTextOf(wanted) === metadataTextOf(this.config);
+      const wanted = configOf(options, this.#config);
+      const isSet = haveSameSettings(wanted, this.#config) && metadataTextOf(wanted) === metadataTextOf(this.#config);
       // Where other processes configure too, only the coordinator knows what is set.
       if (!isSet || this.#context.shared) await this.#configure(options);
-      else this.#check();
+      else if (this.#deleted) throw wasDeleted(this.name);
     });
   }
 
@@ -469,13 +473,15 @@ export class Stream {
     const { coordinator } = this.#context;
     checkOptionSupport(coordinator, options);
     this.#config = (await coordinator.configureStream(this.streamId, (config) => configOf(options, config))).config;
+    this.#shownConfig = undefined;
     this.#context.configured(this.#description);
   }
 
   /** @internal Takes over what another process has set. */
   reconfigured(description: StreamDescription): void {
-    if (JSON.stringify(description.config) === JSON.stringify(this.config)) return;
+    if (JSON.stringify(description.config) === JSON.stringify(this.#config)) return;
     this.#config = description.config;
+    this.#shownConfig = undefined;
     this.#context.configured(description);
   }
 

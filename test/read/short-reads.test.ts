@@ -89,6 +89,15 @@ test('a lookup with options configures its stream only if they differ from what 
   }
 });
 
+test('a lookup applies a config that its caller has changed in place, and may be followed by close()', async (t) => {
+  const store = await openInThread(t);
+  const stream = await store.stream('a', { retention: { maxAge: 60_000 } });
+  const retention = Object.assign(stream.config.retention, { maxAge: 90_000 });
+  await store.stream('a', { retention });
+  assert.deepEqual((await store.streams())[0]!.config.retention, { maxAge: 90_000 });
+  assert.equal((await Promise.all([store.stream('a', { retention }), store.close()]))[0], stream);
+});
+
 test('lookups of an open stream resolve in call order, whatever their kind', async (t) => {
   const store = await openInThread(t);
   await store.stream('a');
