@@ -34,10 +34,10 @@ import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
 
 const QUAD_BYTES: number = Float64Array.BYTES_PER_ELEMENT;
-/** Milliseconds of waiting that are worth a page. */
-const PAGE_TIME = 1;
+/** Milliseconds of waiting that are worth a page and a write. */
+const PAGE_TIME = 3;
 /** Of a commit's time, at most so many milliseconds are added to that. */
-const COMMIT_WAIT_MAX = 9;
+const COMMIT_WAIT_MAX = 7;
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
 export interface LaneAssignment {

@@ -73,10 +73,10 @@ test('the WAL worker closes a block that stays parked, and later appends go into
   const add = () => offsets.push(append());
   const work = () => {
     waits.push(wal.writer.closeParked(), wal.writer.step());
-    wal.clock.advance(0.5);
+    wal.clock.advance(1.5);
   };
   await inOneTurn(add, work, add, work, work, work, add);
-  assert.deepEqual(waits, [1, 0, 0.5, 0, 0, PAGE_BYTES, Infinity, 0]);
+  assert.deepEqual(waits, [3, 0, 1.5, 0, 0, PAGE_BYTES, Infinity, 0]);
   await wal.write();
   assert.deepEqual([await Promise.all(offsets), blocks()], [[2, 3, 4], 2]);
 });
