@@ -2,6 +2,8 @@
 import { MillraceError } from '../errors/millrace-error.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 
+/** Most names: ASCII that passes every check but that of its length. */
+const PLAIN = /^\w[\w.:@-]*$/;
 const CONTROL = /\p{Cc}/u;
 const LONE_SURROGATE = /\p{Cs}/u;
 
@@ -16,6 +18,7 @@ export function checkStreamName(name: unknown): asserts name is string {
 /** The same rules for another `subject`. */
 export function checkName(name: unknown, subject: string, maxBytes: number): asserts name is string {
   if (typeof name !== 'string') throw invalid(`${subject} must be a string, not ${typeof name}`);
+  if (name.length <= maxBytes && PLAIN.test(name)) return;
   if (name === '') throw invalid(`${subject} must not be empty`);
   // A UTF-16 unit is at least one byte: a cheap bound before counting what may be megabytes.
   if (name.length > maxBytes || Buffer.byteLength(name) > maxBytes) {
