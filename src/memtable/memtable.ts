@@ -225,7 +225,7 @@ export class Memtable {
   /** First offset of the stream that is read from the memtable; `undefined` when it holds no frame. */
   firstOffset(streamId: number): number | undefined {
     const index = this.#indexOf(streamId);
-    return index === undefined || index.length === 0 ? undefined : Math.max(index.firstOffset(0), index.logStart);
+    return index === undefined || index.length === 0 ? undefined : Math.max(index.oldestOffset, index.logStart);
   }
 
   /**

@@ -14,6 +14,8 @@ export class StreamIndex {
   latestSlot = -1;
   /** Records below it are trimmed; their frames stay until they are flushed. */
   logStart = 0;
+  /** First offset of the oldest frame, if there is one. Every read asks for it, and the pool would be a cache miss. */
+  oldestOffset = 0;
   readonly #pool: NumberPool;
   #block: number = NO_BLOCK;
   /** The frames present lie from here to `#end`. What lies around them in the block is old, and overwritten. */
@@ -36,6 +38,7 @@ export class StreamIndex {
   add(firstOffset: number, position: number): void {
     const last = this.#end - 1;
     assert(last < this.#start || position > this.#pool.get(this.#block, 2 * last + 1), 'frames are added in log order');
+    if (this.length === 0) this.oldestOffset = firstOffset;
     if (2 * this.#end === this.#pool.capacity(this.#block)) this.#resize(Math.floor(1.5 * this.length) + 1);
     this.#pool.set(this.#block, 2 * this.#end, firstOffset);
     this.#pool.set(this.#block, 2 * this.#end + 1, position);
@@ -104,6 +107,7 @@ export class StreamIndex {
       for (const position of this.#cuts.keys()) if (position < end) this.#cuts.delete(position);
     }
     this.#start += this.countBefore(end);
+    if (this.length > 0) this.oldestOffset = this.firstOffset(0);
     const room = this.#pool.capacity(this.#block) / 2;
     if (this.length === 0 || (room > ROOM_KEPT && room > 4 * this.length)) this.#resize(this.length);
   }

@@ -5,7 +5,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { type IdBound, publishedBounds, publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
-import { type BatchMemory, type RecordIndex, takeRows } from './record-index.ts';
+import { type BatchMemory, RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
 import {
   headerCount,
@@ -203,7 +203,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
   between(since: number, until: number): RecordBatch {
-    const all = this.#index.fields;
+    const { view, memory, start, fields: all, hasHeaders } = this.#index;
     const rows: number[] = [];
     for (let row = this.#start; row < this.#start + this.length; row += 1) {
       const timestamp = all.timestamps[row] as number;
@@ -216,7 +216,8 @@ export class RecordBatch implements Iterable<StreamRecord> {
       const [source, target] = [all[name], fields[name]];
       for (const [index, row] of rows.entries()) target[first + index] = source[row] as number;
     }
-    return new RecordBatch({ ...this.#index, fields }, first, rows.length, this.nextOffset);
+    const filtered = new RecordIndex(view, memory, start, fields, hasHeaders);
+    return new RecordBatch(filtered, first, rows.length, this.nextOffset);
   }
 
   /** @internal The records of a forward batch, newest first. */
@@ -249,7 +250,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
   copy(): RecordBatch {
     const { memory, start, view, fields, hasHeaders } = this.#index;
     const { buffer } = new Uint8Array(memory, start, view.byteLength).slice();
-    const index = { view: new DataView(buffer), memory: buffer, start: 0, fields, hasHeaders };
+    const index = new RecordIndex(new DataView(buffer), buffer, 0, fields, hasHeaders);
     return new RecordBatch(index, this.#start, this.length, this.nextOffset, this.#step);
   }
 
@@ -309,7 +310,8 @@ class RecordDecoder {
     this.#from = from;
     this.#to = to;
     this.nextOffset = from;
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    const { buffer, byteOffset } = bytes;
+    const view = new DataView(buffer, byteOffset, bytes.byteLength);
     const frames: { header: FrameHeader; at: number }[] = [];
     let capacity = 0;
     let flags = 0;
@@ -328,13 +330,7 @@ class RecordDecoder {
     });
     const rows = memory ? { fields: memory.fields(capacity), first: 0 } : takeRows(capacity, bytes.byteLength);
     this.first = rows.first;
-    this.index = {
-      view,
-      memory: bytes.buffer,
-      start: bytes.byteOffset,
-      fields: rows.fields,
-      hasHeaders: (flags & FRAME_FLAG.headers) !== 0,
-    };
+    this.index = new RecordIndex(view, buffer, byteOffset, rows.fields, (flags & FRAME_FLAG.headers) !== 0);
     for (const { header, at } of frames) {
       if (header.kind === FRAME_KIND.records) this.#addFrame(header, at);
     }

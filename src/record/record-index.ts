@@ -1,5 +1,5 @@
 /** Where each record of a batch lies: decoded once, shared by all batches cut from the same frames. */
-export interface RecordIndex {
+export class RecordIndex {
   /** Of the frames, which begin at `start` of `memory`. */
   readonly view: DataView;
   readonly memory: ArrayBufferLike;
@@ -7,6 +7,14 @@ export interface RecordIndex {
   readonly fields: RecordFields;
   /** Whether any of the records has headers. */
   readonly hasHeaders: boolean;
+
+  constructor(view: DataView, memory: ArrayBufferLike, start: number, fields: RecordFields, hasHeaders: boolean) {
+    this.view = view;
+    this.memory = memory;
+    this.start = start;
+    this.fields = fields;
+    this.hasHeaders = hasHeaders;
+  }
 }
 
 /** A row for each record. There may be rows of other batches before and after them. */

@@ -4,7 +4,7 @@ import type { ReadOptions } from '../read/read-options.ts';
 import { hasTimeFilter } from '../read/time-filter.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { rangeOf } from '../stream/stream-range.ts';
-import type { StartWatch } from '../stream/stream-start.ts';
+import type { StartWatch } from '../stream/read-target.ts';
 import type { Stream } from '../stream/stream.ts';
 
 /** Reading ahead stops after this much text, or this many stored bytes. */

@@ -11,7 +11,8 @@ import { reliesOnOrder } from '../read/time-order.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
 import { warningOfLateRecords } from './late-warning.ts';
-import { backwardPlaceOf, placeOf, type ReadStream, withEnd } from './stream-start.ts';
+import type { ReadStream } from './read-target.ts';
+import { backwardPlaceOf, placeOf, withEnd } from './stream-start.ts';
 
 /** Yields the records that `options` ask for, in batches that are never empty. */
 export function* readStream(
@@ -23,13 +24,13 @@ export function* readStream(
   const { follow, signal } = options;
   const forget = follow === true ? interruptAtEnd(context.closing, signal, halt) : undefined;
   const patience = new Patience(context.outages, follow, halt);
-  const begunAt = follow === true ? (stream.begunAt ?? context.clock.now()) : undefined;
+  const begunAt = follow === true ? (stream.watch?.begunAt ?? context.clock.now()) : undefined;
   try {
     let start: CursorStart | undefined;
-    for (let hasFailed = stream.begunAt !== undefined; start === undefined;) {
+    for (let hasFailed = stream.watch?.begunAt !== undefined; start === undefined;) {
       try {
         const truncations = countTruncations(context, stream);
-        stream.check();
+        stream.handle.checkReadable();
         if (signal?.aborted === true) throw readAborted(signal);
         let place =
           options.reverse === true
@@ -70,13 +71,13 @@ function cursorAt(
   options: BatchReadOptions,
   halt: Halt,
 ): Steps<RecordBatch> {
-  stream.started?.(start);
+  stream.watch?.started?.(start);
   const { from } = options;
   const batches =
     typeof from === 'object' && 'reference' in from
       ? resume(context, stream, from.reference, start, options, halt)
       : (options.reverse === true ? stepsBefore : stepsFrom)(context, stream, start, options, halt);
-  const warns = stream.warnsOfLateRecords === true && reliesOnOrder(options);
+  const warns = stream.watch === undefined && reliesOnOrder(options);
   return warns ? warningOfLateRecords(context, stream, start, options, batches) : batches;
 }
 
@@ -107,7 +108,7 @@ function resume(
   };
   const reached = (nextOffset: number): void => {
     resuming.onTrimmed = onTrimmed;
-    stream.reached?.(nextOffset);
+    stream.reached(nextOffset);
   };
   const { streamId, name, givesUp } = stream;
   return stepsFrom(context, { streamId, name, reached, givesUp }, start, resuming as BatchReadOptions, halt);

@@ -7,9 +7,10 @@ import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { type ReadFrom, type ReadOptions, timestampOf } from '../read/read-options.ts';
 import type { Soon } from '../read/steps.ts';
-import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
+import type { StoredRange } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
 import { endsInMemory, newestRecord } from './newest-record.ts';
+import type { ReadStream } from './read-target.ts';
 import { checkOffset, outOfRange } from '../errors/offset-checks.ts';
 
 /** Milliseconds after which a lookup counts as held up by an outage: poolers and dead connections delay, not fail. */
@@ -23,26 +24,6 @@ interface Attempt {
 
 const NO_FOLLOWER: Attempt = { begunAt: undefined, hasFailed: false };
 const FROM_END: ReadOptions = { from: 'next' };
-
-/** For a follower that may have to go on in another reading before it has had a record. */
-export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
-  /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
-  readonly begunAt?: number | undefined;
-  /** Told where the reading starts, before anything is read or skipped. */
-  readonly started?: ((start: CursorStart) => void) | undefined;
-}
-
-export interface ReadStream extends CursorTarget, StartWatch {
-  /** As `StreamTail.assignedEnd`. */
-  readonly assigned: StoredEnd;
-  /** As `StreamTail.knownRange`. */
-  knownRange(): StoredRange | undefined;
-  readonly warnsOfLateRecords?: boolean;
-  /** Throws when it can no longer be read. */
-  check(): void;
-  /** The offset stored for a consumer, overtaken or not. */
-  readonly storedOffset: (reference: string, lookups: SharedLookups | undefined) => Promise<number | undefined>;
-}
 
 /**
  * With a timestamp, at or before the first record that matches. Throws `ERR_MILLRACE_OFFSET_OUT_OF_RANGE` for an offset
@@ -113,7 +94,7 @@ async function search(
   { begunAt, hasFailed }: Attempt,
   { from, oldest, next, storedEpoch }: Search,
 ): Promise<CursorStart> {
-  const { streamId, storedOffset } = stream;
+  const { streamId, handle } = stream;
   const { tail, clock } = context;
   const lookups = lookupsOf(context, options);
   const share = <Found>(key: string, look: () => Promise<Found>): Promise<Found> | undefined =>
@@ -130,7 +111,7 @@ async function search(
     return movedTo(oldest, Math.min(offset, await (share(`since:${begunAt}`, look) ?? look())));
   }
   if ('reference' in from) {
-    const stored = await storedOffset(from.reference, lookups);
+    const stored = await handle.storedOffset(from.reference, lookups);
     return stored === undefined ? oldest : movedTo(oldest, Math.min(next, stored + 1), true);
   }
   const timestamp = timestampOf(from.timestamp);

@@ -56,7 +56,7 @@ import { sharedOffset } from './shared-offset.ts';
 import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { checkOptionSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
 import { readStream } from './stream-reader.ts';
-import type { ReadStream, StartWatch } from './stream-start.ts';
+import { ReadStream, type StartWatch } from './read-target.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { StreamState } from './tail.ts';
 import { Turns } from '../base/turns.ts';
@@ -235,6 +235,11 @@ export class Stream {
     return context === this.#context ? this.#state : undefined;
   }
 
+  /** @internal */
+  checkReadable(): void {
+    this.#check();
+  }
+
   /** @internal Throws what a read would. */
   readParts(): { readonly context: StreamContext; readonly state: StreamState } {
     this.#check();
@@ -270,29 +275,13 @@ export class Stream {
   }
 
   #iterate(options: BatchReadOptions, watch?: StartWatch): BatchIterator {
-    const { streamId, name } = this.#state;
-    const stream: ReadStream = {
-      begunAt: watch?.begunAt,
-      started: watch?.started,
-      givesUp: watch?.givesUp,
-      warnsOfLateRecords: watch === undefined,
-      streamId,
-      name,
-      assigned: this.#context.tail.assignedEnd(this.#state),
-      check: () => this.#check(),
-      knownRange: () => this.#context.tail.knownRange?.(this.#state),
-      endsAt: (offset) => !this.#deleted && this.#context.tail.isUnassigned(this.#state, offset),
-      storedOffset: (reference, lookups) => this.#storedOffset(reference, lookups),
-      // Storing the offset of a record that was read then takes no lookup, and works in an outage.
-      reached: (nextOffset) => {
-        this.#state.committedEnd = Math.max(this.#state.committedEnd, nextOffset);
-      },
-    };
+    const stream = new ReadStream(this, this.#state, this.#context.tail, watch);
     const { limit = Infinity, follow, signal } = options;
     return new BatchIterator((halt) => readStream(this.#context, stream, options, halt), limit, follow, signal);
   }
 
-  async #storedOffset(reference: string, lookups: SharedLookups | undefined): Promise<number | undefined> {
+  /** @internal Where a consumer's reading resumes. */
+  async storedOffset(reference: string, lookups: SharedLookups | undefined): Promise<number | undefined> {
     if (lookups === undefined || !this.#context.shared) return (await this.#position(reference)).offset;
     return sharedOffset(this.#context.coordinator, lookups, this.streamId, reference, () => {
       this.#check();
@@ -505,6 +494,11 @@ export class Stream {
   /** A `Readable` of records. */
   readable(options: ReadOptions = {}): Readable {
     return recordReadable(this.read(options));
+  }
+
+  /** @internal */
+  get isDeleted(): boolean {
+    return this.#deleted;
   }
 
   /** @internal Appends are refused from now on. */

@@ -1,0 +1,58 @@
+/** A stream as one reading sees it. It is a class for the reason in docs/internals/decisions/reads.md. */
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { CursorStart, CursorTarget } from '../read/batch-cursor.ts';
+import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
+import type { StreamState, StreamTail } from './tail.ts';
+
+/** For a follower that may have to go on in another reading before it has had a record. */
+export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
+  /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
+  readonly begunAt?: number | undefined;
+  /** Told where the reading starts, before anything is read or skipped. */
+  readonly started?: ((start: CursorStart) => void) | undefined;
+}
+
+interface ReadHandle {
+  readonly isDeleted: boolean;
+  /** Throws when it can no longer be read. */
+  checkReadable(): void;
+  /** The offset stored for a consumer, overtaken or not. */
+  storedOffset(reference: string, lookups: SharedLookups | undefined): Promise<number | undefined>;
+}
+
+export class ReadStream implements CursorTarget {
+  readonly streamId: number;
+  readonly name: string;
+  readonly handle: ReadHandle;
+  /** A reader that has one warns of late records itself. */
+  readonly watch: StartWatch | undefined;
+  readonly givesUp: CursorTarget['givesUp'];
+  /** As `StreamTail.assignedEnd`. */
+  readonly assigned: StoredEnd;
+  readonly #state: StreamState;
+  readonly #tail: StreamTail;
+
+  constructor(handle: ReadHandle, state: StreamState, tail: StreamTail, watch: StartWatch | undefined) {
+    this.streamId = state.streamId;
+    this.name = state.name;
+    this.handle = handle;
+    this.watch = watch;
+    this.givesUp = watch?.givesUp;
+    this.assigned = tail.assignedEnd(state);
+    this.#state = state;
+    this.#tail = tail;
+  }
+
+  knownRange(): StoredRange | undefined {
+    return this.#tail.knownRange?.(this.#state);
+  }
+
+  endsAt(offset: number): boolean {
+    return !this.handle.isDeleted && this.#tail.isUnassigned(this.#state, offset);
+  }
+
+  /** Storing the offset of a record that was read then takes no lookup, and works in an outage. */
+  reached(nextOffset: number): void {
+    this.#state.committedEnd = Math.max(this.#state.committedEnd, nextOffset);
+  }
+}
