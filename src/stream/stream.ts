@@ -478,7 +478,8 @@ export class Stream {
   async info(): Promise<StreamInfo> {
     this.#check();
     const assigned = this.#context.tail.assignedEnd(this.#state);
-    return withoutLosing(this.#context.coordinator, () => streamInfo(this.#context, this.#description, assigned));
+    const description = { ...this.#description, config: this.config };
+    return withoutLosing(this.#context.coordinator, () => streamInfo(this.#context, description, assigned));
   }
 
   /** A `Writable` of values, or of objects with `value` and the `AppendOptions`. Its backpressure is the ring's. */
