@@ -60,7 +60,7 @@ test('the buffer of a short read can be transferred, and later reads are unharme
   await stream.append('flour');
   for (const place of ['memtable', 'segment']) {
     for (const options of [{}, { from: 'last' }, { reverse: true, limit: 1 }] as const) {
-      const value = (await stream.read(options).next()).value.value as Buffer<ArrayBuffer>;
+      const value = (await collect(stream.read(options)))[0]!.value as Buffer<ArrayBuffer>;
       const moved = structuredClone(value, { transfer: [value.buffer] });
       assert.deepEqual([Buffer.from(moved).toString(), value.length], ['flour', 0], place);
     }
