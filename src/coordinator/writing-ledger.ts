@@ -29,6 +29,7 @@ import {
   type Meanwhile,
 } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
+import type { MakeRoom } from './manifest/snapshot-writer.ts';
 import { advanceTime, applySliced } from './state/apply.ts';
 import { isBookkeeping, type StateEvent } from './state/event.ts';
 import { callAll, StateGate } from './state-gate.ts';
@@ -290,7 +291,7 @@ export class WritingLedger implements Ledger {
   }
 
   /** With `creations`, which gets their events, it takes no other command and leaves the time as it is. */
-  async #commitBatch(taken: Waiting[], creations?: StateEvent[]): Promise<void> {
+  async #commitBatch(taken: Waiting[], creations?: StateEvent[], makeRoom?: MakeRoom): Promise<void> {
     const { log } = this.#generation;
     await this.#gate.shut();
     if (creations === undefined) advanceTime(this.#state, this.#now());
@@ -299,7 +300,10 @@ export class WritingLedger implements Ledger {
     const answers = await inSlices(this.#decideQueued(taken, creations));
     this.#queue = this.#queue.slice(taken.length);
     // Nothing but questions, refusals and replays: they rest on what is durable already.
-    if (log.pendingBytes > empty) await log.append();
+    if (log.pendingBytes > empty) {
+      if (makeRoom !== undefined) await makeRoom(log.pendingBytes);
+      await log.append();
+    }
     if (this.revision !== revision) this.revised = log.end.previous;
     // The state is durable: answers and reads see exactly it, before the next batch changes it.
     await (callAll(answers)?.then(() => this.#gate.open()) ?? this.#gate.open());
@@ -360,10 +364,12 @@ export class WritingLedger implements Ledger {
     }
   }
 
-  /** A snapshot that does not fit must not keep a full disk from being trimmed. Nothing names its file. */
+  /** A snapshot that does not fit must not keep a full disk from being trimmed. Nothing names it or its log. */
   #gaveUpSnapshot(error: unknown): boolean {
-    const path = join(this.#options.directory, manifestFileName(this.#fileNumber + 1, 'snapshot'));
-    if (!isDiskFull(error) || !String(error.details['file']).startsWith(path)) return false;
+    const paths = (['snapshot', 'log'] as const).map((kind) =>
+      join(this.#options.directory, manifestFileName(this.#fileNumber + 1, kind)),
+    );
+    if (!isDiskFull(error) || !paths.some((path) => String(error.details['file']).startsWith(path))) return false;
     try {
       removeOthers(this.#options, this.#fileNumber);
       return true;
@@ -391,18 +397,18 @@ export class WritingLedger implements Ledger {
   /** Lets creations pass a snapshot, until another command is next or they amount to a batch. */
   #meanwhile(): Meanwhile | undefined {
     const { log, snapshotBytes } = this.#generation;
-    // A snapshot that fills the disk is given up, but a commit beside it would stop the store.
+    // On a disk that is nearly full, others may take the room that was made for a commit.
     if ((this.#options.freeBytes?.() ?? Infinity) < snapshotBytes + 2 * log.durableBytes + SPARE_BYTES)
       return undefined;
     // Free space does not show a quota, but a snapshot that has just failed may.
     if (this.#options.clock.monotonic() < this.#shrinksFrom) return undefined;
     const end = log.durableBytes + BATCH_BYTES_TARGET;
     const events: StateEvent[] = [];
-    const commit = async (): Promise<void> => {
+    const commit = async (makeRoom: MakeRoom): Promise<void> => {
       if (this.#queue[0]?.isCreation !== true || log.durableBytes >= end) return;
       const taken: Waiting[] = [];
       try {
-        await this.#commitBatch(taken, events);
+        await this.#commitBatch(taken, events, makeRoom);
       } catch (error) {
         await this.#fail(error, taken);
         throw error;

@@ -34,6 +34,19 @@ function failAfter(fileSystem: RecordingFileSystem, allowed: number): { readonly
   return { failed: () => count > allowed };
 }
 
+/** Leaves `roomBytes` for what is appended from the next snapshot on. A write takes what fits, or nothing. */
+function imposeQuota(faulty: RecordingFileSystem, disk: SimulatedDisk, roomBytes: number, isShort: boolean): void {
+  const usedBytes = () =>
+    disk.listSync(DIRECTORY).reduce((sum, name) => sum + disk.statSync(`${DIRECTORY}/${name}`)!.size, 0);
+  let quotaBytes = Infinity;
+  faulty.on('write', ({ path, length }) => {
+    if (quotaBytes === Infinity && path.includes('.snapshot')) quotaBytes = usedBytes() + roomBytes;
+    const freeBytes = quotaBytes - usedBytes();
+    if (length! > freeBytes && !isShort) throw systemError('EDQUOT');
+    return Math.min(length!, freeBytes);
+  });
+}
+
 /** Runs the history until something fails; returns the states that were acknowledged, in order. */
 async function run(fileSystem: FileSystem, history: typeof EVENTFUL, logBytesMin = 600): Promise<unknown[]> {
   const clock = new ManualClock(1_000_000);
@@ -158,6 +171,32 @@ suite('manifest swap', () => {
     assert.deepEqual([attempts, disk.statSync(pathOf(1, 'log'))], [2, undefined]);
     await coordinator.close();
   });
+
+  const quotas: [string, number[]][] = [
+    ['a creation beside it', [140_000, 200_000, 270_000, 330_000]],
+    ['the new log', [480_000, 510_000, 540_000]],
+  ];
+  for (const [what, rooms] of quotas) {
+    test(`a snapshot that leaves no room under a quota for ${what} is given up`, async () => {
+      for (const roomBytes of rooms) {
+        for (const isShort of [false, true]) {
+          const disk = new SimulatedDisk({ directories: ['/store'] });
+          const faulty = new RecordingFileSystem(disk);
+          const coordinator = await openOver(faulty, { logBytesMin: 1 });
+          imposeQuota(faulty, disk, roomBytes, isShort);
+          await Promise.all(Array.from({ length: 1_500 }, (_, index) => makeStream(coordinator, longName(index))));
+          const config = { ...PLAIN, metadata: { text: 'x'.repeat(16_000) } };
+          await Promise.all(Array.from({ length: 7 }, (_, index) => coordinator.createStream(`late-${index}`, config)));
+          await coordinator.deleteStream(1);
+          disk.losePower(survivingPages(() => false));
+          const reopened = await openOver(disk);
+          assert.equal((await reopened.streams()).length, 1_506);
+          assert.deepEqual(await reopened.verify(), []);
+          await reopened.close();
+        }
+      }
+    });
+  }
 
   const surviving: [string, (page: number) => boolean][] = [
     ['no page', () => false],

@@ -29,7 +29,7 @@ import { LogReplay } from './log-reader.ts';
 import { LogWriter } from './log-writer.ts';
 import type { ManifestPlace } from './place.ts';
 import { readSnapshot } from './snapshot-reader.ts';
-import { writeSnapshot } from './snapshot-writer.ts';
+import { type MakeRoom, writeSnapshot } from './snapshot-writer.ts';
 
 export interface LoadedManifest {
   readonly state: State;
@@ -194,8 +194,8 @@ export async function writeGeneration(place: ManifestPlace, fileNumber: number, 
 
 /** Streams that are created while a snapshot is written. */
 export interface Meanwhile {
-  /** Commits those that wait to the old log, and adds to `events`. */
-  readonly commit: () => Promise<void>;
+  /** Commits those that wait to the old log, after `makeRoom`, and adds to `events`. */
+  readonly commit: (makeRoom: MakeRoom) => Promise<void>;
   /** The new log begins with these. */
   readonly events: StateEvent[];
 }

@@ -9,22 +9,44 @@ import { snapshotRow, type RunSnapshotRow, type SnapshotRow } from './snapshot-r
 /** The thread is given back between blocks: one of this size takes a few milliseconds to encode. */
 const BLOCK_PAYLOAD_BYTES_TARGET = 128 * 1024;
 
+/** Beyond a commit's payload: for its header, for whole pages, and for what others write at that moment. */
+const MARGIN_BYTES = 64 * 1024;
+
 const FILE_START: ChainEnd = { sequence: 0, previous: 0n, position: 0 };
+
+/** Sees to it that the snapshot does not hold the room that a write of `bytes` to another file needs. */
+export type MakeRoom = (bytes: number) => Promise<void>;
+
+type Between = (makeRoom: MakeRoom) => Promise<void>;
 
 /** Returns where the file ends; it is written, and not yet synced. It lacks the streams that `between` creates. */
 export async function writeSnapshot(
   handle: FileHandle,
   identity: FileIdentity,
   state: State,
-  between?: () => Promise<void>,
+  between?: Between,
 ): Promise<ChainEnd> {
   let end = FILE_START;
   for (const block of snapshotBlocks(identity, FILE_START, rowsOf(state))) {
-    if (between !== undefined && end !== FILE_START) await between();
+    if (between !== undefined && end !== FILE_START) await giveWay(handle, end.position, between);
     await writeWhole(handle, block.bytes, end.position);
     end = block.end;
   }
   return end;
+}
+
+/** Only a write tells of a quota, so the room is tried in this file, which can be given up as a log cannot. */
+async function giveWay(handle: FileHandle, position: number, between: Between): Promise<void> {
+  let failure: { readonly error: unknown } | undefined;
+  await between(async (bytes) => {
+    try {
+      await writeWhole(handle, new Uint8Array(bytes + MARGIN_BYTES), position);
+    } catch (error) {
+      failure = { error };
+    }
+    handle.truncateSync(failure === undefined ? position : 0);
+  });
+  if (failure !== undefined) throw failure.error;
 }
 
 /** A block of the chain, and where it ends. */
