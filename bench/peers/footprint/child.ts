@@ -5,13 +5,35 @@
 import type { PeerValues } from '../child.ts';
 import { type Engine, load, type NamedStreams } from './engines.ts';
 
-export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 'single';
+export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 'single' | MemoryStep;
+type MemoryStep =
+  | 'trickle'
+  | 'inbox'
+  | 'flood'
+  | 'open-stores'
+  | 'two-stores'
+  | 'closed-stores'
+  | 'idle-writer'
+  | 'busy-writer'
+  | 'kafka';
 
-export interface FootprintJob {
+/** What a workload sets for all of its runs. */
+export interface Conditions {
+  /** `MILLRACE_MEMORY`. Default `none`, so that a container's limit changes no figure. */
+  readonly budget?: string;
+  /** How long the load lasts, or may last. The timeout is longer by this. */
+  readonly seconds?: number;
+  /** What each store is filled with. */
+  readonly bytes?: number;
+  /** Does not wait for compaction, which looks for work only every ten seconds. */
+  readonly hurried?: boolean;
+}
+
+export interface FootprintJob extends Conditions {
   readonly step: Step;
   readonly engine: Engine;
   readonly dir: string;
-  /** Streams, or the records of `burst` and `single`. */
+  /** Streams, or the records of `burst` and `single`. A step that measures memory under load says what it counts. */
   readonly count: number;
 }
 
@@ -34,6 +56,15 @@ const steps: Record<Step, () => Promise<PeerValues>> = {
   reopen,
   burst: async () => (await import('./first-appends.ts')).burst(job),
   single: async () => (await import('./first-appends.ts')).single(job),
+  trickle: async () => (await import('./memory.ts')).trickle(job),
+  inbox: async () => (await import('./memory.ts')).inbox(job),
+  flood: async () => (await import('./memory.ts')).flood(job),
+  'open-stores': async () => (await import('./memory.ts')).openStores(job),
+  'two-stores': async () => (await import('./memory.ts')).closedStores(job),
+  'closed-stores': async () => (await import('./memory.ts')).closedStores(job),
+  'idle-writer': async () => (await import('./memory.ts')).besideWriter(job),
+  'busy-writer': async () => (await import('./memory.ts')).besideWriter(job),
+  kafka: async () => (await import('./memory-kafka.ts')).serveKafka(job),
 };
 const values = await steps[job.step]();
 process.stdout.write(JSON.stringify(values));

@@ -7,7 +7,8 @@ import type { Sqlite } from '../adapters/better-sqlite3.ts';
 
 export interface Engine {
   readonly name: string;
-  readonly kind: 'millrace' | 'lmdb' | 'better-sqlite3';
+  /** `none` is the baseline of memory.ts, and cannot be loaded. */
+  readonly kind: 'millrace' | 'lmdb' | 'better-sqlite3' | 'none';
   /** The URL of a millrace bundle, or the package.json from which a peer's package is found. */
   readonly entry: string;
   readonly options?: object;

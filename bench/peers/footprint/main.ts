@@ -21,7 +21,7 @@ try {
 
 async function measure({ phases, streams, quick, json, dir: parent }: Plan): Promise<void> {
   const kinds = new Set(phases.flatMap(({ runs }) => runs.map(({ engine }) => engine.kind)));
-  const packages = [...kinds].filter((kind) => kind !== 'millrace');
+  const packages = [...kinds].filter((kind) => kind !== 'millrace' && kind !== 'none');
   if (packages.length > 0) ensurePackages();
   const dir = makeScratch(parent, 'millrace-footprint-');
   requireDisk(dir);

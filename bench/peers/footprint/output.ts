@@ -4,6 +4,7 @@ import { significant } from '../../../src/report/format.ts';
 import { formatValue } from '../../format.ts';
 import { spreadOf } from '../../statistics.ts';
 import type { Step } from './child.ts';
+import { MEMORY_FULL, NO_STORE } from './memory-plan.ts';
 import { STREAMS_DEFAULT } from './plan.ts';
 import type { Series } from './rounds.ts';
 
@@ -39,6 +40,12 @@ export function footprintText(all: readonly Series[], streams: number): string {
       [...smallRows(all), ...streamRows(all, streams)],
     ),
     tableOf('New store, 1 KiB records', ['millrace', 'millrace, preallocated', 'reference'], firstAppendRows(all)),
+    tableOf(
+      'Peak RSS above the same program without a store',
+      ['millrace', 'reference', 'SQLite'],
+      [...loadRows(all), ...storeRows(all)],
+    ),
+    tableOf('serve with Kafka, a replica and a budget of 128 MiB', ['millrace', 'reference'], kafkaRows(all)),
   ];
   return [...tables.filter((text) => text !== ''), ...failures].join('\n');
 }
@@ -94,7 +101,7 @@ function streamRows(all: readonly Series[], streams: number): Row[] {
 function firstAppendRows(all: readonly Series[]): Row[] {
   const burst = (name: string): Measure => medianOf(all, 'first-appends', 'burst', name);
   const single = (name: string): Measure => medianOf(all, 'first-appends', 'single', name);
-  const size = whole((all.find(({ step }) => step === 'burst')?.count ?? 0) / KIB);
+  const size = whole(countOf(all, 'burst') / KIB);
   return [
     ['open', burst('openTime'), time],
     [`4,096 in flight: first ${size} MiB`, burst('rate'), rate],
@@ -107,13 +114,100 @@ function firstAppendRows(all: readonly Series[]): Row[] {
   ];
 }
 
+function loadRows(all: readonly Series[]): Row[] {
+  const work = (workload: string, step: Step): Row[] => [
+    ['segments flushed', medianOf(all, workload, step, 'segments'), whole],
+    ['compaction jobs', medianOf(all, workload, step, 'jobs'), whole],
+  ];
+  const [trickle, inbox, flood] = [countOf(all, 'trickle'), countOf(all, 'inbox'), countOf(all, 'flood')];
+  return [
+    [
+      `1,000 small appends a second to 16 streams, ${trickle} s`,
+      addedPeak(all, 'memory-trickle', 'trickle'),
+      mebibytes,
+      atMost(60, trickle >= MEMORY_FULL.trickleSeconds),
+    ],
+    ...work('memory-trickle', 'trickle'),
+    [
+      `inbox server under wrk, ${inbox} s`,
+      addedPeak(all, 'memory-inbox', 'inbox'),
+      mebibytes,
+      atMost(90, inbox >= MEMORY_FULL.inboxSeconds),
+    ],
+    ...work('memory-inbox', 'inbox'),
+    ['rate', medianOf(all, 'memory-inbox', 'inbox', 'rate'), rate],
+    [
+      `${whole(flood / 1e6)} MB of small records at full speed, budget of 128 MiB`,
+      addedPeak(all, 'memory-budget', 'flood'),
+      mebibytes,
+      atMost(128, flood >= MEMORY_FULL.floodBytes),
+    ],
+    ['rate', medianOf(all, 'memory-budget', 'flood', 'rate'), rate],
+  ];
+}
+
+function storeRows(all: readonly Series[]): Row[] {
+  const [open, closed] = [countOf(all, 'open-stores'), countOf(all, 'closed-stores')];
+  const inTurn = (step: Step): Measure => addedPeak(all, 'memory-closed-stores', step);
+  const reader = (step: Step): Measure => medianOf(all, 'memory-reader', step, 'peak');
+  return [
+    [
+      `${open} open stores, 20 appends a second each`,
+      addedPeak(all, 'memory-open-stores', 'open-stores'),
+      mebibytes,
+      atMost(600, open >= MEMORY_FULL.openStores),
+    ],
+    [`${closed} stores in turn, each filled and closed`, inTurn('closed-stores'), mebibytes],
+    ['two stores', inTurn('two-stores'), mebibytes],
+    [
+      `${closed} compared with two`,
+      over(inTurn('closed-stores'), inTurn('two-stores')),
+      ratio,
+      closed >= MEMORY_FULL.closedStores ? { limit: 1.1, text: ratio(1.1) } : undefined,
+    ],
+    [
+      'reader of a quiet stream: beside a busy writer, above an idle one',
+      above(reader('busy-writer'), reader('idle-writer')),
+      mebibytes,
+      atMost(30, countOf(all, 'busy-writer') >= MEMORY_FULL.writerMegabytes),
+    ],
+  ];
+}
+
+function addedPeak(all: readonly Series[], workload: string, step: Step): Measure {
+  const peak = medianOf(all, workload, step, 'peak');
+  return above(peak, () => peak(NO_STORE.name));
+}
+
+function kafkaRows(all: readonly Series[]): Row[] {
+  const served = (name: string): Measure => medianOf(all, 'memory-kafka', 'kafka', name);
+  const input = countOf(all, 'kafka');
+  const target = atMost(256, input >= MEMORY_FULL.kafkaBytes);
+  return [
+    [`${whole(input / 1e6)} MB into a compacted topic: peak RSS`, served('peak'), mebibytes, target],
+    ['before the input', served('idlePeak'), mebibytes],
+    ['until the end of the input', served('inputPeak'), mebibytes],
+    ['key compactions', served('keyCompactions'), whole],
+    ['until the end of the input', served('inputKeyCompactions'), whole],
+    ['duration of the input', served('time'), time],
+  ];
+}
+
+function countOf(all: readonly Series[], step: Step): number {
+  return all.find((series) => series.step === step)?.count ?? 0;
+}
+
+function atMost(limitMebibytes: number, judged: boolean): Target | undefined {
+  return judged ? { limit: limitMebibytes * MIB, text: `${limitMebibytes} MiB` } : undefined;
+}
+
 function medianOf(all: readonly Series[], workload: string, step: Step, name: string): Measure {
   return (engine) => {
     const series = all.find((one) => one.workload === workload && one.step === step && one.engine === engine);
     if (series === undefined) return { value: NaN, count: 0, failed: false };
     const { samples, count, failure } = series;
     const failed = failure !== undefined || samples.length === 0;
-    return { value: failed ? NaN : spreadOf(samples.map((sample) => sample[name]!)).median, count, failed };
+    return { value: failed ? NaN : spreadOf(samples.map((sample) => sample[name] ?? NaN)).median, count, failed };
   };
 }
 
@@ -123,6 +217,10 @@ function derived(measure: Measure, change: (figure: Figure, engine: string) => n
 
 function over(measure: Measure, divisor: Measure): Measure {
   return derived(measure, ({ value }, engine) => value / divisor(engine).value);
+}
+
+function above(measure: Measure, baseline: Measure): Measure {
+  return derived(measure, ({ value }, engine) => value - baseline(engine).value);
 }
 
 /** Without the rows and engines that were not measured. */

@@ -1,21 +1,27 @@
 /** The command line of `npm run bench:footprint`, and the runs that it asks for. */
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { parseCount, workingDirectory } from '../../options.ts';
+import { parseCount, parseSize, workingDirectory } from '../../options.ts';
 import { CHECKOUT, entryIn } from '../adapters/millrace.ts';
 import { chosen, parseCheckout, split } from '../options.ts';
 import { MANIFEST } from '../packages.ts';
-import type { Step } from './child.ts';
+import type { Conditions, Step } from './child.ts';
 import type { Engine } from './engines.ts';
+import { MEMORY_FULL, MEMORY_QUICK, memoryWorkloads } from './memory-plan.ts';
 
 export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
 
 Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
+On Linux, the memory workloads measure peak RSS under load, in one round. memory-inbox needs wrk.
 
   --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0
-  --only <names>    run these comma-separated workloads: new-store, idle, scale, first-appends
+  --only <names>    run these comma-separated workloads: new-store, idle, scale, first-appends,
+                    memory-trickle, memory-inbox, memory-budget, memory-open-stores, memory-closed-stores,
+                    memory-reader, memory-kafka; memory runs the last seven
   --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
   --streams <n>     streams of scale (default 1000000); idle has a tenth. Other counts are not judged
+  --seconds <n>     duration of memory-trickle (default 25). Less is not judged
+  --input <size>    input of memory-kafka (default 2GB). Less is not judged
   --rounds <n>      at most this many rounds (default 5)
   --quick           smoke test with tiny sizes; its figures are meaningless
   --dir <path>      working directory, on a real disk (default .data in the current directory)
@@ -35,6 +41,13 @@ export interface Phase {
   readonly step: Step;
   readonly rounds: number;
   readonly runs: readonly { readonly engine: Engine; readonly count: number }[];
+  readonly conditions?: Conditions | undefined;
+}
+
+export interface Workload {
+  readonly name: string;
+  readonly steps: readonly [step: Step, rounds: number, runs: Phase['runs']][];
+  readonly conditions?: Conditions;
 }
 
 export interface Plan {
@@ -55,6 +68,8 @@ export function parsePlan(args: readonly string[]): Plan {
       only: { type: 'string', multiple: true, default: [] },
       peers: { type: 'string', multiple: true, default: [] },
       streams: { type: 'string' },
+      seconds: { type: 'string' },
+      input: { type: 'string' },
       rounds: { type: 'string' },
       quick: { type: 'boolean', default: false },
       dir: { type: 'string' },
@@ -66,9 +81,20 @@ export function parsePlan(args: readonly string[]): Plan {
   const sizes = { ...(quick ? QUICK : FULL) };
   if (values.streams !== undefined) sizes.streams = parseCount('streams', values.streams);
   if (values.rounds !== undefined) sizes.rounds = parseCount('rounds', values.rounds);
+  const memory = { ...(quick ? MEMORY_QUICK : MEMORY_FULL) };
+  if (values.seconds !== undefined) memory.trickleSeconds = parseCount('seconds', values.seconds);
+  memory.kafkaBytes = parseSize('input', values.input, memory.kafkaBytes);
+  if (memory.kafkaBytes < MEMORY_QUICK.kafkaBytes) throw new Error(`--input must be at least 2MB, got ${values.input}`);
   const engines = chosen(allEngines(parseCheckout(values.against)), split(values.peers));
-  const phases = chosen(allWorkloads(engines, sizes), split(values.only)).flatMap(({ name, steps }) =>
-    steps.map(([step, rounds, runs]) => ({ workload: name, step, rounds: Math.min(rounds, sizes.rounds), runs })),
+  const workloads = [...allWorkloads(engines, sizes), ...memoryWorkloads(engines, memory)];
+  const phases = chosen(workloads, split(values.only)).flatMap(({ name, steps, conditions }) =>
+    steps.map(([step, rounds, runs]) => ({
+      workload: name,
+      step,
+      rounds: Math.min(rounds, sizes.rounds),
+      runs,
+      conditions,
+    })),
   );
   return { phases, streams: sizes.streams, dir: workingDirectory(values.dir), json, quick, help };
 }
@@ -88,10 +114,7 @@ function allEngines(against: string | undefined): Engine[] {
   ];
 }
 
-function allWorkloads(
-  engines: readonly Engine[],
-  { streams, burst, single, rounds }: typeof FULL,
-): { name: string; steps: [step: Step, rounds: number, runs: Phase['runs']][] }[] {
+function allWorkloads(engines: readonly Engine[], { streams, burst, single, rounds }: typeof FULL): Workload[] {
   const defaults = engines.filter(({ options }) => options === undefined);
   const builds = engines.filter(({ kind }) => kind === 'millrace');
   const each = (some: readonly Engine[], count: number): Phase['runs'] => some.map((engine) => ({ engine, count }));

@@ -27,11 +27,11 @@ export async function runPhases(
   progress: (line: string) => void,
 ): Promise<Series[]> {
   const all: Series[] = [];
-  for (const { workload, step, rounds, runs } of phases) {
+  for (const { workload, step, rounds, runs, conditions } of phases) {
     const turns = runs.map(({ engine, count }) => {
       const series: Series = { workload, step, engine: engine.name, count, samples: [] };
       all.push(series);
-      return { series, job: { step, engine, count, dir: join(parent, engine.name) } };
+      return { series, job: { ...conditions, step, engine, count, dir: join(parent, engine.name) } };
     });
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${workload}, ${step}: round ${round} of ${rounds}`);
@@ -60,7 +60,11 @@ function empty(dir: string): void {
 
 /** Not `runChild`, whose IPC channel loads modules into the child. `NODE_OPTIONS` could change the heap's size. */
 function runJob(job: FootprintJob): Promise<PeerValues> {
-  const options = { env: { ...process.env, NODE_OPTIONS: '' }, timeout: TIMEOUT, killSignal: 'SIGKILL' } as const;
+  const env = { ...process.env, NODE_OPTIONS: '', MILLRACE_MEMORY: job.budget ?? 'none' };
+  const timeout = TIMEOUT + Math.ceil(job.seconds ?? 0) * 1_000;
+  // The Kafka client must live to end its server.
+  const killSignal = job.step === 'kafka' ? 'SIGTERM' : 'SIGKILL';
+  const options = { env, timeout, killSignal } as const;
   return new Promise((resolve, reject) => {
     const child = execFile(
       process.execPath,
@@ -69,15 +73,17 @@ function runJob(job: FootprintJob): Promise<PeerValues> {
       (error, stdout, stderr) => {
         process.off('exit', kill);
         if (error === null) resolve(JSON.parse(stdout) as PeerValues);
-        else if (error.killed === true) reject(new Error(`timed out after ${TIMEOUT / 1_000} s`));
+        else if (error.killed === true) reject(new Error(`timed out after ${timeout / 1_000} s`));
         else
           reject(
-            new Error(/^(FATAL ERROR|\w*Error)\b.*/m.exec(stderr)?.[0] ?? `ended with ${error.signal ?? error.code}`),
+            new Error(
+              /^(FATAL ERROR|\w*Error\w*)\b.*/m.exec(stderr)?.[0] ?? `ended with ${error.signal ?? error.code}`,
+            ),
           );
       },
     );
     // Before the scratch directory is removed.
-    const kill = (): void => void child.kill('SIGKILL');
+    const kill = (): void => void child.kill(killSignal);
     process.prependOnceListener('exit', kill);
   });
 }

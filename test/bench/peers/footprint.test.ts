@@ -8,6 +8,8 @@ import type { Step } from '../../../bench/peers/footprint/child.ts';
 import { footprintText } from '../../../bench/peers/footprint/output.ts';
 import { parsePlan, STREAMS_DEFAULT } from '../../../bench/peers/footprint/plan.ts';
 import { runPhases, type Series } from '../../../bench/peers/footprint/rounds.ts';
+import { WRK } from '../../../bench/peers/http/wrk.ts';
+import { absenceOf } from '../../../bench/peers/servers/program.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'millrace-bench-footprint-'));
@@ -24,13 +26,37 @@ function series(workload: string, step: Step, engine: string, count: number, ...
 suite('a footprint run', () => {
   test('fills every row for millrace, without the peers', async () => {
     const { phases, streams } = parsePlan(['--quick', '--streams', '50', '--peers', 'millrace']);
-    const all = await runPhases(phases, dir, quiet);
+    const atRest = phases.filter(({ workload }) => !workload.startsWith('memory'));
+    const all = await runPhases(atRest, dir, quiet);
     assert.deepEqual(
       all.flatMap(({ failure }) => failure ?? []),
       [],
     );
     const rows = footprintText(all, streams).split('\n');
     assert.equal(rows.filter((row) => /^\| [^|]+ \| -?\d/.test(row)).length, 23);
+  });
+
+  const skip = process.platform === 'linux' ? absenceOf(WRK) : 'peak RSS is read from /proc';
+  test('fills every memory row for millrace', { skip }, async () => {
+    const { phases, streams } = parsePlan(['--quick', '--only', 'memory', '--peers', 'millrace']);
+    const all = await runPhases(phases, dir, quiet);
+    assert.deepEqual(
+      all.flatMap(({ failure }) => failure ?? []),
+      [],
+    );
+    const text = footprintText(all, streams);
+    assert.equal(text.match(/^\| [^|]+ \| -?\d/gm)?.length, 20);
+    assert.doesNotMatch(text, /\b(met|missed)\b/);
+  });
+
+  test('sizes the memory workloads, and gives two of them a budget', () => {
+    const { phases } = parsePlan(['--only', 'memory', '--seconds', '600', '--input', '300MB']);
+    const budgeted = phases.filter(({ conditions }) => conditions?.budget === '128MiB');
+    assert.deepEqual(
+      budgeted.map(({ workload }) => workload),
+      ['memory-budget', 'memory-kafka'],
+    );
+    assert.deepEqual([phases[0]!.runs[0]!.count, phases.at(-1)!.runs[0]!.count], [600, 300e6]);
   });
 
   test('reports why a process failed, and does not run it again', async () => {
@@ -63,6 +89,27 @@ suite('footprint verdicts', () => {
     assert.match(text, /bare Node \| 49\.0 MiB .* ≤48 MiB: missed/);
     assert.match(text, /append \| 150 ms \| 600 ms \| ≤0\.20x: 0\.25x, missed/);
     assert.match(footprintText(all.slice(0, 2), STREAMS_DEFAULT), /append \| 150 ms .* not judged/);
+  });
+
+  test('judge peak RSS above its baseline, and that of serve as it is', () => {
+    const peak = (workload: string, step: Step, engine: string, count: number, mebibytes: number): Series =>
+      series(`memory-${workload}`, step, engine, count, { peak: mebibytes * MIB });
+    const all = [
+      peak('trickle', 'trickle', 'no store', 600, 50),
+      peak('trickle', 'trickle', 'millrace', 600, 110),
+      peak('closed-stores', 'two-stores', 'no store', 2, 50),
+      peak('closed-stores', 'two-stores', 'millrace', 2, 150),
+      peak('closed-stores', 'closed-stores', 'no store', 20, 50),
+      peak('closed-stores', 'closed-stores', 'millrace', 20, 162),
+      peak('reader', 'idle-writer', 'millrace', 150, 60),
+      peak('reader', 'busy-writer', 'millrace', 150, 85),
+      peak('kafka', 'kafka', 'millrace', 2e9, 257),
+    ];
+    const text = footprintText(all, STREAMS_DEFAULT);
+    assert.match(text, /600 s \| 60\.0 MiB \| ≤60 MiB: met/);
+    assert.match(text, /20 compared with two \| 1\.12x \| ≤1\.10x: missed/);
+    assert.match(text, /idle one \| 25\.0 MiB \| ≤30 MiB: met/);
+    assert.match(text, /topic: peak RSS \| 257 MiB \| ≤256 MiB: missed/);
   });
 
   test('need the full count of streams, and show where the reference had fewer', () => {
