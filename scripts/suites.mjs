@@ -55,6 +55,7 @@ export const SUITES = {
     'server/',
     'store/attaching.',
     'store/config/geometry.',
+    'store/config/store-memory.',
     'store/descriptors.',
     'store/directory/lock-methods.',
     'store/directory/lock-succession.',

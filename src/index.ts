@@ -7,7 +7,7 @@ export { backups, verifyBackup } from './store/backup/backup.ts';
 export type { BackupDescription } from './store/backup/backup.ts';
 export type { BackupTarget } from './store/backup/backup-target.ts';
 export type { ReplicaOptions } from './store/config/replica-options.ts';
-export type { ReplicaStats } from './store/stats/stats.ts';
+export type { MemoryStats, ReplicaStats } from './store/stats/stats.ts';
 export { restore } from './store/backup/restore.ts';
 export type { RestoreOptions, RestoreReport, SharedRestoreOptions } from './store/backup/restore.ts';
 export type { BackupOptions, BackupReport } from './backup/backup.ts';

@@ -30,6 +30,8 @@ export interface LaneOptions {
   readonly maxRecordBytes: number;
   /** Bytes of appends that may wait for a full ring. */
   readonly maxQueuedBytes: number;
+  /** Whether a filling that grows slowly ends before its slot is full. Default false. */
+  readonly sealsEarly?: boolean;
   /** How the WAL worker's word is waited for. Default: in shared memory. */
   readonly waitDurable?: WaitDurable | undefined;
   /** Streams that readers follow. Default none. */

@@ -23,6 +23,7 @@ import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.t
 import { BlockCloser } from './block-closer.ts';
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
+import { EarlySeal } from './early-seal.ts';
 import { FeedTap } from './feed-tap.ts';
 import { FrameAppender, type PublisherTag, type WritableStreamState } from './frame-appender.ts';
 import { HeldFlushes } from './held-flushes.ts';
@@ -32,6 +33,7 @@ import { queueFull } from './lane-errors.ts';
 import type { GroupInput, GroupRoom, PlaceableGroup, PublishedBatch, Publishing, RecordGroup } from './record-group.ts';
 import { groupOf, groupRoom } from './record-group.ts';
 import { PendingAppends } from './pending-appends.ts';
+import { QueueBound } from './queue-bound.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
 import { SharedAck } from './shared-ack.ts';
 import { StagingArena } from './staging-arena.ts';
@@ -53,7 +55,9 @@ export class Lane {
   readonly #appender: FrameAppender;
   readonly #durability: Durability;
   readonly #queue = new TurnQueue();
+  readonly #bound: QueueBound;
   readonly #arena = new StagingArena();
+  readonly #earlySeal: EarlySeal | undefined;
   readonly #latency: AppendLatency;
   readonly #closer: BlockCloser | undefined;
   readonly #heldBack = new HeldFlushes();
@@ -110,6 +114,8 @@ export class Lane {
     this.producer.words.reset(options.start.blockSequence);
     this.memtable = options.index?.memtable ?? new Memtable(options.ring, this.producer.positions, options.followed);
     this.#closer = options.role && new BlockCloser(this.producer, options.clock, options.role, () => this.close());
+    this.#bound = new QueueBound(options.maxQueuedBytes, this.#withheldBytes);
+    if (options.sealsEarly) this.#earlySeal = new EarlySeal(this.producer, (slot) => this.memtable.streamsIn(slot));
     this.holds = new UnflushedHolds(this.producer);
     this.feeds = new FeedTap(options.ring, this.producer, this.memtable, options.clock);
     this.#appender = new FrameAppender(options.ring, this.producer, this.memtable, this.feeds);
@@ -178,6 +184,11 @@ export class Lane {
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
     return this.#queue.bytes > 0 || slotsInUse >= this.#options.geometry.slots - 1 || slotUsedBytes >= MIB;
+  }
+
+  /** Whether it was closed with all of its records in segments, so that nothing looks at its ring again. */
+  get isVacated(): boolean {
+    return this.#failure?.code === 'ERR_MILLRACE_CLOSED' && this.producer.slotsInUse === 0;
   }
 
   /** Why the lane takes no more appends; `undefined` while it does. */
@@ -270,8 +281,9 @@ export class Lane {
       return this.appendMany(stream, [plainRecord(value, key, timestamp ?? this.#now)], undefined, undefined, signal);
     }
     const queued = new QueuedAppend(this.#queued, bytes, stream, this.#arena.tail, timestamp, this.#tick);
+    const { stagedBytes } = this.#arena;
     this.#arena.stage(key, value);
-    return this.#wait(queued);
+    return this.#wait(queued, this.#arena.stagedBytes - stagedBytes);
   }
 
   /**
@@ -335,10 +347,16 @@ export class Lane {
     return durable.then(() => batch.outcome());
   }
 
-  /** Whether `bytes` must not join the queue. The first append may wait whatever its size. */
   #isFull(bytes: number): boolean {
-    return this.#queue.bytes > 0 && this.#queue.bytes + bytes > this.#options.maxQueuedBytes;
+    return this.#bound.isFull(this.#queue.bytes, bytes);
   }
+
+  /** Whole slots, because what is left at the end of a short filling may be too little for a record. */
+  readonly #withheldBytes = (): number => {
+    const { geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
+    if (this.producer.words.budgetLimit(usualSlotBytes) < usualSlotBytes) return geometry.slots * usualSlotBytes;
+    return this.#earlySeal?.holdsSlot === true ? usualSlotBytes : 0;
+  };
 
   #refused(
     appends: readonly { readonly stream: WritableStreamState }[],
@@ -456,7 +474,9 @@ export class Lane {
   ): Promise<number> {
     let [next, first] = [index, firstOffset];
     // The shared arena frees its chunks in order, so it would keep what is withdrawn.
-    const waiting = group.held(signal === undefined ? this.#arena : new StagingArena(room.bytes), index);
+    const arena = signal === undefined ? this.#arena : new StagingArena(room.bytes);
+    const { stagedBytes } = arena;
+    const waiting = group.held(arena, index);
     const place = (): boolean => {
       if (this.#slice <= 0 || (next === 0 && room.isAtomic && !this.#appender.makeRoom(stream, room.bytes)))
         return false;
@@ -473,7 +493,8 @@ export class Lane {
       this.#durability.push(this.#latency.timed(resolve, since), reject, stream.streamId, first, splits);
     };
     const recordsOf = (of: object): number => (of === stream ? waiting.length - next : 0);
-    const durable = this.#waitTurn({ place, placed, recordsOf, isBegun: () => next > 0 }, room.bytes, signal);
+    const turn = { place, placed, recordsOf, isBegun: (): boolean => next > 0 };
+    const durable = this.#waitTurn(turn, room.bytes, signal, arena.stagedBytes - stagedBytes);
     // It can be withdrawn alone, so no later append stands for it.
     if (signal !== undefined) this.pending.watch(stream.streamId, durable);
     return durable;
@@ -512,10 +533,10 @@ export class Lane {
     });
   }
 
-  #waitTurn(turn: Turn, bytes: number, signal: AbortSignal | undefined): Promise<number> {
+  #waitTurn(turn: Turn, bytes: number, signal: AbortSignal | undefined, stagedBytes = 0): Promise<number> {
     const waiting = new WaitingTurn(turn, bytes);
     if (signal !== undefined) this.#queue.withdrawOn(signal, waiting, this.#withdrawn);
-    return this.#wait(waiting);
+    return this.#wait(waiting, stagedBytes);
   }
 
   /** What is next in line may need no room. Not now: the same signal may be about to withdraw it. */
@@ -524,7 +545,8 @@ export class Lane {
     else this.#observer.pending(this.#awaitsDurability);
   };
 
-  #wait(waiting: Waiting): Promise<number> {
+  #wait(waiting: Waiting, stagedBytes: number): Promise<number> {
+    this.#bound.add(this.#queue.bytes, waiting.bytes, stagedBytes);
     // Told once, not for each of the thousands that wait.
     if (this.#queue.length === 0) {
       this.#observer.pending(true);
@@ -591,7 +613,8 @@ export class Lane {
     this.#appender.finish();
     this.#sharedAck = undefined;
     const slot = this.producer.slotSequence;
-    if (isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot))) this.seal();
+    const hasCrowd = isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot));
+    if (hasCrowd || this.#earlySeal?.isDue(this.#tick.start) === true) this.seal();
     else this.#closer?.tickEnded();
     this.#publishBacklog();
   };

@@ -31,6 +31,8 @@ export class StagingArena {
   tail: StagingChunk = { memory: NO_MEMORY, end: 0, next: undefined };
   /** Of all chunks so far, collected ones included. */
   allocatedBytes: number = 0;
+  /** Of all records so far. */
+  stagedBytes: number = 0;
   /** Held weakly: reused under sustained backpressure, collected after it. */
   readonly #spare: WeakRef<FrameMemory>[] = [];
   readonly #chunkBytes: number;
@@ -49,6 +51,7 @@ export class StagingArena {
       typeof value === 'string'
         ? writeTextRecord(tail.memory, at, key, value, 0)
         : writeRecord(tail.memory, at, key, value, 0);
+    this.stagedBytes += tail.end - at;
     return keyLength + (value === null ? 0 : (tail.memory.words[at >>> 2] as number));
   }
 

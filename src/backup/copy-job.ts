@@ -19,6 +19,8 @@ export interface CopyJob {
   readonly newStoreId?: Uint8Array;
   /** A shared word that counts the reads, so that a slow copy can be told from one that hangs. */
   readonly steps?: Int32Array;
+  /** What the writer may hold. Default what it wants. */
+  readonly memoryBytes?: number;
 }
 
 /** Where copies are made: worker threads in production, in place in tests. */
@@ -37,8 +39,11 @@ export async function runCopyJob(job: CopyJob, from: ObjectStore, to: ObjectStor
     },
   };
   const expected = { objectKey, storeId, checksum: BigInt(`0x${job.checksum}`) };
+  const { memoryBytes = Infinity } = job;
+  const memory = to.writerMemory;
+  const held = memory !== undefined && memoryBytes < memory.ample ? Math.max(memory.least, memoryBytes) : undefined;
   return repeatIfLost(async () =>
-    copySegment(source, expected, await to.create(objectKey, undefined, size), job.newStoreId),
+    copySegment(source, expected, await to.create(objectKey, held, size), job.newStoreId),
   );
 }
 

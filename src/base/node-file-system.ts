@@ -286,6 +286,15 @@ export function writtenInPlaceAt(path: string): number | undefined {
   return madeAt > mtimeMs + (hasBirth ? 0 : RENAME_DELAY_MAX) ? undefined : Math.floor(Math.max(madeAt, mtimeMs));
 }
 
+/** Names the file system of a path, or of its parent while it is missing; empty if that is unknown. Follows links. */
+export function deviceOf(path: string): string {
+  try {
+    return String((statSync(path, { throwIfNoEntry: false }) ?? statSync(dirname(path))).dev);
+  } catch {
+    return '';
+  }
+}
+
 /** Whether both exist on one file system. Follows links. */
 export function isOnOneVolume(left: string, right: string): boolean {
   const [first, second] = [left, right].map((path) => statSync(path, { bigint: true, throwIfNoEntry: false })?.dev);

@@ -5,6 +5,7 @@ import { warnOfAddress } from './bare-address.ts';
 import { warnOfParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
 import { warnOfRepeats } from './ignored-options.ts';
+import { applyMemoryBudget } from './memory-budget.ts';
 import { refuseUnshared } from './unshared-commands.ts';
 
 const DETAILS = `
@@ -12,6 +13,9 @@ Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
 3 a stream is not at the expected offset, and nothing was stored.
 Errors are one line on standard error, "millrace: CODE: message", or a JSON
 object with --json.
+
+MILLRACE_MEMORY, such as 128MiB, sets a memory budget. In a container, the
+default is half of its limit.
 
 ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
 feeds with --prefix or --delete, and offsets with --set or --delete require
@@ -73,6 +77,7 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     // Errors are printed in one place, in one form.
     .configureOutput({ outputError: () => undefined })
     .exitOverride()
+    .hook('preAction', applyMemoryBudget)
     .hook('preAction', (_, command) => warnOfAddress(command))
     .hook('preAction', (_, command) => warnOfParameters(command))
     .addHelpText('after', DETAILS);

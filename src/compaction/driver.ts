@@ -24,7 +24,7 @@ import { ViewLoader } from './view/view-loader.ts';
 
 export interface DriverOptions
   extends
-    Omit<JobEnvironment, 'signal' | 'claimed' | 'deadEntries'>,
+    Omit<JobEnvironment, 'signal' | 'claimed' | 'deadEntries' | 'mayWait'>,
     Pick<PlanRequest, 'isAgeGiven' | 'areGenerationsGiven'> {
   readonly coordinator: CompleteCoordinator;
   /** Default nobody hears of the jobs. */
@@ -106,7 +106,7 @@ export class Driver {
     jobs.sort((left, right) => (left.plan.rank ?? 0) - (right.plan.rank ?? 0));
     const work = async (): Promise<Round> => {
       const startedAt = clock.monotonic();
-      const run: RunStep = (step) => this.step(step, signal);
+      const run: RunStep = (step) => this.step(step, signal, undefined, call === undefined && budget === undefined);
       const failed = this.#failed.bind(this);
       const options = { lanes: settings.maxConcurrentJobs, limits: this.limits, signal, run, failed };
       const done = await runJobs(jobs, { ...options, isOver: () => isOver?.(clock.monotonic() - startedAt) === true });
@@ -126,7 +126,12 @@ export class Driver {
   }
 
   /** Runs, counts and announces one step. Inline objects and the indexes of feeds need no view, and start here. */
-  async step(plan: JobPlan, signal: AbortSignal, deadEntries?: DeadEntries): Promise<JobReport | undefined> {
+  async step(
+    plan: JobPlan,
+    signal: AbortSignal,
+    deadEntries?: DeadEntries,
+    mayWait = false,
+  ): Promise<JobReport | undefined> {
     const { clock, announcer } = this.#options;
     let inputBytes = Infinity;
     const claimed = (bytes: number): void => void (inputBytes = bytes);
@@ -134,7 +139,7 @@ export class Driver {
     const startedAt = clock.monotonic();
     try {
       const hints = { ...plan.hints, joinRuns: !this.resting.hadConflict(plan) };
-      const environment = { ...this.#options, settings: this.#settings, signal, claimed, deadEntries };
+      const environment = { ...this.#options, settings: this.#settings, signal, claimed, deadEntries, mayWait };
       const report = await runPlan({ ...plan, hints }, environment);
       if (report === undefined) return undefined;
       this.resting.succeeded(plan);

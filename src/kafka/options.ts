@@ -4,6 +4,7 @@ import { checkFunction, flag, invalid, shown, whole } from '../errors/argument-c
 import { checkOptionNames } from '../errors/option-names.ts';
 import { warn } from '../errors/warnings.ts';
 import { GIB, KIB, MIB } from '../limits/limits.ts';
+import { memoryPlan } from '../limits/memory-budget.ts';
 import { checkHost, checkToken } from '../server/options.ts';
 import { checkTls } from './network/tls-check.ts';
 
@@ -132,10 +133,11 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   if (noAuth && token !== undefined) throw invalid('option noAuth must not be set together with a token');
   if (!Array.isArray(extraListeners)) throw invalid('option extraListeners must be an array');
   if (tls !== undefined) checkTls(tls);
-  const numbers = (Object.keys(NUMBERS) as NumberName[]).map((name) => [
-    name,
-    whole(name, options[name], ...NUMBERS[name]),
-  ]);
+  const numbers = (Object.keys(NUMBERS) as NumberName[]).map((name) => {
+    const [fallback, least, most] = NUMBERS[name];
+    const fitting = name === 'maxBufferedFetchBytes' ? Math.max(least, memoryPlan().kafkaBytes) : Infinity;
+    return [name, whole(name, options[name], Math.min(fallback, fitting), least, most)];
+  });
   return {
     ...(Object.fromEntries(numbers) as Record<NumberName, number>),
     host,

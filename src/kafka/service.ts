@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { Semaphore } from '../base/semaphore.ts';
 import { MIB } from '../limits/limits.ts';
+import { memoryPlan } from '../limits/memory-budget.ts';
 import type { BrokerContext } from './api.ts';
 import { type Broker, openBroker } from './broker.ts';
 import type { Term } from './lease.ts';
@@ -19,7 +20,8 @@ export class Service {
   readonly term: Term;
   readonly #broker: Broker;
   readonly #connections = new Set<Connection>();
-  readonly #memory = new Semaphore(REQUEST_MEMORY_BYTES);
+  readonly #budgetBytes = memoryPlan().kafkaBytes;
+  readonly #memory = new Semaphore(Math.min(REQUEST_MEMORY_BYTES, this.#budgetBytes));
 
   private constructor(broker: Broker, term: Term) {
     this.#broker = broker;
@@ -37,7 +39,8 @@ export class Service {
   }
 
   accept(socket: Socket, binding: Binding): void {
-    const connection = new Connection(socket, binding, this.#broker, this.#memory);
+    // However small the budget, a client that stalls in one request leaves room for the others.
+    const connection = new Connection(socket, binding, this.#broker, this.#memory, Math.floor(this.#budgetBytes / 2));
     this.#connections.add(connection);
     void connection.finished.then(() => this.#connections.delete(connection));
   }

@@ -23,6 +23,16 @@ export interface Followed {
 /** Is shown a frame, which is valid only during the call. It returns whether it wants more. */
 export type FrameVisitor = (view: DataView, at: number) => boolean;
 
+/** Memory, and a position in it. */
+export interface FramePlace {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+  readonly at: number;
+}
+
+/** Finds the frame at a log position. */
+type Locate = (position: number) => FramePlace;
+
 const NOBODY: Followed = new Set<number>();
 
 /** Frames are indexed in batches: between two appends, copying records evicts the indexes from the CPU's cache. */
@@ -32,8 +42,7 @@ const TIMED_RECORDS_MIN = 16;
 
 export class Memtable {
   readonly #positions: LogPositions;
-  readonly #bytes: Uint8Array;
-  readonly #view: DataView;
+  readonly #locate: Locate;
   readonly #streams = new Map<number, StreamIndex>();
   /** Those with frames in each filling, so that dropping one touches no other stream. */
   readonly #slots = new Map<number, StreamIndex[]>();
@@ -52,11 +61,11 @@ export class Memtable {
   /** Of the durable frames that `totals` has walked since the last flush, by log position. */
   readonly #times = new Map<number, TimeRange>();
 
-  constructor(ring: SharedArrayBuffer, positions: LogPositions, followed: Followed = NOBODY) {
+  /** `frames`: the ring, or else how to find them. */
+  constructor(frames: SharedArrayBuffer | Locate, positions: LogPositions, followed: Followed = NOBODY) {
     this.#followed = followed;
     this.#positions = positions;
-    this.#bytes = new Uint8Array(ring);
-    this.#view = new DataView(ring);
+    this.#locate = typeof frames === 'function' ? frames : inRing(frames, positions);
   }
 
   /** Streams with unflushed frames. */
@@ -236,7 +245,8 @@ export class Memtable {
     if (index === undefined) return undefined;
     const count = index.countBefore(durableEnd);
     if (count === 0) return undefined;
-    const header = readFrameHeader(this.#view, this.#positions.inRing(index.position(count - 1)));
+    const { view, at } = this.#locate(index.position(count - 1));
+    const header = readFrameHeader(view, at);
     return Math.min(header.firstOffset + header.offsetSpan, index.cutAt(count - 1));
   }
 
@@ -261,15 +271,15 @@ export class Memtable {
       if (trimmed >= header.recordCount) continue;
       totals.records += header.recordCount - trimmed;
       totals.userBytes += header.userBytes;
-      const times = this.#timesOf(index.position(frame), copy.view, copy.at, header);
+      const times = this.#timesOf(index, frame, copy, header);
       totals.firstTimestamp = Math.min(totals.firstTimestamp, times.firstTimestamp);
       totals.lastTimestamp = Math.max(totals.lastTimestamp, times.lastTimestamp);
     }
     return totals;
   }
 
-  #timesOf(position: number, view: DataView, at: number, header: FrameHeader): TimeRange {
-    const isCut = view !== this.#view;
+  #timesOf(index: StreamIndex, frame: number, { view, at }: FramePlace, header: FrameHeader): TimeRange {
+    const [position, isCut] = [index.position(frame), index.cutAt(frame) !== Infinity];
     if (isCut || header.recordCount < TIMED_RECORDS_MIN) return frameTimes(view, at, header);
     let times = this.#times.get(position);
     if (times === undefined) this.#times.set(position, (times = frameTimes(view, at, header)));
@@ -325,13 +335,18 @@ export class Memtable {
   }
 
   /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation cut it. */
-  #frame(index: StreamIndex, frame: number): { bytes: Uint8Array; view: DataView; at: number } {
-    const at = this.#positions.inRing(index.position(frame));
+  #frame(index: StreamIndex, frame: number): FramePlace {
+    const whole = this.#locate(index.position(frame));
     const cut = index.cutAt(frame);
-    if (cut === Infinity) return { bytes: this.#bytes, view: this.#view, at };
-    const bytes = cutFrame(this.#bytes, at, cut);
+    if (cut === Infinity) return whole;
+    const bytes = cutFrame(whole.bytes, whole.at, cut);
     return { bytes, view: viewOf(bytes), at: 0 };
   }
+}
+
+function inRing(ring: SharedArrayBuffer, positions: LogPositions): Locate {
+  const [bytes, view] = [new Uint8Array(ring), new DataView(ring)];
+  return (position) => ({ bytes, view, at: positions.inRing(position) });
 }
 
 function joined(frames: readonly Uint8Array[], total: number): Uint8Array | undefined {

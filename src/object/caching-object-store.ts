@@ -81,7 +81,9 @@ export class CachingObjectStore implements ObjectStore {
   readonly #inner: ObjectStore;
   readonly #blockBytes: number;
   readonly #maxFetchBlocks: number;
-  readonly #bypassBytes: number;
+  readonly #fullBytes: number;
+  /** With what is lent. */
+  #maxBytes: number;
   readonly #unsizedFetches: number;
   readonly #cache: BlockCache;
   readonly #sizing = new Map<string, Promise<CachedObject | undefined>>();
@@ -92,7 +94,7 @@ export class CachingObjectStore implements ObjectStore {
     this.#blockBytes = options.blockBytes ?? BLOCK_BYTES_DEFAULT;
     assert(this.#blockBytes > 0, 'a block holds something');
     this.#maxFetchBlocks = Math.max(1, Math.floor((options.maxFetchBytes ?? FETCH_BYTES_DEFAULT) / this.#blockBytes));
-    this.#bypassBytes = options.maxBytes / BYPASS_DIVISOR;
+    this.#maxBytes = this.#fullBytes = options.maxBytes;
     this.#unsizedFetches = options.unsizedFetches ?? 0;
     this.#cache = new BlockCache(options.maxBytes, OBJECTS_REMEMBERED_MAX);
   }
@@ -110,6 +112,13 @@ export class CachingObjectStore implements ObjectStore {
   /** @internal Gives `bytes` more of `maxBytes` to another cache; a negative number takes them back. */
   lend(bytes: number): void {
     this.#cache.resize(this.#cache.maxBytes - bytes);
+  }
+
+  /** @internal Sets `maxBytes` to a share of what it was at first. What is lent must fit. */
+  scale(share: number): void {
+    const maxBytes = Math.ceil(share * this.#fullBytes);
+    this.lend(this.#maxBytes - maxBytes);
+    this.#maxBytes = maxBytes;
   }
 
   /** @internal Takes a copy of a whole object that has just been written. */
@@ -133,7 +142,7 @@ export class CachingObjectStore implements ObjectStore {
     checkRange(position, length);
     throwIfAborted(signal);
     this.counters.servedBytes += length;
-    if (length > this.#bypassBytes) return this.#bypass(key, position, length, signal);
+    if (length > this.#maxBytes / BYPASS_DIVISOR) return this.#bypass(key, position, length, signal);
     const unsized = length > 0 ? this.#unsized(key, position + length) : undefined;
     try {
       if (unsized !== undefined) return await this.#readBlocks(unsized, position, length, signal);

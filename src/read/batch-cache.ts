@@ -20,12 +20,24 @@ export class BatchCache<Name extends string | number> {
   /** Chunks whose first read is in progress. */
   readonly #reading = new Set<Name>();
   readonly #grown: ((bytes: number) => void) | undefined;
+  #maxBytes: number;
 
   /** `grown` is called with each change of the bytes held, negative when they shrink. */
   constructor(maxBytes: number, grown?: (bytes: number) => void) {
     this.#grown = grown;
+    this.#maxBytes = maxBytes;
     this.#batches = lru(maxBytes, { weigh: ({ bytes }) => bytes });
     this.#passed = lru(maxBytes, { weigh: (bytes) => bytes });
+  }
+
+  get bytes(): number {
+    return this.#batches.calculatedSize;
+  }
+
+  /** Sets the bound to a share of the initial one, and evicts what no longer fits. */
+  scale(share: number): void {
+    this.#maxBytes = share * this.#batches.maxSize;
+    this.#evict(this.bytes);
   }
 
   get(name: Name): RecordBatch | undefined {
@@ -54,6 +66,11 @@ export class BatchCache<Name extends string | number> {
     assert(!this.#batches.has(name), 'a batch is kept once');
     const before = this.#batches.calculatedSize;
     this.#batches.set(name, { batch, bytes });
-    this.#grown?.(this.#batches.calculatedSize - before);
+    this.#evict(before);
+  }
+
+  #evict(before: number): void {
+    while (this.bytes > this.#maxBytes) this.#batches.pop();
+    this.#grown?.(this.bytes - before);
   }
 }

@@ -101,6 +101,16 @@ export class SegmentAccess {
     this.#cache = new BatchCache(cacheBytes, blocks && ((bytes): void => blocks.lend(bytes)));
   }
 
+  /** What chunks and blocks hold. */
+  get cachedBytes(): number {
+    return this.#cache.bytes + (this.#blocks?.cachedBytes ?? 0);
+  }
+
+  /** Bounds both caches by a share of their full size. */
+  scaleCache(share: number): void {
+    for (const cache of [this.#cache, this.#blocks]) cache?.scale(Math.min(1, share));
+  }
+
   /** For a reader that goes through `runs` in their order; `undefined` where there is nothing to gain. */
   prefetch(runs: readonly FoundRun[], wanted: WantedRecords): Prefetch | undefined {
     return this.#fetches !== undefined && runs.length > 1 ? new Prefetch(this.#fetches, runs, wanted) : undefined;

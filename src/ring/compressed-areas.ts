@@ -14,6 +14,7 @@ const FLUSHED = 0;
 const OWNERS = 1;
 const USED_BYTES: number = OWNERS + SLOTS_MAX;
 const REUSED_BYTES: number = USED_BYTES + SLOTS_MAX;
+const TOUCHED_BYTES: number = REUSED_BYTES + SLOTS_MAX;
 
 /** The part of an area that holds whole blocks, as indexes into the ring. */
 export interface Area {
@@ -34,7 +35,7 @@ export class CompressedAreas {
   readonly count: number;
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry) {
-    this.#words = new BigInt64Array(ring, WORDS_AT, REUSED_BYTES + SLOTS_MAX);
+    this.#words = new BigInt64Array(ring, WORDS_AT, TOUCHED_BYTES + SLOTS_MAX);
     this.#start = ringBytes(geometry, false);
     this.#bytes = areaBytes(geometry);
     this.count = this.#bytes > 0 && ring.byteLength >= ringBytes(geometry, true) ? geometry.slots : 0;
@@ -73,6 +74,19 @@ export class CompressedAreas {
   /** Writer: the store's thread. Frees the areas of a filling whose flush is committed, and of all older ones. */
   release(slotSequence: number): void {
     this.#store(FLUSHED, slotSequence + 1);
+  }
+
+  /** The ranges of the ring outside of which no area was ever written. */
+  touched(): (readonly [start: number, end: number])[] {
+    return Array.from({ length: this.count }, (_, index) => {
+      const start = this.#start + index * this.#bytes;
+      return [start, start + this.#load(TOUCHED_BYTES + index)];
+    });
+  }
+
+  /** Writer: compressor, before it writes the area up to `end`. */
+  touch({ index, start, limit }: Area, end: number): void {
+    this.#store(TOUCHED_BYTES + index, Math.max(this.#load(TOUCHED_BYTES + index), Math.min(end, limit) - start));
   }
 
   #area(index: number): Area {

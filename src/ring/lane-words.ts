@@ -7,7 +7,7 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { PAGE_BYTES } from '../base/bytes.ts';
+import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { SLOT_BYTES_MAX, SLOTS_MAX } from '../limits/limits.ts';
 
 /** 128 bytes apart: processors fetch cache lines in pairs, and a shared pair would still ping-pong. */
@@ -19,10 +19,12 @@ const FAILED = 2 * WORD_STRIDE;
 const COMMIT_TIME = 3 * WORD_STRIDE;
 const BACKLOG = 4 * WORD_STRIDE;
 const WATCHED = 5 * WORD_STRIDE;
-const SLOT_ENDS = 6 * WORD_STRIDE;
+const BUDGET_LIMIT = 6 * WORD_STRIDE;
+const SLOT_ENDS = 7 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
+const TOUCHED = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
 /** A bit for each stream id, modulo 32,768. */
-const BACKLOG_STREAMS = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
+const BACKLOG_STREAMS = TOUCHED + SLOTS_MAX;
 const BACKLOG_WORDS = 1_024;
 const WORDS = BACKLOG_STREAMS + BACKLOG_WORDS;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
@@ -236,7 +238,31 @@ export class LaneWords {
 
   /** Readers: producer, WAL worker. At most `slotBytes`, as where nobody sets one. */
   slotLimit(slotIndex: number, slotBytes: number): number {
-    const pages = Atomics.load(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE);
+    return this.#limit(SLOT_LIMITS + slotIndex * WORD_STRIDE, this.budgetLimit(slotBytes));
+  }
+
+  /** Writer: the store's thread. The limit of all slots by the memory budget; rounded down to pages. */
+  publishBudgetLimit(bytes: number): void {
+    Atomics.store(this.#words, BUDGET_LIMIT, Math.floor(bytes / PAGE_BYTES));
+  }
+
+  /** As `slotLimit`, by the memory budget alone. */
+  budgetLimit(slotBytes: number): number {
+    return this.#limit(BUDGET_LIMIT, slotBytes);
+  }
+
+  /** Writer: recovery, and then the producer, before either writes the slot up to `end`. It orders nothing. */
+  touch(slotIndex: number, end: number): void {
+    if (end > this.touchedBytes(slotIndex)) this.#words[TOUCHED + slotIndex] = alignUp(end, PAGE_BYTES);
+  }
+
+  /** Behind these, the slot has never been written. */
+  touchedBytes(slotIndex: number): number {
+    return this.#words[TOUCHED + slotIndex] as number;
+  }
+
+  #limit(word: number, slotBytes: number): number {
+    const pages = Atomics.load(this.#words, word);
     return pages > 0 ? Math.min(pages * PAGE_BYTES, slotBytes) : slotBytes;
   }
 }

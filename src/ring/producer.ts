@@ -172,6 +172,7 @@ export class RingProducer {
     this.#position += BLOCK_HEADER_BYTES;
     this.#offerAt = this.#blockStart + BLOCK_BYTES_OFFERED;
     this.#blockLimit = Math.min(this.#blockStart + Math.max(BLOCK_BYTES_TARGET, needed), this.#slotLimit);
+    this.words.touch(slotIndexOf(this.geometry, this.#slotSequence), this.#blockLimit - this.#base);
     return this.#position;
   }
 

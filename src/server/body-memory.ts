@@ -5,6 +5,7 @@
  */
 import { Semaphore } from '../base/semaphore.ts';
 import { KIB, LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
+import { memoryPlan } from '../limits/memory-budget.ts';
 
 /** What any request may keep: many times a usual record. */
 const FREE_BYTES: number = 64 * KIB;
@@ -51,5 +52,5 @@ export class BodyMemory {
 }
 
 function placesFor(placeBytes: number): Semaphore {
-  return new Semaphore(Math.max(1, Math.floor(TOGETHER_BYTES / placeBytes)));
+  return new Semaphore(Math.max(1, Math.floor(Math.min(TOGETHER_BYTES, memoryPlan().bodyBytes) / placeBytes)));
 }

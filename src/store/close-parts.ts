@@ -27,6 +27,7 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep)
     async () => parts.replica?.departure.close(),
     () => objects.close(),
     async () => lock?.release(),
+    () => parts.memory.close(writer?.unusedRings()),
   ]);
 }
 

@@ -5,7 +5,7 @@ import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tal
 import type { JanitorCounters } from './maintenance/janitor.ts';
 import type { OrphanReport } from './maintenance/orphans.ts';
 import type { StoreParts } from './parts.ts';
-import type { StoreStats } from './stats/stats.ts';
+import type { MemoryStats, StoreStats } from './stats/stats.ts';
 
 /** What the parts of a store do not know themselves. */
 export interface StatsSources {
@@ -34,6 +34,7 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
       failure: wal.lane.failure?.code,
       compression: compressionStats(wal.compression),
     },
+    memory: memoryOf(parts),
     producers: wal?.producers.stats() ?? [],
     flush: writer && { ...writer.flush.counters },
     tracking: writer?.trackers.stats(),
@@ -47,6 +48,16 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     ownership: writer && parts.collector.ownership,
     orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
     recovery,
+  };
+}
+
+function memoryOf({ settings, memory, followed, segments, compaction }: StoreParts): MemoryStats {
+  const { budgetBytes } = settings.memory;
+  return {
+    budgetBytes: budgetBytes === Infinity ? undefined : budgetBytes,
+    ringBytes: followed?.heldBytes ?? memory.ringBytes,
+    cacheBytes: segments.cachedBytes,
+    mergeBytes: (compaction?.counters.running ?? 0) * settings.compaction.jobBytes,
   };
 }
 

@@ -21,6 +21,7 @@ import type { ClockTrust } from './maintenance/clock-trust.ts';
 import type { Collector } from './maintenance/collector.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
+import type { StoreMemory } from './config/store-memory.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
 import type { Replica } from './replica/replica.ts';
 import type { FollowedLog } from './tail/followed-log.ts';
@@ -36,6 +37,7 @@ export interface StoreUsage {
 
 export interface StoreParts {
   readonly settings: Settings;
+  readonly memory: StoreMemory;
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
   readonly coordinator: CompleteCoordinator;

@@ -366,6 +366,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();
+    return this.#parts.memory.lend(() => this.#backUp(target, options));
+  }
+
+  async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {
     const { writer, wal, backupSource, collector } = this.#parts;
     const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: wal?.rings });
     const release = writer && (await collector.hold());

@@ -12,6 +12,9 @@ const THREAD_BYTES: number = 192 * MIB;
 /** A flush thread holds four WebAssembly memories of 10 GiB each; as much again is left for merges and reads. */
 const POOL_THREAD_BYTES: number = 80 * 1024 * MIB;
 
+/** By default the young generation of each thread grows to 48 MiB. Ours work on buffers, and make few objects. */
+const YOUNG_MIB = 3;
+
 interface WorkerOptions {
   readonly execArgv: string[];
   readonly env?: NodeJS.ProcessEnv;
@@ -26,7 +29,10 @@ export function workerOptions(runsPreloads = false): WorkerOptions {
     // None of the process's own flags: `--input-type`, for one, is refused for a file and ends the worker.
     execArgv: [],
     ...(env === undefined ? {} : { env }),
-    resourceLimits: limitedAddressSpace() === undefined ? {} : { codeRangeSizeMb: LIMITED_CODE_RANGE_MIB },
+    resourceLimits: {
+      maxYoungGenerationSizeMb: YOUNG_MIB,
+      ...(limitedAddressSpace() === undefined ? {} : { codeRangeSizeMb: LIMITED_CODE_RANGE_MIB }),
+    },
   };
 }
 

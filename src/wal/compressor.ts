@@ -3,6 +3,7 @@
  * thread, or step by step in a simulation.
  */
 import { assert } from '../base/assert.ts';
+import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { giveBackChunkMemory, type ChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
 import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, blockBytes, isBlockAt, markCompressed, payloadBytesAt } from '../ring/block-format.ts';
@@ -75,7 +76,7 @@ class LaneCompressor {
     let end = payload;
     try {
       for (const piece of pieces) {
-        end = this.#addPiece(memory, piece, at - position, end, area.limit);
+        end = this.#addPiece(memory, piece, at - position, end, area);
         if (end > area.limit) return;
       }
     } finally {
@@ -91,8 +92,8 @@ class LaneCompressor {
     this.#areas.extend(area, blockEnd, reusedBytes);
   }
 
-  /** Writes a piece to `to` unless it would end behind `limit`, and returns its end. `base` is that of its slot. */
-  #addPiece(memory: ChunkMemory, { positions, bytes }: PlannedPiece, base: number, to: number, limit: number): number {
+  /** Writes a piece to `to` unless it would end behind the area, and returns its end. `base` is that of its slot. */
+  #addPiece(memory: ChunkMemory, { positions, bytes }: PlannedPiece, base: number, to: number, area: Area): number {
     for (const at of positions) memory.gather(this.#bytes, at, this.#view.getUint32(at + FRAME_FIELD.frameBytes, true));
     const output = memory.reserve(0);
     const compressed = memory.compressTo(output);
@@ -100,7 +101,8 @@ class LaneCompressor {
     if (storedBytes === bytes) memory.copyTo(output);
     memory.clear();
     const end = to + pieceBytes(storedBytes);
-    if (end > limit) return end;
+    if (end > area.limit) return end;
+    this.#areas.touch(area, alignUp(end, PAGE_BYTES));
     const [firstFrame, lastFrame] = [(positions[0] as number) - base, (positions.at(-1) as number) - base];
     writePieceHeader(this.#view, to, { rawBytes: bytes, storedBytes, firstFrame, lastFrame });
     this.#bytes.set(memory.bytes.subarray(output, output + storedBytes), to + PIECE_HEADER_BYTES);

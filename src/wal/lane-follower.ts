@@ -6,10 +6,11 @@ import { systemPlatform } from '../base/platform.ts';
 import { syncAsReader } from '../base/reader-sync.ts';
 import { inSlices } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { LiveLane } from './live-lane.ts';
-import type { LiveSlot } from './live-slot.ts';
+import type { Image, LiveSlot } from './live-slot.ts';
 import type { FoundBlock } from './scan.ts';
 import { type LanePlace, slotFileName } from './slot-files.ts';
 import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING } from './slot-format.ts';
@@ -32,7 +33,7 @@ export class LaneFollower {
 
   /** Throws when no file of the lane can be read. */
   constructor(place: LanePlace, flushed: LaneStart) {
-    this.live = new LiveLane(place);
+    this.live = new LiveLane(place, 'slots');
     this.#place = place;
     this.#flushed = flushed;
     this.#due = flushed.blockSequence + 1;
@@ -83,7 +84,7 @@ export class LaneFollower {
     }
   }
 
-  /** The same block until `pass` is called. Its frames stay in the ring until `release` covers its filling. */
+  /** The same block until `pass` is called. Its frames stay in memory until `release` covers its filling. */
   next(): FoundBlock | undefined {
     const slot = this.#current();
     if (slot === undefined || this.#rewinds(slot)) return undefined;
@@ -101,6 +102,20 @@ export class LaneFollower {
   release(flushed: LaneStart): void {
     this.#flushed = flushed;
     if (this.#entered <= flushed.slotSequence) this.#due = flushed.blockSequence + 1;
+    for (const slot of this.live.slots) slot.release(flushed.slotSequence);
+  }
+
+  /** The copy of an unflushed filling that has blocks. */
+  imageOf(filling: number): Image {
+    const image = this.live.slots[slotIndexOf(this.live.geometry, filling)]?.image;
+    if (image === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
+    return image;
+  }
+
+  /** Frees the copy too. No `read` may be under way. */
+  async close(): Promise<void> {
+    for (const slot of this.live.slots) slot.release(Infinity);
+    await this.live.close();
   }
 
   /** Where there is no next block: says so if a later write shows that there was one. */

@@ -17,25 +17,33 @@ interface OpenSlot {
 export class LiveLane {
   readonly lane: number;
   readonly geometry: RingGeometry;
-  /** Takes memory only where files are read into it. */
-  readonly ring: SharedArrayBuffer;
   readonly slots: readonly LiveSlot[];
   readonly #place: LanePlace;
   readonly #opened: OpenSlot[] = [];
+  #ring: SharedArrayBuffer | undefined;
 
-  /** Throws when no file of the lane can be read. */
-  constructor(place: LanePlace) {
+  /**
+   * Throws when no file of the lane can be read. `memory`: the copy lies in a ring, which can be recovered and flushed,
+   * or each slot has memory of its own, which can be freed.
+   */
+  constructor(place: LanePlace, memory: 'ring' | 'slots' = 'ring') {
     const { fileSystem, directory, lane } = place;
     const geometry = existingGeometry(fileSystem, directory, lane);
     if (geometry === undefined) throw fileError(join(directory, slotFileName(lane, 0)), 'F3', 'damaged');
     this.#place = place;
     this.lane = lane;
     this.geometry = geometry;
-    this.ring = new SharedArrayBuffer(ringBytes(geometry, false));
+    const { slotBytes } = geometry;
     this.slots = Array.from({ length: geometry.slots }, (_, index) => {
-      const image = new Uint8Array(this.ring, slotBase(geometry, index), geometry.slotBytes);
-      return new LiveSlot(image, { lane, storeId: place.storeId });
+      const allocate = (): Uint8Array =>
+        memory === 'ring' ? new Uint8Array(this.ring, slotBase(geometry, index), slotBytes) : new Uint8Array(slotBytes);
+      return new LiveSlot(allocate, { lane, storeId: place.storeId });
     });
+  }
+
+  /** Takes memory only where files are read into it. */
+  get ring(): SharedArrayBuffer {
+    return (this.#ring ??= new SharedArrayBuffer(ringBytes(this.geometry, false)));
   }
 
   /** Opens the files that are not open, until `close`. The copy outlasts that. */

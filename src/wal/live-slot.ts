@@ -1,6 +1,7 @@
-/** Copies a slot file into a ring while its writer may go on. Needs only read access, and takes no lock. */
+/** Copies a slot file into memory while its writer may go on. Needs only read access, and takes no lock. */
 import { viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
+import { releaseMemory } from '../base/release-memory.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import {
@@ -14,11 +15,18 @@ import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { fileError } from './recovery.ts';
 import { blockAt, checkingWork, findBlocksSliced, type FoundBlock, type ScanIdentity } from './scan.ts';
+import { readUnflushed } from './sparse-read.ts';
 
 const HEADER = new Uint8Array(BLOCK_HEADER_BYTES);
 
+export interface Image {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+}
+
 export class LiveSlot {
-  readonly #image: Uint8Array;
+  readonly #allocate: () => Uint8Array;
+  #image: Image | undefined;
   readonly #identity: ScanIdentity;
   /** Of one filling, from its start and without a gap. They lie uncompressed in the image. */
   #chain: FoundBlock[] = [];
@@ -31,10 +39,29 @@ export class LiveSlot {
   /** Blocks behind a gap. Unless the writer fills it, they show a torn write or corruption. */
   #strays: FoundBlock[] = [];
 
-  /** `image`: the file's slot in the ring. */
-  constructor(image: Uint8Array, identity: ScanIdentity) {
-    this.#image = image;
+  /** `allocate` gives the memory of a slot, when there is something to read. */
+  constructor(allocate: () => Uint8Array, identity: ScanIdentity) {
+    this.#allocate = allocate;
     this.#identity = identity;
+  }
+
+  /** `undefined` until something is read, and after `release`. */
+  get image(): Image | undefined {
+    return this.#image;
+  }
+
+  /** Of the chain. */
+  get heldBytes(): number {
+    return this.#end - FIRST_BLOCK_POSITION;
+  }
+
+  /** Frees the copy, unless its chain is of a later filling than `flushedFilling`. Strays are known without it. */
+  release(flushedFilling: number): void {
+    if (this.#image === undefined || this.filling > flushedFilling) return;
+    releaseMemory(this.#image.bytes);
+    this.#image = this.#last = undefined;
+    this.#chain = [];
+    this.#end = this.#storedEnd = FIRST_BLOCK_POSITION;
   }
 
   /** The valid blocks, by position. */
@@ -68,14 +95,13 @@ export class LiveSlot {
   async load(file: FileHandle, flushedFilling: number, mayBeErased: boolean = true): Promise<void> {
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
     if (filling === undefined ? mayBeErased && HEADER.every((byte) => byte === 0) : filling <= flushedFilling) return;
-    const image = this.#image;
-    let size = 0;
-    for (let count = 1; count > 0 && size < image.length; size += count) {
-      count = await file.read(image, size, image.length - size, size);
-    }
+    const image = this.#memory();
+    const { fileBytes, touchedBytes } = await readUnflushed(file, image, flushedFilling);
     await inSlices(this.advance(file, flushedFilling));
     const identity = { ...this.#identity, flushedFilling };
-    this.#strays = await inSlices(findBlocksSliced(image.subarray(0, size), identity, undefined, this.#end));
+    this.#strays = await inSlices(
+      findBlocksSliced(image.subarray(0, fileBytes), identity, undefined, this.#end, touchedBytes),
+    );
   }
 
   /**
@@ -103,13 +129,19 @@ export class LiveSlot {
     return this.#chain.length > known;
   }
 
+  #memory(): Uint8Array {
+    const bytes = this.#image?.bytes ?? this.#allocate();
+    this.#image ??= { bytes, view: viewOf(bytes) };
+    return bytes;
+  }
+
   #next(file: FileHandle, filling: number): FoundBlock | undefined {
     const inWrite = this.#storedEnd < this.#end ? this.#readAt(file, filling, this.#storedEnd) : undefined;
     return inWrite ?? this.#readAt(file, filling, this.#end);
   }
 
   #readAt(file: FileHandle, filling: number, position: number): FoundBlock | undefined {
-    const image = this.#image;
+    const image = this.#memory();
     const header = headerAt(file, position);
     const length = BLOCK_HEADER_BYTES + (header?.payloadBytes ?? Infinity);
     if (header?.slotSequence !== filling || position + length > image.length) return undefined;

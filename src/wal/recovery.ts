@@ -13,6 +13,7 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_VERSION_MAX, blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
+import { LaneWords } from '../ring/lane-words.ts';
 import type { LaneStart, SealedSlot } from '../ring/producer.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
@@ -24,6 +25,7 @@ import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
 import { findBlocksSliced, type FoundBlock } from './scan.ts';
 import { type LanePlace, slotFileName } from './slot-files.ts';
+import { readUnflushed } from './sparse-read.ts';
 import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING, writeSlotHeader } from './slot-format.ts';
 
 const READ_BYTES: number = 8 * MIB;
@@ -45,6 +47,8 @@ export interface RecoveryInput extends LanePlace {
   readonly clean?: LaneStart | undefined;
   /** Skip damage and report it, instead of refusing to open. */
   readonly salvage: boolean;
+  /** Whether flushed blocks are read into the ring too, as in a salvage. Default false. */
+  readonly readsAll?: boolean;
 }
 
 /** Where a stream goes on, and under which epoch. */
@@ -184,6 +188,9 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const base = slotBase(input.geometry, slotIndex);
   const image = new Uint8Array(input.ring, base, input.geometry.slotBytes);
   const stat = input.fileSystem.statSync(path);
+  // A salvage may write anywhere.
+  const words = new LaneWords(input.ring);
+  words.touch(slotIndex, input.salvage || input.readsAll === true ? image.length : PAGE_BYTES);
   const row = decide(FILE_TABLE, await readInto(input, path, stat, slotIndex, image, earlier));
   const usable = row.then === 'use';
   if (!usable && !(row.then === 'damaged' && input.salvage)) throw fileError(path, row.label, row.then);
@@ -193,11 +200,9 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const torn = new Set<number>();
   const identity = { lane: input.lane, storeId: input.storeId, flushedFilling: input.flushed.slotSequence };
   // The rest of the slot stays untouched, and takes no memory. A truncated file is salvaged as if it ended in zeros.
-  const found = await inSlices(
-    findBlocksSliced(usable ? image.subarray(0, stat?.size) : image, identity, (slotSequence) =>
-      torn.add(slotSequence),
-    ),
-  );
+  const bytes = usable ? image.subarray(0, stat?.size) : image;
+  const noteTorn = (slotSequence: number): unknown => torn.add(slotSequence);
+  const found = await inSlices(findBlocksSliced(bytes, identity, noteTorn, undefined, words.touchedBytes(slotIndex)));
   const blocks = found.filter(({ slotSequence }) => isHere(slotSequence));
   if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(path, 'F4', 'too-new');
   return {
@@ -234,7 +239,7 @@ async function readInto(
 ): Promise<FileFacts> {
   if (stat === undefined) return NOTHING_KNOWN;
   if (stat.kind !== 'file') return { ...NOTHING_KNOWN, present: true };
-  await readImage(input, path, image.subarray(0, stat.size), earlier);
+  await readImage(input, path, slotIndex, image.subarray(0, stat.size), earlier);
   const header = readSlotHeader(new DataView(image.buffer, image.byteOffset, PAGE_BYTES));
   return {
     present: true,
@@ -252,15 +257,18 @@ async function readInto(
 }
 
 async function readImage(
-  { fileSystem, salvage, clean }: RecoveryInput,
+  { fileSystem, salvage, clean, readsAll, flushed, ring }: RecoveryInput,
   path: string,
+  slotIndex: number,
   image: Uint8Array,
   earlier: Earlier,
 ): Promise<void> {
   let file: FileHandle | undefined;
   try {
     file = await fileSystem.open(path, { access: 'write' });
-    await readFully(file, clean === undefined ? image : image.subarray(0, PAGE_BYTES), salvage);
+    if (clean !== undefined) await readFully(file, image.subarray(0, PAGE_BYTES), salvage);
+    else if (salvage || readsAll === true) await readFully(file, image, salvage);
+    else new LaneWords(ring).touch(slotIndex, (await readUnflushed(file, image, flushed.slotSequence)).touchedBytes);
     // A failed sync is reported only once, so the error of another file must not hide it.
     await Promise.all(earlier);
     // What is read here is served to readers: it must not vanish in a later power loss because a killed process left
@@ -293,8 +301,10 @@ async function readFully(file: FileHandle, target: Uint8Array, skipUnreadable: b
 /** Leaves the blocks of the log uncompressed in the ring. */
 function* expandBlocks(input: RecoveryInput, { blocks }: LogWalk): Sliced<void> {
   const { ring, geometry, salvage } = input;
+  const words = new LaneWords(ring);
   for (const block of blocks.toReversed()) {
     const image = new Uint8Array(ring, slotBase(geometry, block.slotSequence), geometry.slotBytes);
+    words.touch(slotIndexOf(geometry, block.slotSequence), block.position + blockBytes(block.payloadBytes));
     if (!expandInPlace(image, block, input, salvage)) throw frameError(input, block, MALFORMED, 0);
     yield block.payloadBytes / 1024;
   }

@@ -75,17 +75,19 @@ export type TornVisitor = (slotSequence: number) => void;
 
 /**
  * All valid blocks of the image, in order of position. Where none starts, the search goes on at the next page: a
- * damaged length must not hide the blocks behind it. `from`: the end of blocks that are known.
+ * damaged length must not hide the blocks behind it. `from`: the end of blocks that are known. `to`: no block begins
+ * behind it.
  */
 export function* findBlocksSliced(
   bytes: Uint8Array,
   identity: ScanIdentity,
   torn?: TornVisitor,
   from: number = FIRST_BLOCK_POSITION,
+  to: number = bytes.byteLength,
 ): Sliced<FoundBlock[]> {
   const found: FoundBlock[] = [];
   let position = from;
-  while (position + BLOCK_HEADER_BYTES <= bytes.byteLength) {
+  while (position + BLOCK_HEADER_BYTES <= Math.min(to, bytes.byteLength)) {
     const block = blockAt(bytes, position, identity);
     if (block === undefined) {
       const claimed = torn === undefined ? NaN : claimedFilling(bytes, position, identity);

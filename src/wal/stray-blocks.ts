@@ -19,7 +19,9 @@ import { claimedFilling, type FoundBlock } from './scan.ts';
 import { slotFileName } from './slot-files.ts';
 
 /** Ends the log where an earlier run follows. The marker must stay until this is done. Leaves the ring unusable. */
-export async function dropStrayBlocks(input: RecoveryInput): Promise<void> {
+export async function dropStrayBlocks(lane: RecoveryInput): Promise<void> {
+  // The copies that are set aside are those of whole files.
+  const input = { ...lane, readsAll: true };
   const strays = await inSlices(strayBlocks(input, await loadSlots(input)));
   if (strays.length === 0) return;
   // The search has changed the ring.

@@ -110,7 +110,7 @@ class LogRecovery {
     const stored = (streamId: number): StreamPosition | undefined => this.#state.streams.get(streamId);
     let answer: Answer;
     try {
-      const input = { ...place, geometry, ring, flushed, stored, clean, salvage: false };
+      const input = { ...place, geometry, ring, flushed, stored, clean, salvage: false, readsAll: true };
       answer = digestOfLane(await recoverLane(input), geometry, ring, clean);
     } catch (error) {
       answer = `refused: ${String(error)}`;

@@ -23,25 +23,42 @@ export class ScriptedServer {
   readonly received: ReceivedRequest[] = [];
   readonly #server: Server;
   #script: Script = () => ({ status: 500 });
+  /** While it is paused. */
+  #unanswered: (() => void)[] | undefined;
 
   constructor() {
     this.#server = createServer((request, response) => {
       const pieces: Buffer[] = [];
       request.on('data', (piece: Buffer) => pieces.push(piece));
-      request.on('end', () => {
+      const answer = (): void => {
         const { method = '', url = '', headers } = request;
         const received = { method, url, headers, body: Buffer.concat(pieces) };
         this.received.push(received);
         const { status = 200, headers: answered = {}, body = '' } = this.#script(received, this.received.length - 1);
         const length = method === 'HEAD' ? {} : { 'content-length': String(Buffer.byteLength(body)) };
         response.writeHead(status, { ...length, ...answered }).end(method === 'HEAD' ? '' : body);
-      });
+      };
+      request.on('end', () => (this.#unanswered === undefined ? answer() : this.#unanswered.push(answer)));
     });
   }
 
   async listen(): Promise<string> {
     await new Promise<void>((resolve) => this.#server.listen(0, '127.0.0.1', resolve));
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  /** Answers nothing until the result is called. */
+  pause(): () => void {
+    const unanswered: (() => void)[] = (this.#unanswered = []);
+    return () => {
+      this.#unanswered = undefined;
+      for (const answer of unanswered) answer();
+    };
+  }
+
+  /** Requests that wait for the end of a pause. */
+  get paused(): number {
+    return this.#unanswered?.length ?? 0;
   }
 
   /** Replaces the script and forgets what was received. */

@@ -2,6 +2,7 @@
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { GIB, KIB, MIB, OBJECT_BYTES_MAX } from '../../limits/limits.ts';
+import { type MemoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 
 /** Milliseconds and bytes, as everywhere. All times are measured by the coordinator's clock. */
 export interface CompactionSettings {
@@ -81,10 +82,10 @@ export interface CompactionSettings {
   readonly interval: number;
   /**
    * Memory of a job. More: in a directory larger windows, on S3 more outputs at a time, so that inputs are read less
-   * often, and larger parts. Default 64 MiB, which is the least.
+   * often, and larger parts. Default 64 MiB, which is the least that can be given. A memory budget lowers the default.
    */
   readonly jobBytes: number;
-  /** Jobs at the same time. Each takes a pool thread and `jobBytes`. Default 2. */
+  /** Jobs at the same time. Each takes a pool thread and `jobBytes`. Default 2, or 1 under a small memory budget. */
   readonly maxConcurrentJobs: number;
   /** Input bytes per second, all jobs together. Half of the write rate keeps up with it. Default unlimited. */
   readonly bytesPerSecond: number;
@@ -151,10 +152,18 @@ const ORDERED: readonly (readonly [OptionName, OptionName])[] = [
 ];
 
 /** Fills in the defaults; throws `ERR_MILLRACE_INVALID_ARGUMENT` for what no planner could work with. */
-export function compactionSettings(options: CompactionOptions = {}): CompactionSettings {
+export function compactionSettings(
+  options: CompactionOptions = {},
+  memory: MemoryPlan = NO_BUDGET,
+): CompactionSettings {
   checkOptionNames(options, NAME_SET, 'open', 'compaction.');
   const entries = NAMES.map((name): [OptionName, number] => [name, checked(name, options[name])]);
   const settings = Object.fromEntries(entries) as Record<OptionName, number>;
+  if (options.jobBytes === undefined) settings.jobBytes = Math.min(settings.jobBytes, memory.mergeBytes);
+  if (options.maxConcurrentJobs === undefined) {
+    const fitting = Math.max(1, Math.floor(memory.mergeBytes / settings.jobBytes));
+    settings.maxConcurrentJobs = Math.min(settings.maxConcurrentJobs, fitting);
+  }
   for (const [smaller, larger] of ORDERED) {
     if (settings[smaller] <= settings[larger]) continue;
     const values = `${settings[smaller]} and ${settings[larger]}`;

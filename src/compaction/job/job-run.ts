@@ -36,6 +36,8 @@ export interface JobEnvironment {
   readonly spillDirectory?: string | undefined;
   /** What to leave out of a feed's index. Default nothing. */
   readonly deadEntries?: DeadEntries | undefined;
+  /** As in `RewriteJob`. */
+  readonly mayWait?: boolean;
   /** Gives the job up. */
   readonly signal: AbortSignal;
   /** Told the live bytes that the claim has given the job. */
@@ -214,6 +216,7 @@ class JobRun {
       compactedAt: await this.#compactedAt(),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
+      mayWait: this.#environment.mayWait === true,
       spillDirectory,
       spills: needsOf(this.#plan).spills !== false,
       cancel: this.#cancel,

@@ -42,6 +42,8 @@ const REST_BYTES: number = 24 * MIB;
  * give way to it: where runs are many they are small, and what is read at once has thousands of them all the same.
  */
 const RUN_BYTES = 384;
+/** A job that a memory budget gives less takes the small index of keys, and reads large runs in smaller requests. */
+export const ROOMY_JOB_BYTES: number = 48 * MIB;
 const WINDOWS_BYTES_MIN: number = 4 * MIB;
 /** Where requests cost, windows get this much, and are considered from so many runs on. */
 const HELD_WINDOWS_BYTES: number = 8 * MIB;
@@ -167,7 +169,7 @@ function windowedWave<Input extends CommittedInput>(
 ): Wave<Input> {
   const outputs = [...layout.outputs.keys()];
   const read = readBy(layout, inputs);
-  const [keyIndex] = KEY_INDEXES;
+  const keyIndex = KEY_INDEXES[memoryBytes < ROOMY_JOB_BYTES ? 1 : 0];
   const runs = read.reduce((sum, { live }) => sum + live.length, 0);
   const others = keyBytesOf(layout.outputs, keyIndex) + runs * RUN_BYTES;
   const windowsBytes = windowsBytesOf(memoryBytes, openAtOnce(layout.outputs), others);

@@ -13,7 +13,7 @@ import { required } from '../../base/assert.ts';
 import { type BufferAccount, InputSource, type ReadBytes, WindowMemory } from './input-source.ts';
 import { InputStream } from './input-stream.ts';
 import type { ByteRange } from './input-windows.ts';
-import { AHEAD_READ_BYTES, RUN_READ_BYTES, STREAM_READ_BYTES, type Wave } from './job-memory.ts';
+import { AHEAD_READ_BYTES, ROOMY_JOB_BYTES, RUN_READ_BYTES, STREAM_READ_BYTES, type Wave } from './job-memory.ts';
 import type { LayoutParent } from './layout.ts';
 import type { Pace } from '../common/pace.ts';
 import type { RewriteInput, RewriteJob } from './rewrite-job.ts';
@@ -39,6 +39,8 @@ export class ParentReader {
   readonly #pace: Pace;
   readonly #account: BufferAccount;
   readonly #cancelled: Int32Array;
+  /** Of a run that lies in no window and no stream. */
+  readonly #readBytes: number;
   readonly #runMemory: SpareMemory = new SpareMemory(RUN_READS);
   readonly #streamMemory: SpareMemory = new SpareMemory(Infinity);
   readonly #joined: SpareMemory = new SpareMemory(1);
@@ -56,6 +58,8 @@ export class ParentReader {
     this.#pace = pace;
     this.#account = account;
     this.#cancelled = new Int32Array(job.cancel);
+    const isRoomy = objects.writerMemory === undefined && job.memoryBytes >= ROOMY_JOB_BYTES;
+    this.#readBytes = isRoomy ? RUN_READ_BYTES : AHEAD_READ_BYTES;
     for (const { key, bytes } of job.inputs) {
       this.#sizes.set(key, bytes);
       this.#keyHashes.set(key, objectKeyHash(key));
@@ -167,8 +171,7 @@ export class ParentReader {
     if (stream !== undefined) return { source: stream, readBytes: STREAM_READ_BYTES, isOwn: false };
     const size = required(this.#sizes.get(objectKey), 'parents are runs of the inputs');
     const read: ReadBytes = (position, length, into) => this.#read(objectKey, position, length, into);
-    const readBytes = this.#objects.writerMemory === undefined ? RUN_READ_BYTES : AHEAD_READ_BYTES;
-    return { source: { size, read }, readBytes, isOwn: true };
+    return { source: { size, read }, readBytes: this.#readBytes, isOwn: true };
   }
 
   #streamOf({ key, bytes }: RewriteInput, live: readonly ByteRange[]): InputStream {

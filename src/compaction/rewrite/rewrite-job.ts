@@ -37,6 +37,8 @@ export interface RewriteJob {
   readonly bytesPerSecond: number;
   /** What it may hold: `compaction.jobBytes`. */
   readonly memoryBytes: number;
+  /** Whether it runs in the background, and so may wait for the jobs of other stores. Default false. */
+  readonly mayWait?: boolean;
   /** Where keys go that do not fit in memory. Default the system's temporary directory. */
   readonly spillDirectory?: string | undefined;
   /** False on a full disk: such keys take more passes instead. Default true. */

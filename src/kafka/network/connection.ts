@@ -32,6 +32,7 @@ export class Connection {
   readonly #input: SocketInput;
   readonly #parts: ConnectionParts;
   readonly #memory: Semaphore;
+  readonly #chargeMax: number;
   readonly #peer: Peer;
   readonly #ending = new AbortController();
   /** Not aborted when the client leaves: what it has sent with `acks=0` is still stored. */
@@ -42,12 +43,14 @@ export class Connection {
   readonly #pipeline = { key: -1, requests: 0, bytes: 0 };
   #isWaitingForMemory = false;
 
-  constructor(socket: Socket, { advertised }: Binding, broker: Broker, memory: Semaphore) {
+  /** `chargeMax`: the most that one request takes of `memory`. */
+  constructor(socket: Socket, { advertised }: Binding, broker: Broker, memory: Semaphore, chargeMax: number) {
     const { token, idleTimeout } = broker.context.settings;
     this.#socket = socket;
     this.#input = new SocketInput(socket);
     this.#parts = { ...broker, login: new Login(token) };
     this.#memory = memory;
+    this.#chargeMax = chargeMax;
     this.#peer = {
       host: unmapped(socket.remoteAddress),
       advertised: { host: unmapped(socket.localAddress), port: socket.localPort ?? 0, ...advertised },
@@ -105,7 +108,7 @@ export class Connection {
     const size = this.#checkedSize(prefix.readUInt32BE());
     const pipeline = this.#pipeline;
     while (pipeline.requests >= PIPELINE_REQUESTS || pipeline.bytes >= PIPELINE_BYTES) await this.#progress.wait();
-    const charged = size + pipeline.bytes > SMALL_REQUEST_BYTES ? size : 0;
+    const charged = size + pipeline.bytes > SMALL_REQUEST_BYTES ? Math.min(size, this.#chargeMax) : 0;
     if (charged > 0 && !(await this.#reserve(charged))) return false;
     let request: Request | undefined;
     try {

@@ -1,14 +1,19 @@
 /** Reads exact numbers of bytes from a socket, and pauses it while nobody asks for them. */
 import type { Readable } from 'node:stream';
+import { releaseMemory } from '../../base/release-memory.ts';
 import { Signal } from '../../base/signal.ts';
 import { KIB } from '../../limits/limits.ts';
 
 /** Reading ahead a little also shows when a client leaves during a long poll. */
 const AHEAD_BYTES: number = 64 * KIB;
+/** From this size on, a chunk is freed as soon as it is read: as garbage, it would double what requests take. */
+const RELEASED_BYTES_MIN: number = 16 * KIB;
 
 export class SocketInput {
   readonly #socket: Readable;
   readonly #chunks: Buffer[] = [];
+  /** The memory of large chunks that share it with nothing. */
+  readonly #owned = new WeakSet<ArrayBufferLike>();
   readonly #changed = new Signal();
   #bytes = 0;
   #ended = false;
@@ -18,6 +23,7 @@ export class SocketInput {
     socket.on('data', (chunk: Buffer) => {
       if (this.#ended) return;
       this.#chunks.push(chunk);
+      if (chunk.length >= RELEASED_BYTES_MIN && chunk.length === chunk.buffer.byteLength) this.#owned.add(chunk.buffer);
       this.#bytes += chunk.length;
       if (this.#bytes > AHEAD_BYTES) socket.pause();
       this.#changed.notify();
@@ -44,7 +50,7 @@ export class SocketInput {
       const copied = chunk.copy(bytes, filled);
       filled += copied;
       this.#bytes -= copied;
-      if (copied === chunk.length) this.#chunks.shift();
+      if (copied === chunk.length) this.#drop();
       else this.#chunks[0] = chunk.subarray(copied);
     }
     return bytes;
@@ -56,6 +62,11 @@ export class SocketInput {
     this.#bytes = 0;
     this.#end();
     this.#socket.resume();
+  }
+
+  #drop(): void {
+    const chunk = this.#chunks.shift() as Buffer;
+    if (this.#owned.has(chunk.buffer)) releaseMemory(chunk);
   }
 
   #end(): void {

@@ -1,8 +1,10 @@
 /** Takes the batch of one partition from the wire into its stream. Nothing is appended unless all of it is valid. */
 import type { GroupSplit } from '../../append/durability.ts';
 import { LoopShare } from '../../base/loop-share.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
 import { Semaphore } from '../../base/semaphore.ts';
 import { KIB, MIB, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { memoryPlan } from '../../limits/memory-budget.ts';
 import type { PackedRecords } from '../../record/packed-records.ts';
 import type { Stream } from '../../stream/stream.ts';
 import type { BrokerContext } from '../api.ts';
@@ -20,6 +22,8 @@ import { IdempotentProducers, type ProducerState } from './idempotent-producers.
 const BUDGET_BYTES: number = 128 * MIB;
 /** What a batch costs however small it is: about the memory of its promises, and the time of copying so many bytes. */
 export const BATCH_COST: number = 4 * KIB;
+/** A smaller decompressed batch may share its memory with other buffers. */
+const RELEASED_BYTES_MIN: number = 64 * KIB;
 
 export interface SentBatch {
   readonly topic: Topic;
@@ -38,7 +42,7 @@ export class BatchAppender {
   readonly #budget: Semaphore;
   readonly #producers: IdempotentProducers;
 
-  constructor(context: BrokerContext, budgetBytes: number = BUDGET_BYTES) {
+  constructor(context: BrokerContext, budgetBytes: number = Math.min(BUDGET_BYTES, memoryPlan().kafkaBytes)) {
     this.#context = context;
     this.#budget = new Semaphore(budgetBytes, 'overdraw');
     this.#producers = new IdempotentProducers(context.shared);
@@ -64,7 +68,7 @@ export class BatchAppender {
         now: this.#context.clock.now(),
         logAppendTime: topic.logAppendTime,
       };
-      const { records, memoryBytes } = await readRecords(batch, rules, this.loopShare);
+      const { records, memoryBytes, bytes: decoded } = await readRecords(batch, rules, this.loopShare);
       const logAppendTime = topic.logAppendTime ? rules.now : -1;
       const partition = `${topic.name} ${index}`;
       const queued =
@@ -72,6 +76,10 @@ export class BatchAppender {
           ? appendPlain(stream, records, logAppendTime)
           : await this.#producers.append(stream, { partition, stamp: batch.producer, records, logAppendTime });
       this.charge(BATCH_COST + memoryBytes, queued.durable);
+      // Several times the size of the request, it would cause most of the garbage collections.
+      if (batch.codec !== CODEC.none && decoded.length >= RELEASED_BYTES_MIN) {
+        queued.durable.then(() => releaseMemory(decoded)).catch(() => undefined);
+      }
       return queued;
     } finally {
       this.#budget.release(reserved);

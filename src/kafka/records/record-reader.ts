@@ -30,6 +30,8 @@ export interface RecordRules {
 export interface DecodedRecords {
   readonly records: PackedRecords;
   readonly memoryBytes: number;
+  /** What `records` lie in. */
+  readonly bytes: Buffer;
 }
 
 export class KeylessRecords extends KafkaError {
@@ -103,7 +105,8 @@ class RecordReader {
   finish(): DecodedRecords {
     if (this.#at !== this.#bytes.length) throw invalidRecord('the batch has bytes after its last record');
     if (this.#keyless.length > 0) throw new KeylessRecords(this.#keyless);
-    return { records: this.#records, memoryBytes: this.#bytes.length + this.#entries * ENTRY_BYTES };
+    const bytes = this.#bytes;
+    return { records: this.#records, memoryBytes: bytes.length + this.#entries * ENTRY_BYTES, bytes };
   }
 
   #readRecord(index: number): void {

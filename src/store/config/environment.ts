@@ -9,8 +9,10 @@ import { systemTimers, type Timers } from '../../base/timers.ts';
 import type { GivenLimits } from '../../compaction/common/job-limits.ts';
 import type { CompactionRunner } from '../../compaction/rewrite/rewrite-job.ts';
 import type { JobRunner } from '../../flush/job-runner.ts';
+import { type MemoryPlan, memoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 import type { RequestCounts } from '../../object/request-tally.ts';
-import { allocateRing, type RingGeometry } from '../../ring/geometry.ts';
+import type { RingGeometry } from '../../ring/geometry.ts';
+import { SpareRings } from '../../ring/spare-rings.ts';
 import { isNearlyFull, keepReserve } from '../directory/reserve-file.ts';
 import { lockStore, type StoreLock } from '../directory/lock.ts';
 import { PatientWal } from '../threads/patient-wal.ts';
@@ -30,6 +32,8 @@ export interface PoolSize {
   readonly rewriteThreads: number;
   /** Of one thread. Default 1. */
   readonly flushesAtOnce?: number;
+  /** @internal Default: there is no memory budget. */
+  readonly memory?: MemoryPlan;
 }
 
 export interface StoreEnvironment {
@@ -41,6 +45,10 @@ export interface StoreEnvironment {
   lock(directory: string): Promise<StoreLock>;
   /** `hasAreas`: with room for compressed blocks. A ring without it is written uncompressed. */
   allocateRing(geometry: RingGeometry, hasAreas?: boolean): SharedArrayBuffer;
+  /** @internal Where `allocateRing` finds the rings of closed stores. Default: they are left to the collector. */
+  readonly spareRings?: Pick<SpareRings, 'giveBack' | 'hold'>;
+  /** @internal Default: there is no memory budget. */
+  readonly memoryPlan?: () => MemoryPlan;
   makeWal(): WalRunner;
   /** The WAL runner is made and preloaded as the opening begins. Default: it is made after recovery. */
   readonly preloadsWal?: boolean;
@@ -57,6 +65,8 @@ export interface StoreEnvironment {
   readonly jobLimits?: GivenLimits | undefined;
 }
 
+const spareRings = new SpareRings();
+
 export const systemEnvironment: StoreEnvironment = {
   fileSystem: new NodeFileSystem(),
   clock: systemClock,
@@ -68,11 +78,13 @@ export const systemEnvironment: StoreEnvironment = {
   },
   freeBytes,
   identify: fileIdentity,
-  allocateRing,
+  allocateRing: (geometry, hasAreas) => spareRings.take(geometry, hasAreas),
+  spareRings,
+  memoryPlan,
   makeWal: () => new PatientWal((bell) => new WalThread(bell), systemTimers),
   preloadsWal: true,
-  makePool: ({ flushThreads = idleProcessors(), rewriteThreads, flushesAtOnce = 1 }) =>
-    new WorkerPool(flushThreads, rewriteThreads, flushesAtOnce),
+  makePool: ({ memory = NO_BUDGET, flushThreads = Math.min(idleProcessors(), memory.workers), ...size }) =>
+    new WorkerPool(flushThreads, size.rewriteThreads, size.flushesAtOnce, systemClock, memory),
 };
 
 /**

@@ -6,10 +6,12 @@ import { type FlushOptions, FlushScheduler } from '../../flush/scheduler.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { JobPool, StoreEnvironment } from './environment.ts';
 import type { Settings } from './options.ts';
+import type { StoreMemory } from './store-memory.ts';
 
 export interface JobContext {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
+  readonly memory: StoreMemory;
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
   readonly background: Background;

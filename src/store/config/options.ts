@@ -13,6 +13,7 @@ import {
   SLOTS_MAX,
   SLOTS_MIN,
 } from '../../limits/limits.ts';
+import { type MemoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 import {
   type CompactionOptions,
   type CompactionSettings,
@@ -44,7 +45,7 @@ export interface WalOptions<Interval extends number | 'auto' = number> {
   readonly slots?: number;
   /**
    * Bytes of a slot, a multiple of 64 KiB. Larger slots make larger segments. Default: what the store has, 32 MiB in a
-   * new one; changed like `slots`.
+   * new one; changed like `slots`. Unless it is given, a light load and the memory budget use only a part of each slot.
    */
   readonly slotBytes?: number;
   /**
@@ -58,7 +59,7 @@ export interface WalOptions<Interval extends number | 'auto' = number> {
   /**
    * When blocks are compressed before they are written. `'auto'`, the default: under a backlog, if the disk is slower
    * than the compressor. `'always'` writes the fewest bytes, but delays every acknowledgement. With `'never'`, only the
-   * flush compresses.
+   * flush compresses, which is the default under a memory budget below 256 MiB.
    */
   readonly compression?: WalCompression;
   /**
@@ -113,8 +114,8 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
   /** Largest record, key, headers and value together. Default 16 MiB, less where a slot is smaller. */
   readonly maxRecordBytes?: number;
   /**
-   * Bytes of read cache. Default 32 MiB. It holds decoded chunks for `get`. With `objects` set, those take at most
-   * three quarters, and blocks of objects use whatever they leave.
+   * Bytes of read cache. Default 32 MiB, or less under a memory budget. It holds decoded chunks for `get`. With
+   * `objects` set, those take at most three quarters, and blocks of objects use whatever they leave.
    */
   readonly cacheBytes?: number;
   /**
@@ -154,6 +155,11 @@ export interface Settings {
   /** As given; see `recordBytesMax`. */
   readonly maxRecordBytes: number | undefined;
   readonly cacheBytes: number;
+  readonly memory: MemoryPlan;
+  /** What is given wins over the memory budget: `slotBytes`, `cacheBytes`, and the size, number or rate of jobs. */
+  readonly isSlotSizeGiven: boolean;
+  readonly isCacheGiven: boolean;
+  readonly areJobsGiven: boolean;
   readonly tracking: TrackingSettings;
   readonly compaction: CompactionSettings;
   /** Whether compaction looks for work by itself. */
@@ -205,7 +211,7 @@ export const OBJECTS_EXPECTED: string =
 const warnedOfModule = new WeakSet<ObjectStoreComponent>();
 
 /** Checks options; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option and its range. */
-export function settingsOf(input: string | OpenOptions<FlushInterval>): Settings {
+export function settingsOf(input: string | OpenOptions<FlushInterval>, memory: MemoryPlan = NO_BUDGET): Settings {
   if ((input as unknown) instanceof URL) {
     throw invalid('open expects a directory path, not a URL: convert a file URL with fileURLToPath');
   }
@@ -221,6 +227,8 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>): Settings
   const takeOver = flag('takeOver', options.takeOver);
   if (takeOver && readOnly) throw invalid('option takeOver must not be combined with readOnly');
   warnOfIdle(options, readOnly);
+  const cacheBytes = Math.min(CACHE_BYTES_DEFAULT, memory.cacheBytes);
+  const compaction = options.compaction === false ? {} : options.compaction;
   return {
     dir: directoryGiven(options),
     readOnly,
@@ -230,7 +238,7 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>): Settings
     wal: {
       flushInterval: flushIntervalGiven(flushInterval),
       maxQueuedBytes: whole('wal.maxQueuedBytes', maxQueuedBytes, QUEUED_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
-      compression: compressionGiven(given),
+      compression: compressionGiven(given, memory.compressesWal ? 'auto' : 'never'),
       preallocate: flag('wal.preallocate', given.preallocate),
     },
     geometry: geometryGiven(given),
@@ -238,11 +246,15 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>): Settings
     objects: objectsGiven(options.objects, readOnly),
     coordinator: coordinatorGiven(options.coordinator),
     maxRecordBytes: optional('maxRecordBytes', options.maxRecordBytes, 1, SLOT_BYTES_MAX),
-    cacheBytes: whole('cacheBytes', options.cacheBytes, CACHE_BYTES_DEFAULT, 0, Number.MAX_SAFE_INTEGER),
+    cacheBytes: whole('cacheBytes', options.cacheBytes, cacheBytes, 0, Number.MAX_SAFE_INTEGER),
     growReserve: options.growReserve === undefined ? undefined : flag('growReserve', options.growReserve),
     replica: replicaGiven(options, readOnly),
     tracking: trackingOf(options.tracking ?? {}),
-    compaction: compactionSettings(options.compaction === false ? {} : options.compaction),
+    compaction: compactionSettings(compaction, memory),
+    memory,
+    isSlotSizeGiven: (given.slotBytes ?? options.diskless?.slotBytes) !== undefined,
+    isCacheGiven: options.cacheBytes !== undefined,
+    areJobsGiven: (compaction?.jobBytes ?? compaction?.maxConcurrentJobs ?? compaction?.bytesPerSecond) !== undefined,
     compactInBackground: options.compaction !== false,
     isAgeGiven: options.compaction !== false && options.compaction?.minFirstGenerationAge !== undefined,
     areGenerationsGiven: options.compaction !== false && options.compaction?.maxGenerations !== undefined,
@@ -330,7 +342,8 @@ function flushIntervalGiven(given: FlushInterval | undefined): FlushInterval {
   return optional('wal.flushInterval', given, 1, 2 ** 31 - 1) ?? 'auto';
 }
 
-function compressionGiven({ compression = 'auto' }: WalOptions<FlushInterval>): WalCompression {
+function compressionGiven(given: WalOptions<FlushInterval>, fallback: WalCompression): WalCompression {
+  const { compression = fallback } = given;
   if (WAL_COMPRESSION_MODES.includes(compression)) return compression;
   throw invalid(`option wal.compression must be 'auto', 'always' or 'never', got ${shown(compression)}`);
 }

@@ -21,10 +21,12 @@ import { closingOnFailure } from '../closing.ts';
 import { type JobPool, type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import type { OpenOptions, Settings } from '../config/options.ts';
+import { StoreMemory } from '../config/store-memory.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../maintenance/clock-trust.ts';
 import { JournalMoves } from '../maintenance/journal-moves.ts';
+import type { StoreParts } from '../parts.ts';
 import { Store } from '../store.ts';
 import { FollowedLog } from '../tail/followed-log.ts';
 import { FollowedStreams } from '../tail/followed-streams.ts';
@@ -111,7 +113,7 @@ function openBoth(
   second: unknown,
 ): Promise<Store> {
   const attempt = (settings: Settings): Promise<Store> => openPatiently(environment, settings);
-  return openWithBoth(environment.fileSystem, first, second, attempt).catch(rethrowDenied);
+  return openWithBoth(environment, first, second, attempt).catch(rethrowDenied);
 }
 
 async function openPatiently(environment: StoreEnvironment, settings: Settings): Promise<Store> {
@@ -160,6 +162,8 @@ function assemble(
 ): Promise<Store> {
   const { fileSystem, clock, timers } = environment;
   return closingOnFailure(async (opened) => {
+    const memory = new StoreMemory(environment, settings);
+    opened.push(() => memory.close());
     const manifest = directory && { ...directory, ...(await openManifest(environment, settings, directory)) };
     const { coordinator: unwatched, timings } = manifest ?? (await connect(environment, settings));
     opened.push(() => unwatched.close());
@@ -178,12 +182,11 @@ function assemble(
     opened.push(closePool);
     const pool =
       workers && (await guardedPool(workers, { fileSystem, coordinator, objects: descriptor, fence, guard }));
-    const announcer = new Announcer(storeId);
-    const common = { settings, storeId, announcer, coordinator, background: new Background(clock, timers, announcer) };
-    const clockTrust = new ClockTrust(clock);
-    const followers = new Followers();
+    const common = { settings, memory, coordinator, ...freshParts(environment, storeId) };
+    const { announcer, clockTrust, followers } = common;
     const jobs = pool && { ...common, environment, pool, objects: descriptor };
     const segments = new SegmentAccess(objects, storeId, chunkCacheBytes, { blocks, isShared: local === undefined });
+    memory.addCache(segments);
     const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
     const writing =
@@ -201,7 +204,6 @@ function assemble(
       followed: local && log && !jobs ? await follow(local, log, followers, { segments, timers }) : undefined,
       room: garbage,
       ...common,
-      clockTrust,
       objects,
       segments,
       spillPlace: spillPlaceOf(environment, settings),
@@ -209,7 +211,6 @@ function assemble(
       backupSource: local && backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly),
       clock,
       timers,
-      followers,
       shared: local === undefined,
       lock: local?.lock,
       closePool,
@@ -221,6 +222,16 @@ function assemble(
     guard?.announceTo(announcer);
     return store;
   });
+}
+
+/** The parts that begin empty, whatever the store holds. */
+function freshParts(
+  { clock, timers }: StoreEnvironment,
+  storeId: Uint8Array,
+): Pick<StoreParts, 'storeId' | 'announcer' | 'background' | 'clockTrust' | 'followers'> {
+  const announcer = new Announcer(storeId);
+  const background = new Background(clock, timers, announcer);
+  return { storeId, announcer, background, clockTrust: new ClockTrust(clock), followers: new Followers() };
 }
 
 /** Lets a read-only store see the records in the writer's WAL. */
@@ -286,8 +297,10 @@ function sharedPaths({ fileSystem }: StoreEnvironment, { dir, objects }: Setting
   return paths;
 }
 
-function makePool(environment: StoreEnvironment, { compaction, diskless, objects }: Settings): JobPool {
+function makePool(environment: StoreEnvironment, settings: Settings): JobPool {
+  const { compaction, diskless, objects, memory, areJobsGiven } = settings;
   return environment.makePool({
+    memory: areJobsGiven ? { ...memory, mergeBytes: Infinity } : memory,
     rewriteThreads: compaction.maxConcurrentJobs,
     flushesAtOnce: diskless !== undefined && objects !== undefined ? UPLOADS_PER_THREAD : 1,
   });

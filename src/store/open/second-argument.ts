@@ -8,6 +8,7 @@ import type { ErrorCode } from '../../errors/codes.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
 import { OPTION_NAMES, type OpenOptions, type Settings, settingsOf } from '../config/options.ts';
 import { hasIdentity } from '../directory/identity.ts';
 import type { Store } from '../store.ts';
@@ -22,23 +23,24 @@ const MISFITS: ReadonlySet<ErrorCode> = new Set([
 
 /** Opens with both arguments or, if the second does not fit, with a warning and only `readOnly` and `requireOwner`. */
 export async function openWithBoth(
-  fileSystem: FileSystem,
+  { fileSystem, memoryPlan }: StoreEnvironment,
   first: string | OpenOptions<number | 'auto'>,
   second: unknown,
   open: (settings: Settings) => Promise<Store>,
 ): Promise<Store> {
-  const alone = settingsOf(first);
+  const memory = memoryPlan?.();
+  const alone = settingsOf(first, memory);
   warnOfHiddenStore(fileSystem, alone);
   const options = typeof first === 'string' ? { dir: first } : first;
   const known = knownOptions(second);
   const requireOwner = flag('requireOwner', known.requireOwner) || alone.requireOwner;
   // Without its replica, a store would be unprotected, or empty where it was to be restored.
   if (known.replica !== false && known.replica?.target !== undefined && known.readOnly !== true)
-    return open(settingsOf({ ...options, ...known }));
+    return open(settingsOf({ ...options, ...known }, memory));
   const more = withoutInvalid(options, known);
   if (Object.keys(more).length === 0) return open(alone);
   const without = async (reason: string): Promise<Store> => {
-    const settings = more.readOnly ? settingsOf({ ...options, readOnly: true, takeOver: false }) : alone;
+    const settings = more.readOnly ? settingsOf({ ...options, readOnly: true, takeOver: false }, memory) : alone;
     const store = await open({ ...settings, requireOwner });
     const kept = requireOwner ? 'readOnly and requireOwner' : 'readOnly';
     warnIgnored(`the second argument of open(${alone.dir ?? ''}), except for ${kept}`, reason);
@@ -48,7 +50,7 @@ export async function openWithBoth(
     return without(`the store there was created without option coordinator; ${MOVE_ADVICE}`);
   }
   try {
-    const store = await open(settingsOf({ ...options, ...more }));
+    const store = await open(settingsOf({ ...options, ...more }, memory));
     // A writer checks this itself.
     if (more.readOnly !== true || more.objects === undefined || !(await lacksObjects(store))) return store;
     await store.close();

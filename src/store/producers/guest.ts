@@ -115,6 +115,7 @@ export class Producer {
         clock: systemClock,
         maxRecordBytes: limits.maxRecordBytes,
         maxQueuedBytes: limits.maxQueuedBytes,
+        sealsEarly: limits.sealsEarly,
       },
       {
         sealed: () => {
@@ -178,7 +179,8 @@ export class Producer {
       return this.#lane;
     },
     pending: () => this.#lane.pending,
-    appending: (streamId) => this.#lane.producer.words.markBacklog(streamId),
+    // Once the lane has ended, its ring may be another's.
+    appending: (streamId) => this.#lane.failure ?? this.#lane.producer.words.markBacklog(streamId),
     hasFailed: () => this.#lane.failure !== undefined,
     release: (stream) => this.#release(stream),
     publisher: async (streamId, reference) =>

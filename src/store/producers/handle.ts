@@ -49,6 +49,7 @@ export interface LaneHandover {
   readonly maxRecordBytes: number;
   readonly maxQueuedBytes: number;
   readonly flushInterval: FlushInterval;
+  readonly sealsEarly: boolean;
   /** One word, 0 until somebody attaches: two writers of one ring would overwrite each other's records. */
   readonly claim: SharedArrayBuffer;
 }

@@ -2,16 +2,18 @@
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
-import { allocateRing, type RingGeometry } from '../../ring/geometry.ts';
+import type { RingGeometry } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import { takeCleanMark, writeCleanMark } from '../../wal/clean-mark.ts';
 import { recoverLane } from '../../wal/recovery.ts';
 import { createEmptyLane } from '../../wal/slot-files.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
 import type { ServedLane } from './host.ts';
 import { isShortage, shortageError, withDescriptor } from '../../base/descriptors.ts';
 
 export interface LaneFiles {
+  readonly environment: Pick<StoreEnvironment, 'allocateRing'>;
   readonly fileSystem: FileSystem;
   readonly walDirectory: string;
   readonly storeId: Uint8Array;
@@ -48,7 +50,7 @@ async function make(files: LaneFiles): Promise<ServedLane> {
     await createEmptyLane(place, geometry, files.preallocate ? geometry.slotBytes : undefined);
     takeCleanMark(place, flushed);
   }
-  const ring = allocateRing(geometry, files.hasAreas);
+  const ring = files.environment.allocateRing(geometry, files.hasAreas);
   // Reads and judges the headers alone: the log is known to hold nothing.
   await recoverLane({
     ...place,

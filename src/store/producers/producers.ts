@@ -34,10 +34,16 @@ export interface ProducersHost {
   readonly doorbell: SharedArrayBuffer;
   readonly geometry: RingGeometry;
   readonly limits: Pick<LaneHandover, 'maxQueuedBytes' | 'flushInterval'>;
+  readonly isSlotSizeGiven: boolean;
   readonly storeId: Uint8Array;
   readonly maxRecordBytes: (geometry: RingGeometry) => number;
   /** Makes the files of a lane where there are none, and has the WAL worker serve it. */
-  readonly serve: (lane: number, geometry: RingGeometry, start: LaneStart | undefined) => Promise<ServedLane>;
+  readonly serve: (
+    lane: number,
+    geometry: RingGeometry,
+    start: LaneStart | undefined,
+    isSlotSizeGiven: boolean,
+  ) => Promise<ServedLane>;
   /** Everything appended to the store's own lane is in segments when this resolves. */
   readonly flushOwn: () => Promise<void>;
   readonly publishers: PublisherMarks;
@@ -196,6 +202,11 @@ export class Producers {
     return [...served, ...this.#idle.values()];
   }
 
+  /** Lanes with a ring that no producer has. */
+  free(): ServedLane[] {
+    return [...this.#lanes.values()].flatMap(({ lane, host }) => (host === undefined ? [lane] : []));
+  }
+
   stats(): ProducerStats[] {
     return [...this.#lanes.values()].flatMap(({ lane, host }) => {
       if (host === undefined) return [];
@@ -226,7 +237,8 @@ export class Producers {
     const problem = geometryProblem(geometry);
     if (problem !== undefined)
       throw invalid(`options slots ${geometry.slots}, slotBytes ${geometry.slotBytes}: ${problem}`);
-    const lane = await this.#laneOf(geometry);
+    const isSlotSizeGiven = options.slotBytes !== undefined || this.#host.isSlotSizeGiven;
+    const lane = await this.#laneOf(geometry, isSlotSizeGiven);
     this.#check();
     const { port1, port2 } = new MessageChannel();
     const entry = { lane, host: undefined as ProducerHost | undefined };
@@ -255,15 +267,15 @@ export class Producers {
       doorbell,
       maxRecordBytes: this.#host.maxRecordBytes(geometry),
       ...limits,
+      sealsEarly: limits.flushInterval === 'auto' && !isSlotSizeGiven,
       claim: new SharedArrayBuffer(CLAIM_BYTES),
     });
   }
 
   /** A lane that is free, or another one. Files of another shape are left for producers that ask for theirs. */
-  async #laneOf(geometry: RingGeometry): Promise<ServedLane> {
-    for (const { lane, host } of this.#lanes.values()) {
-      if (host === undefined && sameGeometry(lane.geometry, geometry)) return lane;
-    }
+  async #laneOf(geometry: RingGeometry, isSlotSizeGiven: boolean): Promise<ServedLane> {
+    const free = this.free().find((lane) => sameGeometry(lane.geometry, geometry));
+    if (free !== undefined) return free;
     const idle = [...this.#idle.values()].find((lane) => sameGeometry(lane.geometry, geometry));
     let number = idle?.lane ?? 1;
     while (idle === undefined && (this.#lanes.has(number) || this.#idle.has(number))) number += 1;
@@ -274,7 +286,7 @@ export class Producers {
         { details: { limit: PRODUCERS_MAX } },
       );
     }
-    const lane = await this.#host.serve(number, geometry, idle?.start);
+    const lane = await this.#host.serve(number, geometry, idle?.start, isSlotSizeGiven);
     this.#idle.delete(number);
     this.#lanes.set(number, { lane, host: undefined });
     return lane;

@@ -41,6 +41,7 @@ export async function recoverLanes(base: OpenedBase): Promise<RecoveredLanes> {
     try {
       if (log.recovered.fillings.length > 0) await flushRecovered(base, lane, log);
       idle.push({ lane, geometry, start: log.recovered.start });
+      await base.memory.giveBack(log);
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       // Again, for some of its fillings may be in segments now.

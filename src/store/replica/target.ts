@@ -2,6 +2,7 @@
 import { join, resolve, sep } from 'node:path';
 import type { BackupPlace } from '../../backup/catalogue.ts';
 import { required } from '../../base/assert.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
@@ -127,7 +128,12 @@ function objectsBehind(call: Call): ObjectStore {
       const parts: Uint8Array[] = [];
       return {
         write: async (bytes) => void parts.push(new Uint8Array(bytes)),
-        commit: () => call('write', key, parts).then(() => parts.reduce((sum, { length }) => sum + length, 0)),
+        commit: async () => {
+          const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+          await call('write', key, parts);
+          parts.forEach(releaseMemory);
+          return bytes;
+        },
         abort: () => Promise.resolve(),
       };
     },

@@ -2,6 +2,7 @@
 import { encodeChunk, type Piece, type PointFilling } from '../../backup/point-format.ts';
 import { assert } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { KIB } from '../../limits/limits.ts';
@@ -95,6 +96,7 @@ function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting):
       end = chunk.end;
     }
     const content = Buffer.concat(chunks.map(({ encoded }) => encoded));
+    for (const { encoded } of chunks) if (encoded.length > Buffer.poolSize) releaseMemory(encoded);
     const records = chunks.reduce((sum, chunk) => sum + chunk.records, 0);
     const piece = { ...newPiece(content, cutting.random), end, records };
     cutting.contents.set(piece, content);

@@ -59,6 +59,23 @@ const ROWS: readonly MetricRow[] = [
     value: ({ ring }) => ring?.queuedBytes,
   },
   {
+    name: 'millrace_memory_budget_bytes',
+    type: 'gauge',
+    help: 'Memory budget of the process.',
+    value: ({ memory }) => memory?.budgetBytes,
+  },
+  {
+    name: 'millrace_memory_bytes',
+    type: 'gauge',
+    help: 'Memory of the store by use: its rings, its read cache, and what running compaction jobs may take.',
+    value: ({ memory }) =>
+      memory && [
+        { labels: { use: 'ring' }, value: memory.ringBytes },
+        { labels: { use: 'cache' }, value: memory.cacheBytes },
+        { labels: { use: 'merge' }, value: memory.mergeBytes },
+      ],
+  },
+  {
     name: 'millrace_append_records_total',
     type: 'counter',
     help: "Records appended by the store's own thread since the store was opened.",

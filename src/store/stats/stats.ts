@@ -65,6 +65,8 @@ export interface StoreStats {
         readonly compression: WalCompressionStats;
       }
     | undefined;
+  /** The memory budget of the process, and what this store uses. */
+  readonly memory?: MemoryStats;
   /** Lanes that other threads have. */
   readonly producers: readonly ProducerStats[];
   /** Segments made of the log; `undefined` in a read-only store. */
@@ -94,6 +96,18 @@ export interface StoreStats {
   readonly orphans: Pick<OrphanReport, 'orphans' | 'orphanBytes' | 'deleted'> | undefined;
   /** What opening found in the WAL. */
   readonly recovery: RecoveryReport | undefined;
+}
+
+/** The main uses of a store's memory, in bytes. */
+export interface MemoryStats {
+  /** Of the whole process; `undefined` without a budget. */
+  readonly budgetBytes: number | undefined;
+  /** The most that the rings of its lanes have used; in a read-only store, what it holds of the writer's WAL. */
+  readonly ringBytes: number;
+  /** What the read cache holds. */
+  readonly cacheBytes: number;
+  /** What the compaction jobs that it runs now may take. */
+  readonly mergeBytes: number;
 }
 
 /** How far a store's replica has come. */

@@ -1,14 +1,14 @@
 /** The memtable and the consumer offsets of a lane that another process writes. */
 import type { Sliced } from '../../base/slices.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { Memtable } from '../../memtable/memtable.ts';
+import { type FramePlace, Memtable } from '../../memtable/memtable.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
 import { trackingIn } from '../../record/tracking-frames.ts';
 import { coalesce } from '../../record/tracking-state.ts';
 import { BLOCK_HEADER_BYTES } from '../../ring/block-format.ts';
-import { type RingGeometry, slotBase } from '../../ring/geometry.ts';
+import type { RingGeometry } from '../../ring/geometry.ts';
 import { LogPositions } from '../../ring/log-positions.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { LaneFollower } from '../../wal/lane-follower.ts';
@@ -52,7 +52,6 @@ export class FollowedLane {
   /** Frames before this log position are visible. It never lies inside a batch. */
   durableEnd: number = 0;
   readonly #positions: LogPositions;
-  readonly #view: DataView;
   /** By filling, oldest first: the streams that have frames in it. */
   readonly #fillings = new Map<number, Map<number, Tracked | undefined>>();
   /** The tracking of frames that are indexed, but not visible yet. */
@@ -61,11 +60,9 @@ export class FollowedLane {
   #indexedEnd = 0;
 
   constructor(blocks: LaneFollower, followed: ConstructorParameters<typeof Memtable>[2]) {
-    const { ring, geometry } = blocks.live;
     this.blocks = blocks;
-    this.#positions = new SlotPositions(geometry, blocks.flushed.slotSequence);
-    this.#view = new DataView(ring);
-    this.memtable = new Memtable(ring, this.#positions, followed);
+    this.#positions = new SlotPositions(blocks.live.geometry, blocks.flushed.slotSequence);
+    this.memtable = new Memtable((position) => this.#locate(position), this.#positions, followed);
   }
 
   /** Makes the new blocks visible. After it throws, the next call goes on at the same frame. */
@@ -91,21 +88,27 @@ export class FollowedLane {
     return dropped.map(([, streams]) => streams.keys());
   }
 
+  #locate(position: number): FramePlace {
+    const filling = this.#positions.slotOf(position);
+    const { bytes, view } = this.blocks.imageOf(filling);
+    return { bytes, view, at: position - this.#positions.of(filling, 0) };
+  }
+
   *#indexBlock({ slotSequence, position, payloadBytes }: FoundBlock, admit: Admit): Sliced<void> {
-    const base = slotBase(this.blocks.live.geometry, slotSequence);
-    const toLog = this.#positions.of(slotSequence, 0) - base;
-    const from = base + position + BLOCK_HEADER_BYTES;
+    const { view } = this.blocks.imageOf(slotSequence);
+    const toLog = this.#positions.of(slotSequence, 0);
+    const from = position + BLOCK_HEADER_BYTES;
     const end = from + payloadBytes;
     const corrupt = (problem: string, at: number): MillraceError =>
-      new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${this.blocks.pathOf(slotSequence)}: ${problem} at ${at - base}`);
+      new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${this.blocks.pathOf(slotSequence)}: ${problem} at ${at}`);
     const streams = this.#fillings.get(slotSequence) ?? new Map<number, Tracked | undefined>();
     this.#fillings.set(slotSequence, streams);
     this.#indexedEnd = Math.max(this.#indexedEnd, from + toLog);
     while (this.#indexedEnd < end + toLog) {
       let walked = 0;
-      walkFrames(this.#view, this.#indexedEnd - toLog, end, corrupt, (header, at) => {
+      walkFrames(view, this.#indexedEnd - toLog, end, corrupt, (header, at) => {
         const logStart = admit(header, slotSequence);
-        if (logStart !== undefined) this.#add(header, at, logStart, streams);
+        if (logStart !== undefined) this.#add(view, header, at, logStart, streams);
         this.#indexedEnd += header.frameBytes;
         return ++walked < FRAMES_AT_ONCE;
       });
@@ -113,12 +116,18 @@ export class FollowedLane {
     }
   }
 
-  #add(header: FrameHeader, at: number, logStart: number, streams: Map<number, Tracked | undefined>): void {
+  #add(
+    view: DataView,
+    header: FrameHeader,
+    at: number,
+    logStart: number,
+    streams: Map<number, Tracked | undefined>,
+  ): void {
     const { kind, streamId, firstOffset } = header;
     let tracked = streams.get(streamId);
     if (kind !== FRAME_KIND.records) {
       tracked ??= { entries: [], limit: 0 };
-      this.#hidden.push([tracked, trackingIn(this.#view, at, header)]);
+      this.#hidden.push([tracked, trackingIn(view, at, header)]);
     }
     streams.set(streamId, tracked);
     if (kind === FRAME_KIND.truncation) {

@@ -39,6 +39,12 @@ export class FollowedLog implements LogFollower {
     this.streams = streams;
   }
 
+  /** Of the blocks that are in memory. */
+  get heldBytes(): number {
+    const slots = [...this.#lanes.values()].flatMap(({ blocks }) => blocks.live.slots);
+    return slots.reduce((sum, { heldBytes }) => sum + heldBytes, 0);
+  }
+
   async read(flushed: ReadonlyMap<number, LaneStart>): Promise<void> {
     const { fileSystem, directory } = this.#place;
     this.#earlierStops = this.#stops;
@@ -92,7 +98,7 @@ export class FollowedLog implements LogFollower {
   }
 
   async close(): Promise<void> {
-    for (const { blocks } of this.#lanes.values()) await blocks.live.close();
+    for (const { blocks } of this.#lanes.values()) await blocks.close();
   }
 
   /** `undefined` while the lane has nothing to read. */

@@ -13,9 +13,6 @@ import type { CompressionState } from '../../wal/compression-state.ts';
 import type { CompressedLane } from '../../wal/compressor.ts';
 import type { CompressorWorkerData } from '../../wal/messages.ts';
 
-/** It makes few objects. */
-const YOUNG_MIB = 2;
-
 export class CompressorThread {
   readonly #data: CompressorWorkerData;
   readonly #onError: (error: unknown) => void;
@@ -56,7 +53,6 @@ export class CompressorThread {
   #spawn(): PollingWorker {
     if (!hasDescriptors(LOOP_DESCRIPTORS)) throw shortageError('the WAL compressor cannot start');
     const options = workerOptions();
-    options.resourceLimits.maxYoungGenerationSizeMb = YOUNG_MIB;
     // The WAL worker's file serves both, so that a bundled program has no further file to name.
     const file = fileURLToPath(workerFiles.wal);
     const worker = startPollingWorker(file, this.#data, { name: 'millrace-compressor', ...options });

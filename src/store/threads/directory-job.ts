@@ -1,6 +1,7 @@
 /** Calls to the directory of a replica. They run in a pool worker, so a mount that hangs holds up nothing else. */
 import { dirname, sep } from 'node:path';
 import { isOnOneVolume, NodeFileSystem, realPath } from '../../base/node-file-system.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
 import { type ErrorData, packError } from '../../errors/millrace-error.ts';
 import { unmounted } from '../../object/mount-file-system.ts';
 import type { ObjectEntry, ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
@@ -48,7 +49,7 @@ function callsOf(root: string, objects: ObjectStore): DirectoryCalls {
       makeParents(fileSystem, root, []);
       return { isMountPoint: !isOnOneVolume(root, dirname(realPath(root))) };
     },
-    write: (key, parts) => writeObject(objects, key, parts),
+    write: (key, parts) => writeObject(objects, key, parts).then(() => parts.forEach(releaseMemory)),
     read: (...range) => objects.read(...range),
     size: (key) => objects.size(key),
     list: async (prefix) => {

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CopyJob } from '../../backup/copy-job.ts';
 import { systemClock } from '../../base/clock.ts';
 import { closeIdleFiles } from '../../base/descriptors.ts';
+import { GarbageLimit } from '../../base/garbage-limit.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { systemRandom } from '../../base/random.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
@@ -24,7 +25,16 @@ import type { CopiedSegment } from '../../segment/copy.ts';
 import type { DirectoryJob, DirectoryResult } from './directory-job.ts';
 import { endUnlessLoaded } from './thread-shortage.ts';
 
+/** The store that has sent a job, where the thread may outlive it. */
+export interface JobOwner {
+  readonly id: number;
+  /** Word 0 becomes 1 when the store is closed. */
+  readonly closed: Int32Array;
+}
+
 const stores = new Map<string, Promise<MeteredObjectStore>>();
+const owners = new Map<string, JobOwner>();
+let garbage: GarbageLimit | undefined;
 const told = new Map<string, RequestTally>();
 const environment: RewriteEnvironment = {
   clock: systemClock,
@@ -33,12 +43,18 @@ const environment: RewriteEnvironment = {
   sleep: (milliseconds) => sleep(milliseconds),
 };
 
-export type PoolJob = FlushJob | RewriteJob | CopyJob | DirectoryJob;
+export type PoolJob = (FlushJob | RewriteJob | CopyJob | DirectoryJob) & {
+  readonly owner?: JobOwner;
+  readonly garbageBytes?: number;
+};
 export type PoolResult = PackedSegment | RewriteResult | CopiedSegment | DirectoryResult;
 
 /** Runs one job. Errors come back as data: a class does not survive the thread. */
 export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
-  const name = JSON.stringify(job.type === 'copy' ? job.to : job.objects);
+  const name = nameOf(job.type === 'copy' ? job.to : job.objects, job.owner);
+  if (job.owner !== undefined && !owners.has(name)) admit(name, job.owner);
+  // Its timer does not run while the thread blocks or waits for a job.
+  (garbage ??= new GarbageLimit(job.garbageBytes ?? Infinity)).look();
   try {
     // An idle worker cannot be asked for its descriptors, so it keeps none.
     const value = await runJob(job).finally(closeIdleFiles).catch(endUnlessLoaded);
@@ -55,15 +71,32 @@ async function runJob(job: PoolJob): Promise<PoolResult> {
     const { runCopyJob } = await import('../../backup/copy-job.ts');
     return runCopyJob(job, await storeOf(job.from), await storeOf(job.to));
   }
-  const objects = await storeOf(job.objects);
+  const objects = await storeOf(job.objects, job.owner);
   if (job.type === 'flush') return packSegment(await runFlushJob(job, objects));
   if (job.type === 'call') return (await import('./directory-job.ts')).runDirectoryJob(job, objects);
   const { runRewriteJob } = await import('../../compaction/rewrite/rewrite.ts');
   return runRewriteJob(job, objects, environment);
 }
 
-function storeOf(descriptor: ObjectStoreDescriptor): Promise<MeteredObjectStore> {
-  const name = JSON.stringify(descriptor);
+function nameOf(descriptor: ObjectStoreDescriptor, owner: JobOwner | undefined): string {
+  return JSON.stringify([owner?.id, descriptor]);
+}
+
+/** A new owner takes the place of those that are closed, and can use the memory of their object stores. */
+function admit(name: string, owner: JobOwner): void {
+  for (const [other, { closed }] of owners) {
+    if (Atomics.load(closed, 0) === 0) continue;
+    stores
+      .get(other)
+      ?.then((store) => store.close())
+      .catch(() => undefined);
+    for (const known of [stores, told, owners]) known.delete(other);
+  }
+  owners.set(name, owner);
+}
+
+function storeOf(descriptor: ObjectStoreDescriptor, owner?: JobOwner): Promise<MeteredObjectStore> {
+  const name = nameOf(descriptor, owner);
   let store = stores.get(name);
   if (store === undefined) {
     store = openDescriptor(descriptor).then((opened) => new MeteredObjectStore(opened));

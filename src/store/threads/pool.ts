@@ -8,6 +8,7 @@ import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
 import type { PackedSegment } from '../../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
+import { type MemoryPlan, memoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../../object/request-tally.ts';
@@ -16,18 +17,14 @@ import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
 import type { DirectoryJob, DirectoryResult } from './directory-job.ts';
 import { flushHere } from './flush-here.ts';
+import { GroupLease, type GroupShape } from './group-lease.ts';
+import { inMergeRoom } from './merge-room.ts';
 import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
 import { IDLE_TIMEOUT, WorkerGroup } from './worker-group.ts';
 
 /** Copies are as fast as disks and networks: two threads keep both ends busy, more would take them from the store. */
 const COPY_THREADS = 2;
 const COPIES_PER_THREAD = 2;
-
-/**
- * A job works on memory of its own and makes few objects, which still took 15 MiB before the first of them were
- * collected: nearly a quarter of what a job may take.
- */
-const REWRITE_YOUNG_MIB = 6;
 
 /**
  * So much of the log, in all, the thread that opens and closes a store flushes itself: that takes it some milliseconds,
@@ -39,12 +36,17 @@ const FLUSHED_HERE_BYTES_MAX: number = MIB;
 const QUIET_BYTES_MAX: number = 64 * KIB;
 const QUIET_PAUSE = 9_000;
 
-/** Two pools: a flush frees the ring that appends wait for, and never queues behind a merge. */
+type JobType = (FlushJob | RewriteJob)['type'];
+
+/** A store's jobs, in two groups: a flush frees the ring that appends wait for, and never queues behind a merge. */
 export class WorkerPool implements JobRunner, CompactionRunner {
   /** Requests to the object store by what they were for: `flush`, or the kind of a compaction job. */
   readonly requests: Record<string, RequestCounts> = {};
-  readonly #flushes: WorkerGroup;
-  readonly #rewrites: WorkerGroup;
+  readonly #shapes: Readonly<Record<JobType, GroupShape>>;
+  /** From the first job of each type on. */
+  readonly #leases: Partial<Record<JobType, GroupLease>> = {};
+  readonly #memory: MemoryPlan;
+  #closing: Promise<unknown> | undefined;
   readonly #turns = new JobTurns();
   readonly #clock: Clock;
   /** When the last flush began, or the pool was made. */
@@ -54,16 +56,26 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   #lastFlush: Promise<void> = Promise.resolve();
 
   /** `flushesAtOnce`: of one thread. */
-  constructor(threads: number, rewriteThreads: number, flushesAtOnce = 1, clock: Clock = systemClock) {
+  constructor(
+    threads: number,
+    rewriteThreads: number,
+    flushesAtOnce = 1,
+    clock: Clock = systemClock,
+    memory: MemoryPlan = NO_BUDGET,
+  ) {
     this.#clock = clock;
     this.#flushedAt = clock.monotonic();
-    this.#flushes = new WorkerGroup(threads, flushesAtOnce, { isForeground: true });
-    this.#rewrites = new WorkerGroup(rewriteThreads, 1, { youngMib: REWRITE_YOUNG_MIB });
+    this.#memory = memory;
+    this.#shapes = {
+      flush: { threads, jobsPerThread: flushesAtOnce, isFlush: true },
+      rewrite: { threads: rewriteThreads, jobsPerThread: 1, isFlush: false },
+    };
   }
 
   async flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | PackedSegment> {
+    const { group } = this.#leaseFor(job);
     const flushedHere = this.#flushedHere + logBytes(job);
-    if (brief && !this.#flushes.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
+    if (brief && !group.hasThreads && flushedHere <= FLUSHED_HERE_BYTES_MAX) {
       this.#flushedHere = flushedHere;
       return this.#flushHere(job);
     }
@@ -72,15 +84,15 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     const isQuiet = pause >= QUIET_PAUSE && isTiny(job);
     this.#flushedAt = now;
     // Slots of many streams are minutes apart, and a new thread for each would compile all its code again.
-    this.#flushes.idleTimeout = IDLE_TIMEOUT + (pause <= AUTO_INTERVAL_MAX + IDLE_TIMEOUT ? Math.ceil(pause) : 0);
+    group.idleTimeout = IDLE_TIMEOUT + (pause <= AUTO_INTERVAL_MAX + IDLE_TIMEOUT ? Math.ceil(pause) : 0);
     if (isQuiet && job.objects.module === DIRECTORY_MODULE) {
       const options = { ...job.objects.options, nonBlocking: true };
       return this.#flushHere({ ...job, objects: { ...job.objects, options } });
     }
     const run = (): Promise<FlushedSegment | PackedSegment> =>
       this.#turns.run(async () => {
-        if (!this.#flushes.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
-        return this.#run<PackedSegment>(this.#flushes, job, 'flush');
+        if (!group.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
+        return this.#run<PackedSegment>(job, 'flush');
       });
     const flushed = mostlyCopies(job) ? this.#lastFlush.then(run) : run();
     this.#lastFlush = Promise.allSettled([flushed]).then(() => undefined);
@@ -88,11 +100,16 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   }
 
   rewrite(job: RewriteJob): Promise<RewriteResult> {
-    return this.#run(this.#rewrites, job, job.kind);
+    return inMergeRoom(job, this.#memory.mergeBytes, () => this.#run(job, job.kind));
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#flushes.close(), this.#rewrites.close()]);
+    await (this.#closing ??= Promise.all(Object.values(this.#leases).map((lease) => lease.close())));
+  }
+
+  #leaseFor({ type, objects }: FlushJob | RewriteJob): GroupLease {
+    if (this.#closing !== undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
+    return (this.#leases[type] ??= new GroupLease(objects, this.#shapes[type]));
   }
 
   async #flushHere(job: FlushJob): Promise<FlushedSegment> {
@@ -104,9 +121,10 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     }
   }
 
-  async #run<T>(pool: WorkerGroup, job: FlushJob | RewriteJob, purpose: string): Promise<T> {
-    if (!pool.hasThreads) requireDescriptors();
-    const answer = await answerOf<T>(pool, job);
+  async #run<T>(job: FlushJob | RewriteJob, purpose: string): Promise<T> {
+    const lease = this.#leaseFor(job);
+    if (!lease.group.hasThreads) requireDescriptors();
+    const answer = await answerOf<T>(lease, job, this.#memory);
     this.#count(purpose, answer.requests);
     return valueOf(answer);
   }
@@ -120,6 +138,7 @@ export class WorkerPool implements JobRunner, CompactionRunner {
 export class CopyPool implements CopyRunner, JobRunner {
   readonly #copies: WorkerGroup;
   readonly #source: ObjectStoreDescriptor | undefined;
+  readonly #memory: MemoryPlan = memoryPlan();
 
   /**
    * A `replica` gets one thread, as each loads the S3 client for itself, at full priority, as it must keep up with the
@@ -127,24 +146,26 @@ export class CopyPool implements CopyRunner, JobRunner {
    */
   constructor(replica?: { readonly source?: ObjectStoreDescriptor }) {
     this.#source = replica?.source;
-    this.#copies = new WorkerGroup(replica ? 1 : COPY_THREADS, COPIES_PER_THREAD, {
+    this.#copies = new WorkerGroup(replica ? 1 : Math.min(COPY_THREADS, this.#memory.workers), COPIES_PER_THREAD, {
       isForeground: replica !== undefined,
     });
   }
 
   async copy(job: CopyJob): Promise<CopiedSegment> {
     if (!this.#copies.hasThreads) requireDescriptors();
-    return valueOf(await answerOf<CopiedSegment>(this.#copies, job));
+    return valueOf(
+      await answerOf<CopiedSegment>(this.#copies, { ...job, memoryBytes: this.#memory.copyBytes }, this.#memory),
+    );
   }
 
   async call(job: DirectoryJob): Promise<DirectoryResult> {
     if (!this.#copies.hasThreads) requireDescriptors();
-    return valueOf(await answerOf<DirectoryResult>(this.#copies, job, this.#source));
+    return valueOf(await answerOf<DirectoryResult>(this.#copies, job, this.#memory, this.#source));
   }
 
   async flush(job: FlushJob): Promise<PackedSegment> {
     if (!this.#copies.hasThreads) requireDescriptors();
-    return valueOf(await answerOf<PackedSegment>(this.#copies, job));
+    return valueOf(await answerOf<PackedSegment>(this.#copies, job, this.#memory));
   }
 
   async close(): Promise<void> {
@@ -179,8 +200,9 @@ function logBytes({ slots }: FlushJob): number {
 }
 
 async function answerOf<T>(
-  pool: WorkerGroup,
+  pool: WorkerGroup | GroupLease,
   job: FlushJob | RewriteJob | CopyJob | DirectoryJob,
+  { garbageBytes }: MemoryPlan,
   source?: ObjectStoreDescriptor,
 ): Promise<JobAnswer<T>> {
   const stores = job.type === 'copy' ? [job.from, job.to] : [source ?? job.objects];
@@ -188,7 +210,7 @@ async function answerOf<T>(
   const needsPreloads = stores.some(({ module }) => module !== DIRECTORY_MODULE);
   try {
     // A flush is repeated by its scheduler, under a new key.
-    return (await pool.run(job, needsPreloads, job.type !== 'flush')) as JobAnswer<T>;
+    return (await pool.run({ ...job, garbageBytes }, needsPreloads, job.type !== 'flush')) as JobAnswer<T>;
   } catch (cause) {
     if (isMillraceError(cause)) throw jobFailure(cause);
     const message = `a pool worker exited during a ${job.type}: ${String(cause)}`;

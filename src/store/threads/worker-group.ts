@@ -19,8 +19,8 @@ export const IDLE_TIMEOUT = 30_000;
 const STARTS_MAX = 3;
 
 interface ThreadOptions {
-  /** What new objects of a thread take at most before they are collected. Default the engine's, 48 MiB. */
-  readonly youngMib?: number;
+  /** Whether a job that finds all threads full runs beside their jobs. Default `false`: it waits. */
+  readonly neverQueues?: boolean;
   /** Whether the threads keep the priority of the process. Default `false`. */
   readonly isForeground?: boolean;
 }
@@ -35,7 +35,7 @@ export class WorkerGroup {
   idleTimeout: number = IDLE_TIMEOUT;
   readonly #threads: number;
   readonly #jobsPerThread: number;
-  readonly #youngMib: number | undefined;
+  readonly #neverQueues: boolean;
   readonly #isForeground: boolean;
   readonly #file: string = fileURLToPath(workerFiles.pool);
   /** From the first job on. */
@@ -53,10 +53,14 @@ export class WorkerGroup {
   #checking = false;
   #closed = false;
 
-  constructor(threads: number, jobsPerThread: number, { youngMib, isForeground = false }: ThreadOptions = {}) {
+  constructor(
+    threads: number,
+    jobsPerThread: number,
+    { neverQueues = false, isForeground = false }: ThreadOptions = {},
+  ) {
     this.#threads = threads;
     this.#jobsPerThread = jobsPerThread;
-    this.#youngMib = youngMib;
+    this.#neverQueues = neverQueues;
     this.#isForeground = isForeground;
   }
 
@@ -114,8 +118,7 @@ export class WorkerGroup {
     checkWorkersAllowed();
     this.#runsPreloads = needsPreloads && this.#preloadFailure === undefined && hasPreloadsToHandOn();
     const options = workerOptions(this.#runsPreloads);
-    if (this.#youngMib !== undefined) options.resourceLimits.maxYoungGenerationSizeMb = this.#youngMib;
-    const pool = new Pool({
+    const pool: Piscina = new Pool({
       filename: this.#file,
       ...options,
       name: 'run',
@@ -125,7 +128,12 @@ export class WorkerGroup {
       minThreads: 0,
       maxThreads: threadsThatFit(this.#threads),
       idleTimeout: IDLE_TIMEOUT,
-      concurrentTasksPerWorker: this.#jobsPerThread,
+      concurrentTasksPerWorker: this.#neverQueues ? Number.MAX_SAFE_INTEGER : this.#jobsPerThread,
+      loadBalancer: (_, workers) => {
+        const [least] = workers.toSorted((left, right) => left.currentUsage - right.currentUsage);
+        const takesAny = this.#neverQueues && pool.threads.length >= pool.maxThreads;
+        return least !== undefined && (takesAny || least.currentUsage < this.#jobsPerThread) ? least : null;
+      },
     });
     // A worker that ends without a job, or one that takes long to close: the group goes on, so the process has to.
     pool.on('error', (error) => {

@@ -13,6 +13,7 @@ import type { SegmentAccess } from '../../read/segment-access.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { SealedSlot } from '../../ring/producer.ts';
+import type { LaneRing } from '../../wal/growing-file.ts';
 import { CommitDurability, type RunOutcomes } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
@@ -65,6 +66,7 @@ export class DisklessWriter implements StoreWriter {
     // Only a batch that is larger goes beyond this: the memory behind it stays untouched until then.
     const words = new LaneWords(this.#ring);
     for (let index = 0; index < geometry.slots; index += 1) words.publishSlotLimit(index, diskless.slotBytes);
+    options.memory.addLane({ ring: this.#ring, geometry }, settings.isSlotSizeGiven);
     // Feeds and `OrderKeeping` are both what only millrace's own coordinators have.
     this.#filling = new SharedFilling(() => this.lane.seal(), coordinator.supports('feeds'));
     this.trackers = new SharedTrackers(coordinator, options.background, settings.tracking.maxInterval, this.#filling);
@@ -143,6 +145,11 @@ export class DisklessWriter implements StoreWriter {
       this.lane.fail(new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed'));
       this.#pending(false);
     }
+  }
+
+  unusedRings(): LaneRing[] {
+    const { isVacated, producer } = this.lane;
+    return isVacated && this.flush.counters.waiting === 0 ? [{ ring: this.#ring, geometry: producer.geometry }] : [];
   }
 
   #makeScheduler(): FlushScheduler {

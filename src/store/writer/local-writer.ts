@@ -153,6 +153,7 @@ export class LocalWriter implements WalStoreWriter {
         clock,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
+        sealsEarly: settings.wal.flushInterval === 'auto' && !settings.isSlotSizeGiven,
       },
       {
         sealed: (slot) => {
@@ -180,6 +181,7 @@ export class LocalWriter implements WalStoreWriter {
   #startWal(logFence: FenceData | undefined): void {
     const { walDirectory, fence } = this.#options;
     this.#limitGrowth(this.#options);
+    this.#options.memory.addLane(this.#options, this.#options.settings.isSlotSizeGiven);
     fence?.onLost((error) => this.fail(error));
     const observer: WalObserver = {
       ready: (mode) => {
@@ -318,6 +320,10 @@ export class LocalWriter implements WalStoreWriter {
     }
   }
 
+  unusedRings(): LaneRing[] {
+    return this.lane.isVacated && this.flush.counters.waiting === 0 ? [this.#options, ...this.producers.free()] : [];
+  }
+
   async #stop(): Promise<void> {
     await this.#wal.stop();
     const { failure } = this.lane;
@@ -400,9 +406,10 @@ export class LocalWriter implements WalStoreWriter {
       doorbell: this.#wal.bell,
       geometry,
       limits: { maxQueuedBytes, flushInterval },
+      isSlotSizeGiven: settings.isSlotSizeGiven,
       storeId,
       maxRecordBytes: (shape) => Math.min(this.#options.maxRecordBytes, recordBytesLimit(shape)),
-      serve: async (lane, shape, start) => {
+      serve: async (lane, shape, start, isSlotSizeGiven) => {
         const preallocate =
           settings.wal.preallocate || (start === undefined && makesFixedFiles(this.#options, walDirectory, shape));
         const files = { ...this.#options, fileSystem, hasAreas: this.#compresses, preallocate };
@@ -410,6 +417,7 @@ export class LocalWriter implements WalStoreWriter {
         this.rings.set(lane, served.ring);
         this.openLanes.push({ ...served, recovered: [] });
         this.#limitGrowth(served);
+        this.#options.memory.addLane(served, isSlotSizeGiven);
         // The account of the WAL worker is one for all lanes.
         await this.#wal.addLane({
           ...served,

@@ -11,6 +11,7 @@ import type { Trackers } from '../../tracking/trackers.ts';
 import type { DueFlushes } from './due-flushes.ts';
 import type { WalErasure } from './wal-erasure.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
+import type { LaneRing } from '../../wal/growing-file.ts';
 
 /** Frames that are in no segment, and how far they are durable. */
 export interface UnflushedMemory {
@@ -36,6 +37,8 @@ export interface StoreWriter {
   fail(error: MillraceError): void;
   /** Flushes, then stops. */
   close(): Promise<void>;
+  /** After `close`: the rings that no thread reads or writes again. */
+  unusedRings(): LaneRing[];
 }
 
 /** A lane's ring, and how it was opened. */

@@ -6,6 +6,14 @@ const WORDS = 'src/ring/lane-words.ts';
 
 export const RING_BUGS: readonly PlantedBug[] = [
   {
+    name: 'ring used again with the records of a closed store',
+    file: PRODUCER,
+    source: `this.words.touch(slotIndexOf(this.geometry, this.#slotSequence), this.#blockLimit - this.#base);`,
+    replacement: ``,
+    breaks: 'no byte of one store reaches the files of another',
+    caughtBy: test('store/config/store-memory', 'is emptied for the next, whatever it held'),
+  },
+  {
     name: 'off by one at the wrap of the ring',
     file: PRODUCER,
     source: `if (this.#slotSequence - this.geometry.slots > this.#released) return false;`,

@@ -333,3 +333,31 @@ test('a poll reads what changed, also beside ten times as many idle streams', as
     ],
   );
 });
+
+test('a reader frees each slot when it is flushed, and the rest when it closes', async (t) => {
+  const { disk, writer, stream, reader, poll, seen, warnings } = await start(t, { slotBytes: MIB });
+  const copies = new Set<ArrayBufferLike>();
+  const open = disk.open.bind(disk);
+  t.mock.method(disk, 'open', async (...call: Parameters<typeof open>) => {
+    const file = await open(...call);
+    const read = file.readSync.bind(file);
+    file.readSync = (into, ...rest) => (into.length === MIB && copies.add(into.buffer), read(into, ...rest));
+    return file;
+  });
+  // A changed folder makes the reader open its files again.
+  const stat = disk.statSync.bind(disk);
+  t.mock.method(disk, 'statSync', (path: string) => stat(path) && { ...stat(path), modifiedAt: 1 });
+  const held = (): number[] => [reader.stats().memory!.ringBytes, [...copies].filter((copy) => copy.byteLength).length];
+  const values = numbered(5);
+  for (const value of values) {
+    await writer.flush();
+    await poll();
+    assert.deepEqual(held(), [0, 0]);
+    await stream.append(value);
+    await poll();
+    assert.deepEqual(held(), [4096, 1]);
+  }
+  assert.deepEqual([await texts(seen.read()), warnings], [values, []]);
+  await reader.close();
+  assert.deepEqual(new Set([...copies].map(({ byteLength }) => byteLength)), new Set([0]));
+});

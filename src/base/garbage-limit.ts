@@ -1,0 +1,61 @@
+/**
+ * Bounds the buffers that wait for a garbage collection in a thread that is millrace's own. V8 starts one for their
+ * sake only after 32 to 64 MiB, in each thread, and the allocator keeps most of what is freed then.
+ */
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { systemTimers, type Timers } from './timers.ts';
+
+const LOOK_INTERVAL = 50;
+
+export interface Heap {
+  /** Bytes of buffers and of objects, garbage included. */
+  measure(): { readonly bufferBytes: number; readonly objectBytes: number };
+  collect(): void;
+}
+
+export class GarbageLimit {
+  readonly #limitBytes: number;
+  readonly #heap: Heap;
+  /** The least that was seen since the last collection, which frees buffers in the background. */
+  #leastBytes = Infinity;
+
+  /** Looks at intervals from now on, which keep no thread alive. */
+  constructor(limitBytes: number, heap: Heap = THIS_HEAP, timers: Timers = systemTimers) {
+    this.#limitBytes = limitBytes;
+    this.#heap = heap;
+    if (limitBytes < Infinity) timers.every(LOOK_INTERVAL, () => this.look());
+  }
+
+  look(): void {
+    if (this.#limitBytes === Infinity) return;
+    const { bufferBytes, objectBytes } = this.#heap.measure();
+    this.#leastBytes = Math.min(this.#leastBytes, bufferBytes);
+    // A collection takes time by the objects, so a large heap gets fewer.
+    if (bufferBytes - this.#leastBytes < Math.max(this.#limitBytes, objectBytes / 2)) return;
+    this.#heap.collect();
+    this.#leastBytes = this.#heap.measure().bufferBytes;
+  }
+}
+
+let collector: (() => unknown) | undefined = globalThis.gc;
+
+const THIS_HEAP: Heap = {
+  measure: () => {
+    const { external_memory: bufferBytes, used_heap_size: objectBytes } = getHeapStatistics();
+    return { bufferBytes, objectBytes };
+  },
+  collect: () => void (collector ??= exposedCollector())?.(),
+};
+
+/** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */
+function exposedCollector(): (() => void) | undefined {
+  try {
+    setFlagsFromString('--expose-gc');
+    const exposed = runInNewContext('globalThis.gc') as (() => void) | undefined;
+    setFlagsFromString('--no-expose-gc');
+    return exposed;
+  } catch {
+    return undefined;
+  }
+}

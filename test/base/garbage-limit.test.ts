@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { GarbageLimit } from '../../src/base/garbage-limit.ts';
+import { systemTimers } from '../../src/base/timers.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
+
+function watched(limitBytes: number) {
+  const heap = { bufferBytes: 0, objectBytes: 0, liveBytes: 0, collections: 0 };
+  const time = new SimulatedTime();
+  const collect = (): void =>
+    void Object.assign(heap, { bufferBytes: heap.liveBytes, collections: heap.collections + 1 });
+  new GarbageLimit(limitBytes, { measure: () => heap, collect }, time.process()).look();
+  const grow = (bytes: number): number => {
+    heap.bufferBytes += bytes;
+    time.advance(50);
+    return heap.collections;
+  };
+  return { heap, grow };
+}
+
+test('garbage is collected when buffers have grown by the limit, and live ones cause that only once', () => {
+  const { heap, grow } = watched(100);
+  assert.deepEqual([grow(99), grow(1), grow(0)], [0, 1, 1]);
+  heap.liveBytes = 500;
+  assert.deepEqual([grow(500), grow(0), grow(99), grow(1)], [2, 2, 2, 3]);
+});
+
+test('a large heap is collected less often, and one without a limit never', () => {
+  const { heap, grow } = watched(100);
+  heap.objectBytes = 2_000;
+  assert.deepEqual([grow(999), grow(1)], [0, 1]);
+  assert.equal(watched(Infinity).grow(2 ** 40), 0);
+});
+
+test('it collects the garbage of its thread without giving the program a global gc', async () => {
+  const limit = new GarbageLimit(2 ** 20, undefined, { ...systemTimers, every: () => () => undefined });
+  limit.look();
+  const dropped = new WeakRef({});
+  await new Promise((resolve) => setImmediate(resolve));
+  const kept = new Uint8Array(2 ** 28);
+  limit.look();
+  assert.deepEqual([dropped.deref(), kept.length, globalThis.gc], [undefined, 2 ** 28, undefined]);
+});

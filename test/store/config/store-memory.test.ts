@@ -1,0 +1,194 @@
+/** Stores under a memory budget, and the rings that closed stores leave, with real threads. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { Signal } from '../../../src/base/signal.ts';
+import { attachProducer, isMillraceError, type OpenOptions, type Store } from '../../../src/index.ts';
+import { KIB, MIB } from '../../../src/limits/limits.ts';
+import { planMemory } from '../../../src/limits/memory-budget.ts';
+import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { SpareRings } from '../../../src/ring/spare-rings.ts';
+import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
+import { flushesSettled, numbered, StoreFolder, texts } from '../../support/test-store.ts';
+
+/** A process with that budget, and rings of its own. `taken` lists the rings that its stores got. */
+function withBudget(budgetBytes: number): StoreEnvironment & { readonly taken: SharedArrayBuffer[] } {
+  const spareRings = new SpareRings();
+  const taken: SharedArrayBuffer[] = [];
+  const allocateRing: StoreEnvironment['allocateRing'] = (...shape) => {
+    const ring = spareRings.take(...shape);
+    const isZero = (): boolean => Buffer.from(ring).equals(Buffer.alloc(ring.byteLength));
+    assert.ok(!taken.includes(ring) || isZero(), 'a ring that is used again holds nothing');
+    taken.push(ring);
+    return ring;
+  };
+  return { ...systemEnvironment, memoryPlan: () => planMemory(budgetBytes), spareRings, allocateRing, taken };
+}
+
+function openIn(t: TestContext, environment: StoreEnvironment, options: Partial<OpenOptions> = {}): Promise<Store> {
+  return new StoreFolder(t, environment).open({ wal: {}, ...options });
+}
+
+async function fill(store: Store, bytes: number): Promise<number> {
+  await (await store.stream('bulk')).appendMany(Array(bytes / (64 * KIB)).fill(Buffer.alloc(64 * KIB - 256, 'x')));
+  await store.flush();
+  return store.stats().memory!.ringBytes / MIB;
+}
+
+describe('under a memory budget', () => {
+  test('a ring stays within a quarter of it, with a WAL or without', async (t) => {
+    for (const wal of [{}, false] as const) {
+      const store = await openIn(t, withBudget(32 * MIB), { wal });
+      assert.ok((await fill(store, 24 * MIB)) < 8.1);
+      assert.equal(store.stats().memory?.budgetBytes, 32 * MIB);
+      assert.match(store.metrics(), /^millrace_memory_budget_bytes 33554432$/m);
+      assert.match(store.metrics(), /^millrace_memory_bytes\{use="ring"\} 8\d{6}$/m);
+      await store.close();
+    }
+  });
+
+  test('stores and producers divide that, and a closed store leaves its share', async (t) => {
+    const environment = withBudget(64 * MIB);
+    const [first, second] = [await openIn(t, environment), await openIn(t, environment)];
+    assert.ok((await fill(first, 24 * MIB)) < 8.1);
+    await second.close();
+    const producer = await attachProducer(await first.producer());
+    await (await producer.stream('p')).appendMany(Array(384).fill(Buffer.alloc(64 * KIB - 256)));
+    await producer.close();
+    assert.equal(Math.round(first.stats().memory!.ringBytes / MIB), 16);
+  });
+
+  test('a slot size that is given wins', async (t) => {
+    const store = await openIn(t, withBudget(16 * MIB), { wal: { slotBytes: 16 * MIB } });
+    await fill(store, 12 * MIB);
+    assert.equal(store.stats().flush?.segments, 1);
+  });
+
+  test('the largest record, a large batch and a WAL that was filled without it all fit', async (t) => {
+    const before = new StoreFolder(t, withBudget(Infinity));
+    const large = randomBytes(16 * MIB);
+    await (await (await before.open({ wal: { flushInterval: 3_600_000 } })).stream('a')).append(large);
+    const store = await openIn(t, withBudget(16 * MIB), { dir: before.kill() });
+    const stream = await store.stream('a');
+    await stream.append(large);
+    await store
+      .batch()
+      .append(stream, [large, large.subarray(MIB)])
+      .commit();
+    for (const offset of [0, 1, 2]) assert.ok((await stream.get(offset))?.value?.equals(large));
+    assert.equal((await stream.info()).nextOffset, 4);
+  });
+
+  for (const [kind, value] of [
+    ['short texts', 'x'.repeat(200)],
+    ['large values', Buffer.alloc(1_300 * KIB)],
+  ] as const) {
+    test(`a burst of ${kind} is refused no sooner than without, and not much later`, async (t) => {
+      const accepted = async (budget: number): Promise<number> => {
+        // The size of a slot is the store's own, and not given to the opening that counts.
+        const folder = new StoreFolder(t, withBudget(budget));
+        await (await folder.open({ wal: { slots: 2, slotBytes: 4 * MIB } })).close();
+        const store = await folder.open({ wal: { maxQueuedBytes: 64 * KIB } });
+        const stream = await store.stream('a');
+        const count = Math.ceil((14 * MIB) / value.length);
+        const outcomes = await Promise.allSettled(Array.from({ length: count }, () => stream.append(value)));
+        const first = outcomes.findIndex(({ status }) => status === 'rejected');
+        assert.ok(isMillraceError((outcomes[first] as PromiseRejectedResult).reason, 'ERR_MILLRACE_QUEUE_FULL'));
+        await store.close();
+        return first;
+      };
+      const ratio = (await accepted(16 * MIB)) / (await accepted(Infinity));
+      assert.ok(ratio >= 1 && ratio < 1.6, String(ratio));
+    });
+  }
+
+  test('caches shrink as more stores open, and grow again', async (t) => {
+    const environment = withBudget(32 * MIB);
+    const folder = new StoreFolder(t, environment);
+    for (const objects of [undefined, join(folder.parent, 'objects')]) {
+      const store = await openIn(t, environment, objects === undefined ? {} : { objects });
+      const stream = await store.stream('a');
+      await stream.appendMany(Array.from({ length: 64 }, () => randomBytes(60 * KIB)));
+      await store.flush();
+      const cached = async (): Promise<number> => {
+        for (let offset = 0; offset < 128; offset += 1) await stream.get(offset >> 1);
+        return store.stats().memory!.cacheBytes / MIB;
+      };
+      const alone = await cached();
+      const other = await openIn(t, environment);
+      assert.ok(alone > 1 && alone <= 2 && store.stats().memory!.cacheBytes <= MIB && (await cached()) <= 1);
+      await other.close();
+      assert.ok((await cached()) > 1);
+      await store.close();
+    }
+  });
+});
+
+describe('the ring of a closed store', () => {
+  const wal = { slots: 2, slotBytes: 4 * MIB, compression: 'always', flushInterval: 3_600_000 } as const;
+
+  async function use(store: Store): Promise<void> {
+    await store.feed('all', { prefix: '' });
+    const stream = await store.stream('secrets');
+    for (let round = 0; round < 6; round += 1) await stream.appendMany(numbered(1_000, 'ä secret '.repeat(100)));
+    await stream.append(Buffer.concat([Buffer.alloc(MIB), Buffer.from('secret')]), { key: 'k', headers: [['h', 'v']] });
+    await stream.storeOffset('reader', 3, { durable: true });
+  }
+
+  test('is emptied for the next, whatever it held', async (t) => {
+    const environment = withBudget(Infinity);
+    const folder = new StoreFolder(t, environment);
+    const first = await folder.open({ wal });
+    await use(first);
+    await flushesSettled(first);
+    const killed = folder.kill();
+    await first.close();
+    for (const options of [{ dir: killed }, {}]) await (await openIn(t, environment, { wal, ...options })).close();
+    const last = await openIn(t, environment, { wal });
+    await (await last.stream('a')).append('own');
+    assert.deepEqual(await texts((await last.stream('a')).read()), ['own']);
+    assert.deepEqual([environment.taken.length, new Set(environment.taken).size], [4, 1]);
+  });
+
+  test('is used again without a WAL too', async (t) => {
+    const environment = withBudget(Infinity);
+    for (let count = 0; count < 2; count += 1) {
+      const store = await openIn(t, environment, { wal: false, diskless: { slotBytes: 4 * MIB, interval: 1 } });
+      await use(store);
+      await store.close();
+    }
+    assert.equal(new Set(environment.taken).size, 1);
+  });
+
+  test("is not used again while a producer may still write to it, and a closed producer's is", async (t) => {
+    const environment = withBudget(Infinity);
+    const store = await openIn(t, environment, { wal });
+    const [unattached, producer] = [await store.producer(), await attachProducer(await store.producer())];
+    await (await producer.stream('a')).append('secret');
+    await producer.close();
+    await store.close();
+    const [own, held, closed] = environment.taken.splice(0);
+    for (let count = 0; count < 3; count += 1) await openIn(t, environment, { wal });
+    assert.deepEqual(
+      [own, held, closed].map((ring) => environment.taken.includes(ring!)),
+      [true, false, true],
+    );
+    unattached.port.close();
+  });
+
+  test('is not used again while a backup may look at it', async (t) => {
+    const environment = withBudget(Infinity);
+    const folder = new StoreFolder(t, environment);
+    const store = await folder.open({ wal });
+    const target = describeDirectory(join(folder.parent, 'backup'));
+    const closed = new Signal();
+    const released = closed.wait();
+    const backup = store.backup({ descriptor: target.descriptor, open: () => released.then(() => target.open()) });
+    await store.close();
+    await openIn(t, environment, { wal });
+    assert.equal(new Set(environment.taken).size, 2);
+    closed.notify();
+    await Promise.allSettled([backup]);
+  });
+});
