@@ -68,7 +68,9 @@ describe('under a memory budget', () => {
   test('the largest record, a large batch and a WAL that was filled without it all fit', async (t) => {
     const before = new StoreFolder(t, withBudget(Infinity));
     const large = randomBytes(16 * MIB);
-    await (await (await before.open({ wal: { flushInterval: 3_600_000 } })).stream('a')).append(large);
+    // A file that grows while it is copied is no image of a crash.
+    const wal = { slots: 2, preallocate: true, flushInterval: 3_600_000 };
+    await (await (await before.open({ wal })).stream('a')).append(large);
     const store = await openIn(t, withBudget(16 * MIB), { dir: before.kill() });
     const stream = await store.stream('a');
     await stream.append(large);
@@ -139,7 +141,7 @@ describe('the ring of a closed store', () => {
   test('is emptied for the next, whatever it held', async (t) => {
     const environment = withBudget(Infinity);
     const folder = new StoreFolder(t, environment);
-    const first = await folder.open({ wal });
+    const first = await folder.open({ wal: { ...wal, preallocate: true } });
     await use(first);
     await flushesSettled(first);
     const killed = folder.kill();
