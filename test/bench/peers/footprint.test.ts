@@ -61,7 +61,7 @@ suite('a footprint run', () => {
 
   test('reports why a process failed, and does not run it again', async () => {
     const [created, reopened] = parsePlan(['--quick', '--only', 'scale', '--peers', 'millrace']).phases;
-    const all = await runPhases([reopened!, created!], dir, quiet);
+    const all = await runPhases([reopened!, created!], join(dir, 'empty'), quiet);
     assert.match(all[0]!.failure ?? '', /the record of the last stream is missing/);
     assert.deepEqual(all[1]!.samples, []);
     assert.match(footprintText(all, STREAMS_DEFAULT), /peak RSS \| failed \| ≤1\.5 GB: missed/);
