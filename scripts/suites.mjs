@@ -86,6 +86,7 @@ export const SUITES = {
     'stream/headers.',
     'stream/metadata.',
     'stress/',
+    'support/hung-tests.',
     'support/services.',
     'support/stages.',
     'tracking/exit-flush.',

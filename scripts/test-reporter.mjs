@@ -1,9 +1,10 @@
-/** Node's spec reporter, with positions in the TypeScript sources, and the slowest files at the end. */
+/** Node's spec reporter, with positions in the TypeScript sources. Hangs and the slowest files come last. */
 import { existsSync, readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { compose } from 'node:stream';
 import { spec as Spec } from 'node:test/reporters';
+import { HungTests } from './hung-tests.mjs';
 import { ROOT } from './paths.mjs';
 
 const SLOWEST_FILES = 20;
@@ -11,9 +12,11 @@ const COMPILED_POSITION = /\b(dist\/(?:src|test|bench|examples|wasm|workers)\/[\
 
 async function* report(events) {
   const times = new Map();
-  for await (const text of compose(timed(events, times), new Spec())) {
+  const hung = new HungTests();
+  for await (const text of compose(watched(events, times, hung), new Spec())) {
     yield String(text).replace(COMPILED_POSITION, sourcePosition);
   }
+  yield hung.text().replace(COMPILED_POSITION, sourcePosition);
   if (times.size < 2) return;
   yield '\nslowest files:\n';
   for (const [file, time] of [...times].sort(([, a], [, b]) => b - a).slice(0, SLOWEST_FILES)) {
@@ -22,8 +25,9 @@ async function* report(events) {
 }
 
 /** Adds the time of each outermost test or suite to the file that declares it. */
-async function* timed(events, times) {
+async function* watched(events, times, hung) {
   for await (const event of events) {
+    hung.note(event);
     const { type, data } = event;
     if ((type === 'test:pass' || type === 'test:fail') && data.nesting === 0 && data.file !== undefined) {
       const file = relative(ROOT, data.file).replace(/^dist[\\/](.*)\.js$/, '$1.ts');
