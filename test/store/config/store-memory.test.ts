@@ -10,7 +10,7 @@ import { planMemory } from '../../../src/limits/memory-budget.ts';
 import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { SpareRings } from '../../../src/ring/spare-rings.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
-import { flushesSettled, numbered, StoreFolder, texts } from '../../support/test-store.ts';
+import { coded, flushesSettled, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
 /** A process with that budget, and rings of its own. `taken` lists the rings that its stores got. */
 function withBudget(budgetBytes: number): StoreEnvironment & { readonly taken: SharedArrayBuffer[] } {
@@ -177,6 +177,18 @@ describe('the ring of a closed store', () => {
       [true, false, true],
     );
     unattached.port.close();
+  });
+
+  test('is not written by the publisher of a closed producer', async (t) => {
+    const environment = withBudget(Infinity);
+    const store = await openIn(t, environment, { wal });
+    const producer = await attachProducer(await store.producer());
+    const publisher = (await producer.stream('a')).publisher('late');
+    await producer.close();
+    await store.close();
+    await assert.rejects(publisher.append(1, 'secret'), coded('ERR_MILLRACE_CLOSED'));
+    const isZero = (ring: SharedArrayBuffer): boolean => Buffer.from(ring).equals(Buffer.alloc(ring.byteLength));
+    assert.deepEqual(environment.taken.map(isZero), [true, true]);
   });
 
   test('is not used again while a backup may look at it', async (t) => {
