@@ -1,5 +1,6 @@
 /** What a lane is built from, and what it reports to its owner. */
 import type { Clock } from '../base/clock.ts';
+import type { Timers } from '../base/timers.ts';
 import type { Followed, Memtable } from '../memtable/memtable.ts';
 import type { Doorbell } from '../ring/doorbell.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
@@ -27,6 +28,8 @@ export interface LaneOptions {
   readonly released: number;
   readonly doorbell: Pick<Doorbell, 'ring'>;
   readonly clock: Clock;
+  /** Given with a WAL, which is to hold as much in an outage under a memory budget as without. */
+  readonly timers?: Timers;
   readonly maxRecordBytes: number;
   /** Bytes of appends that may wait for a full ring. */
   readonly maxQueuedBytes: number;

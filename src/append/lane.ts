@@ -21,6 +21,7 @@ import { type AppendKey, encodedKey, isTextKey } from '../record/text-key.ts';
 import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
 import { BlockCloser } from './block-closer.ts';
+import { BudgetWait } from './budget-wait.ts';
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
 import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
 import { EarlySeal } from './early-seal.ts';
@@ -58,6 +59,7 @@ export class Lane {
   readonly #bound: QueueBound;
   readonly #arena = new StagingArena();
   readonly #earlySeal: EarlySeal | undefined;
+  readonly #budgetWait: BudgetWait | undefined;
   readonly #latency: AppendLatency;
   readonly #closer: BlockCloser | undefined;
   readonly #heldBack = new HeldFlushes();
@@ -80,6 +82,7 @@ export class Lane {
     this.#observer = observer;
     this.#latency = new AppendLatency(options.clock, this.#settleWithBlock);
     const announcer = new Announcer(options.identity.storeId);
+    this.#budgetWait = options.timers && new BudgetWait(options.timers, this.#drainQueue);
     this.producer = new RingProducer(
       options.ring,
       options.geometry,
@@ -105,9 +108,8 @@ export class Lane {
             announcer.tell('append', () => ({ blockSequence: nextBlock - 1 }));
           });
         },
-        sealed: (slot) => {
-          observer.sealed(slot);
-        },
+        sealed: (slot) => observer.sealed(slot),
+        mayOutgrow: this.#budgetWait?.ask.bind(this.#budgetWait),
       },
       options.index?.positions,
     );
@@ -432,7 +434,14 @@ export class Lane {
     this.memtable.dropThrough(slotSequence);
     this.producer.release(slotSequence);
     this.holds.release(slotSequence);
+    this.#budgetWait?.reset();
     if (this.#failure === undefined) this.#drainQueue();
+  }
+
+  /** No flush is to be waited for: places at once what the ring takes without a memory budget. */
+  useWholeRing(): void {
+    this.#budgetWait?.end();
+    if (this.hasQueue) this.#drainQueue(Infinity);
   }
 
   /** Fail stop: rejects everything that waits and everything to come. Reads go on. */
@@ -440,6 +449,7 @@ export class Lane {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#closer?.stop();
+    this.#budgetWait?.reset();
     const queued = this.#queue.clear();
     this.#arena.clear();
     this.#durability.fail(error);
@@ -569,10 +579,10 @@ export class Lane {
   };
 
   /** Slice by slice: filling a whole slot at once would hold up the thread for tens of milliseconds. */
-  readonly #drainQueue = (): void => {
+  readonly #drainQueue = (slice: number = DRAIN_SLICE_BYTES): void => {
     if (this.#failure !== undefined) return;
     this.#now = this.#options.clock.now();
-    this.#slice = DRAIN_SLICE_BYTES;
+    this.#slice = slice;
     this.#queue.drain();
     if (this.#queue.length === 0) this.#arena.clear();
     const more = this.#slice <= 0 && this.#queue.length > 0;

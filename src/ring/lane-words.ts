@@ -238,7 +238,7 @@ export class LaneWords {
 
   /** Readers: producer, WAL worker. At most `slotBytes`, as where nobody sets one. */
   slotLimit(slotIndex: number, slotBytes: number): number {
-    return this.#limit(SLOT_LIMITS + slotIndex * WORD_STRIDE, this.budgetLimit(slotBytes));
+    return this.#limit(SLOT_LIMITS + slotIndex * WORD_STRIDE, slotBytes);
   }
 
   /** Writer: the store's thread. The limit of all slots by the memory budget; rounded down to pages. */
@@ -246,7 +246,7 @@ export class LaneWords {
     Atomics.store(this.#words, BUDGET_LIMIT, Math.floor(bytes / PAGE_BYTES));
   }
 
-  /** As `slotLimit`, by the memory budget alone. */
+  /** As `slotLimit`, by the memory budget. A filling may outgrow it. */
   budgetLimit(slotBytes: number): number {
     return this.#limit(BUDGET_LIMIT, slotBytes);
   }

@@ -33,6 +33,11 @@ export interface ProducerObserver {
   closed(nextBlock: number, logEnd: number): void;
   /** A filling ended. */
   sealed(slot: SealedSlot): void;
+  /**
+   * The filling has reached the limit of the memory budget, and an earlier one is not released: whether it may use the
+   * rest of its slot. If not, the ring counts as full. Without this method, the filling ends.
+   */
+  mayOutgrow?: (() => boolean) | undefined;
 }
 
 /** A filling that takes no more blocks. */
@@ -68,6 +73,8 @@ export class RingProducer {
   /** Log position at which the current filling begins. */
   #logStart = 0;
   #slotLimit = 0;
+  /** What that would be without a memory budget. */
+  #slotEnd = 0;
   #blockSequence: number;
   #blockStart = NO_BLOCK;
   /** Next free byte, as an index into the ring. */
@@ -164,7 +171,7 @@ export class RingProducer {
     this.closeBlock();
     const needed = BLOCK_HEADER_BYTES + bytes;
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
-    if (this.#slotOpen && this.#position + needed > this.#slotLimit) this.sealSlot();
+    if (this.#slotOpen && this.#position + needed > this.#slotLimit && !this.#passLimit(needed)) return -1;
     if (!this.#slotOpen && !this.#openSlot()) return -1;
     // The first block of a filling may exceed the limit of its slot.
     this.#slotLimit = Math.max(this.#slotLimit, alignUp(this.#position + needed, PAGE_BYTES));
@@ -348,11 +355,22 @@ export class RingProducer {
     this.#released = slotSequence;
   }
 
+  /** Ends the filling or raises its limit. Returns false if it has to wait. */
+  #passLimit(needed: number): boolean {
+    const { mayOutgrow } = this.#observer;
+    if (mayOutgrow === undefined || this.slotsInUse === 1 || this.#position + needed > this.#slotEnd) this.sealSlot();
+    else if (mayOutgrow()) this.#slotLimit = this.#slotEnd;
+    else return false;
+    return true;
+  }
+
   #openSlot(): boolean {
     if (this.#slotSequence - this.geometry.slots > this.#released) return false;
     this.#base = slotBase(this.geometry, this.#slotSequence);
     const slotIndex = slotIndexOf(this.geometry, this.#slotSequence);
-    this.#slotLimit = this.#base + this.words.slotLimit(slotIndex, this.geometry.slotBytes);
+    const bytes = this.words.slotLimit(slotIndex, this.geometry.slotBytes);
+    this.#slotEnd = this.#base + bytes;
+    this.#slotLimit = this.#base + this.words.budgetLimit(bytes);
     this.#position = this.#base + FIRST_BLOCK_POSITION;
     this.#slotOpen = true;
     return true;

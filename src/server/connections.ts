@@ -115,7 +115,8 @@ export class Connections {
 
   /** As long as the ring has room, failing flushes hold up no append. */
   #isOutage(): boolean {
-    return (this.#watch.isFailing || this.#watch.isStalled) && (this.#stats()?.ring?.queuedBytes ?? 0) > 0;
+    const ring = this.#watch.isFailing || this.#watch.isStalled ? this.#stats()?.ring : undefined;
+    return ring !== undefined && ring.queuedBytes > 0 && ring.slotsInUse === ring.slots;
   }
 
   /** `undefined` once the store is closed, which ends its appends by itself. */

@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { systemClock } from '../../base/clock.ts';
+import { systemTimers } from '../../base/timers.ts';
 import { takeNoOptions, warnIgnored, warnOfSurplus } from '../../errors/ignored-options.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { type AppendOptions, checkAppendOptions } from '../../record/record-input.ts';
@@ -113,6 +114,7 @@ export class Producer {
         released,
         doorbell: new Doorbell(limits.doorbell),
         clock: systemClock,
+        timers: systemTimers,
         maxRecordBytes: limits.maxRecordBytes,
         maxQueuedBytes: limits.maxQueuedBytes,
         sealsEarly: limits.sealsEarly,
@@ -243,6 +245,7 @@ export class Producer {
       case 'closing':
         for (const stream of this.#streams.values()) stream.bar();
         this.#closing ??= Promise.resolve();
+        this.#lane.useWholeRing();
         return this.#settle();
       case 'appends': {
         const stream = this.#streams.get(request.streamId);

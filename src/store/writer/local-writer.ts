@@ -151,6 +151,7 @@ export class LocalWriter implements WalStoreWriter {
         waitDurable: this.#wal.waitDurable ?? lookBeforeWaiting(clock, () => this.#hasProcessor),
         index: options.index,
         clock,
+        timers,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
         sealsEarly: settings.wal.flushInterval === 'auto' && !settings.isSlotSizeGiven,
@@ -363,6 +364,7 @@ export class LocalWriter implements WalStoreWriter {
       return;
     }
     // What is in the ring is acknowledged first: only the way into segments is barred.
+    this.lane.useWholeRing();
     this.lane.close();
     const { slotUsedBytes, logEnd } = this.lane.producer;
     const fail = (): void => {
@@ -497,8 +499,10 @@ export class LocalWriter implements WalStoreWriter {
     this.#sealedEnd = this.lane.producer.logEnd;
     const snapshots = this.trackers.takeSnapshots();
     const waits = this.#held.add(slot, this.lane.memtable.streamsIn(slot.slotSequence));
+    // Under a memory budget, the next filling may wait for this one's flush.
+    const isShort = this.lane.producer.words.budgetLimit(this.usualSlotBytes) < this.usualSlotBytes;
     // Snapshots are as of the end of this filling: it has to be the last of its segment.
-    if (!waits || snapshots.size > 0) this.#flushHeld(snapshots);
+    if (!waits || isShort || snapshots.size > 0) this.#flushHeld(snapshots);
   }
 
   #flushHeld(snapshots?: FlushJob['snapshots']): void {

@@ -1,15 +1,19 @@
 /** Stores under a memory budget, and the rings that closed stores leave, with real threads. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Signal } from '../../../src/base/signal.ts';
 import { attachProducer, isMillraceError, type OpenOptions, type Store } from '../../../src/index.ts';
 import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { planMemory } from '../../../src/limits/memory-budget.ts';
 import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { SpareRings } from '../../../src/ring/spare-rings.ts';
+import { serve } from '../../../src/server.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
+import { behindOutages } from '../../support/outage-object-store.ts';
 import { coded, flushesSettled, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
 /** A process with that budget, and rings of its own. `taken` lists the rings that its stores got. */
@@ -104,6 +108,46 @@ describe('under a memory budget', () => {
       assert.ok(ratio >= 1 && ratio < 1.6, String(ratio));
     });
   }
+
+  describe('the WAL takes an outage in whole slots', () => {
+    async function inOutage(t: TestContext) {
+      const folder = new StoreFolder(t, withBudget(16 * MIB));
+      const outage = join(folder.parent, 'outage');
+      const objects = behindOutages({ root: join(folder.parent, 'objects'), outage });
+      await (await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } })).close();
+      const store = await folder.open({ objects, wal: {} });
+      const [stream, producer] = [await store.stream('a'), await attachProducer(await store.producer())];
+      const other = await producer.stream('b');
+      writeFileSync(outage, '');
+      // Three whole slots: a WAL without a budget has no more when an outage begins at the end of a slot.
+      const burst = (to: Pick<typeof other, 'append'>): Promise<number[]> =>
+        Promise.all(Array.from({ length: 48 }, () => to.append(Buffer.alloc(250 * KIB))));
+      const reopen = (): Promise<Store> => (rmSync(outage), folder.open({ objects, wal: {} }));
+      return { store, stream, other, burst, reopen };
+    }
+
+    test('after a wait, in each lane, and HTTP refuses nothing meanwhile', async (t) => {
+      const { store, stream, other, burst } = await inOutage(t);
+      const server = await serve(store, { port: 0 });
+      const bursts = Promise.all([burst(stream), burst(other)]);
+      await sleep(2_500);
+      const response = await fetch(new URL('/v1/streams/a/records', server.url), { method: 'POST', body: 'x' });
+      assert.ok(response.ok, await response.text());
+      assert.deepEqual(
+        (await bursts).map((offsets) => offsets.at(-1)),
+        [47, 47],
+      );
+      await server.close();
+      await store.close();
+    });
+
+    test('at once when the store closes', async (t) => {
+      const { store, stream, burst, reopen } = await inOutage(t);
+      const [offsets] = await Promise.all([burst(stream), store.close()]);
+      assert.equal(offsets.at(-1), 47);
+      assert.equal((await (await (await reopen()).stream('a')).info()).records, 48);
+    });
+  });
 
   test('caches shrink as more stores open, and grow again', async (t) => {
     const environment = withBudget(32 * MIB);
