@@ -6,6 +6,7 @@
 import { required } from '../base/assert.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
 
 /** Milliseconds that a sender has for its retry before it counts as having dropped the refused ids. */
@@ -65,6 +66,10 @@ export class RefusedIds {
    * waiting for its answer before it starts the next round.
    */
   readonly #latestRound = new Set<number>();
+  /** Covers the ids that a conflict refused before the publisher had reached them in another process. */
+  #unjudged = EMPTY;
+  /** Covers those that it had reached, and whose records could not be looked up. */
+  #unknown = EMPTY;
 
   constructor(reference: string) {
     this.#reference = reference;
@@ -73,7 +78,31 @@ export class RefusedIds {
   /** Whether it holds no id back and remembers no gap. */
   get isEmpty(): boolean {
     const { awaited, dropped, gaps } = this.state;
-    return awaited.length === 0 && gaps.length === 0 && dropped[0] > dropped[1];
+    return (
+      awaited.length === 0 &&
+      gaps.length === 0 &&
+      [dropped, this.#unjudged, this.#unknown].every(([from, to]) => from > to)
+    );
+  }
+
+  /** A conflict with another process, which had reached `mark`, has refused the ids. */
+  conflicted([from, to]: IdRange, mark: number): void {
+    const [start, end] = this.#unjudged;
+    this.#unjudged = [mark >= from ? Math.min(mark, to) + 1 : Math.min(start, from), Math.max(end, to)];
+  }
+
+  notFound([from, to]: IdRange): void {
+    this.#unknown = [Math.min(this.#unknown[0], from), Math.max(this.#unknown[1], to)];
+  }
+
+  /**
+   * The id up to which `ids` are duplicates without a look. Another process may have passed what a conflict refused, so
+   * that goes to the coordinator again. `claimed`: the last id that was appended here.
+   */
+  trusted(last: number, claimed: number, ids: readonly number[]): number {
+    const [from, to] = this.#unjudged;
+    const first = from > to ? undefined : ids.find((id) => id >= from && id <= to && id > claimed);
+    return Math.min(last, (first ?? Infinity) - 1);
   }
 
   /** Whether it may hold an id back. */
@@ -160,14 +189,24 @@ export class RefusedIds {
   checkDuplicate(publishingId: number): void {
     const { gaps } = this.state;
     const gap = gaps[partitionPoint(gaps, ([, to]) => to < publishingId)];
-    if (gap === undefined || gap[0] > publishingId) return;
+    if (gap === undefined || gap[0] > publishingId) {
+      if (publishingId >= this.#unknown[0] && publishingId <= this.#unknown[1]) this.#warnOfUnknown();
+      return;
+    }
     this.#isShedding = false;
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',
-      `id ${publishingId} of publisher ${this.#reference} is not stored: after a refusal the publisher continued ` +
-        `with id ${gap[1] + 1}. Send the record under a new id`,
+      `id ${publishingId} of publisher ${this.#reference} is not stored: it was refused, and the publisher ` +
+        'went on without its record. Send the record under a new id',
       { details: { reference: this.#reference, skippedPublishingId: publishingId } },
     );
+  }
+
+  #warnOfUnknown(): void {
+    const ids = `ids ${this.#unknown.join(' to ')} of publisher ${JSON.stringify(this.#reference)}`;
+    this.#unknown = EMPTY;
+    const problem = 'it has passed them through another process, but their records are removed or unreadable';
+    warn('MILLRACE_UNCONFIRMED_ID', `${ids} count as duplicates: ${problem}`);
   }
 
   accepted(last: number, ids: readonly number[]): void {
@@ -180,6 +219,7 @@ export class RefusedIds {
       last = id;
     }
     if (last >= to) state.dropped = EMPTY;
+    if (last >= this.#unjudged[1]) this.#unjudged = EMPTY;
     const done = countUpTo(state.awaited, last);
     if (done === state.awaited.length) this.#isRetrying = false;
     if (2 * done > state.awaited.length) state.awaited.splice(0, done);

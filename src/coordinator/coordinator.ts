@@ -89,7 +89,12 @@ export interface TrackedOffsets {
   readonly firstOffset: number;
   /** High watermark at that moment. */
   readonly nextOffset: number;
+  /** Of the `unwritten` references that were asked about, those that `storeOffsets` would leave out. */
+  readonly superseded?: readonly string[];
 }
+
+/** By reference: when the application stored the offset, by `performance.now()`, and whether it asked for `durable`. */
+export type OffsetCalls = ReadonlyMap<string, { readonly at: number; readonly isDurable: boolean }>;
 
 /** Where a committed run went. */
 export interface RunAnswer {
@@ -417,13 +422,18 @@ export interface Coordinator extends SteppedJobs {
    * Stores how far consumers have come, or forgets those with `undefined`; for stores without a WAL, whose logs carry
    * no tracking. Offsets below the log start do not count against the limit, and may be dropped.
    * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`: at or above the high watermark. `ERR_MILLRACE_TOO_MANY_REFERENCES`.
+   * With `calls`, a coordinator that processes share can leave out an offset whose call came before that of the offset
+   * which another process has stored.
    */
-  storeOffsets(streamId: number, offsets: ReadonlyMap<string, number | undefined>): Promise<void>;
+  storeOffsets(streamId: number, offsets: ReadonlyMap<string, number | undefined>, calls?: OffsetCalls): Promise<void>;
   /**
    * What `storeOffsets` has stored, from the log start on. With `belowStart`, also what is kept below it: a coordinator
    * that ignores this works, but its consumers lose their offset with its record and are not told of gaps.
    */
-  trackedOffsets(streamId: number, options?: { readonly belowStart?: boolean }): Promise<TrackedOffsets>;
+  trackedOffsets(
+    streamId: number,
+    options?: { readonly belowStart?: boolean; readonly unwritten?: OffsetCalls },
+  ): Promise<TrackedOffsets>;
   /** The latest record that was committed for a publisher; `undefined` when there is none, or it was forgotten. */
   publisherMark(streamId: number, reference: string): Promise<PublisherMark | undefined>;
 

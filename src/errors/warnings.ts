@@ -44,6 +44,8 @@ type WarningCode =
   | 'MILLRACE_NEWER_FORMAT'
   /** An append may not fit in a slot with its [feed](feeds.md) entries, so a crash may keep only a part of it. */
   | 'MILLRACE_NOT_ATOMIC'
+  /** A table of the [database](postgres.md) is missing, so a buffered offset can replace a later one. */
+  | 'MILLRACE_OFFSETS_UNORDERED'
   /** [Consumer offsets](offset-tracking.md) were not written at an exit without `close()`. */
   | 'MILLRACE_OFFSETS_UNSAVED'
   /** A [read](api.md) with a time in `from` or `to` checked only a part of a remote segment for late records. */
@@ -64,7 +66,7 @@ type WarningCode =
   | 'MILLRACE_REPLICA_WAITING'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
-  /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */
+  /** The last id of a [publisher](diskless.md#sharing-streams), or its answer "duplicate", could not be confirmed. */
   | 'MILLRACE_UNCONFIRMED_ID'
   /** A [read-only store](read-only.md) cannot read the WAL, and shows newer records only once they are flushed. */
   | 'MILLRACE_WAL_UNREADABLE';

@@ -50,7 +50,14 @@ export async function deleteConsumer(
     return true;
   };
   const position = references.position(reference);
-  if ('then' in position) await references.store(reference, undefined, durable, position.then(admit));
+  // Another process may have buffered an offset, which a durable deletion supersedes.
+  if ('then' in position)
+    await references.store(
+      reference,
+      undefined,
+      durable,
+      position.then((at) => admit(at) || durable),
+    );
   else if (admit(position)) await references.store(reference, undefined, durable);
   return visibleOffset(await position) !== undefined;
 }

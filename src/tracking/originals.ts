@@ -2,6 +2,7 @@
  * Finds out whether another process has stored the records whose ids its publisher has reached there. The last id does
  * not tell: a higher id may have overtaken them, or a second sender may use the same ids for other records.
  */
+import type { IdRange } from '../append/refused-ids.ts';
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { sideBySide } from '../base/side-by-side.ts';
 import type { Timers } from '../base/timers.ts';
@@ -36,8 +37,8 @@ export interface OriginalsSource {
 export class OriginalsSearch {
   readonly streamId: number;
   readonly reference: string;
-  /** The ids that the publisher has passed over, descending. */
-  readonly skipped: number[] = [];
+  /** The ids that the publisher has passed over or given to other records, descending. */
+  readonly #refuted: number[] = [];
   /** Those that are not accounted for yet. */
   readonly #left: Resent[];
   readonly #hasLastId: boolean;
@@ -58,7 +59,20 @@ export class OriginalsSearch {
 
   /** Where originals cannot be read, the mark vouches only for a resend that includes its id. */
   get isConfirmed(): boolean {
-    return !this.#differs && this.skipped.length === 0 && (this.#left.length === 0 || this.#hasLastId);
+    return this.#refuted.length === 0 && (this.#left.length === 0 || this.#hasLastId);
+  }
+
+  /** The ids whose records are not stored, ascending. Those behind a second sender's record are taken to be its own. */
+  get missing(): number[] {
+    return [
+      ...(this.#differs ? this.#left : []).map(({ publishingId }) => publishingId),
+      ...this.#refuted.toReversed(),
+    ];
+  }
+
+  /** Covers the ids of which nothing is known. */
+  get unknown(): IdRange {
+    return [this.#left[0]?.publishingId ?? Infinity, this.#left.at(-1)?.publishingId ?? -Infinity];
   }
 
   /** Never rejects: what cannot be read stays unconfirmed, which is reported to its sender and stops nobody else. */
@@ -108,11 +122,12 @@ export class OriginalsSearch {
     const isSame = isEqual(record.key, stored.key) && isEqual(record.value, stored.value);
     if (record.publishingId < atMost && (isExact || !isSame)) return;
     this.#differs ||= !isSame;
+    if (!isSame) this.#refuted.push(record.publishingId);
     this.#left.pop();
   }
 
   #skipAbove(id: number): void {
-    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.skipped.push((this.#left.pop() as Resent).publishingId);
+    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.#refuted.push((this.#left.pop() as Resent).publishingId);
   }
 }
 

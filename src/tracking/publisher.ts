@@ -376,12 +376,13 @@ export class Publisher {
     const { ids } = call;
     const lane = this.#host.lane();
     if (lane.failure !== undefined) throw lane.failure;
-    const last = this.#lastId() ?? -1;
+    const refusals = this.#refusals;
+    const known = this.#lastId() ?? -1;
+    const last = refusals?.trusted(known, this.#claims.lastId ?? -1, ids) ?? known;
     const isAllFresh = call.records instanceof PackedRecords && (ids[0] ?? -1) > last;
     const isFresh = isAllFresh ? [] : ids.map(risingAbove(last));
     const fresh = freshOf(call, isFresh);
     const freshIds = fresh.ids;
-    const refusals = this.#refusals;
     if (refusals !== undefined) {
       for (const id of ids) if (id <= last) refusals.checkDuplicate(id);
       const missing = this.#missing(freshIds);
@@ -396,14 +397,18 @@ export class Publisher {
     // A duplicate is answered by its original.
     if (freshIds.length < ids.length && this.#claim !== undefined) this.#claim.withdraw = undefined;
     const splits: GroupSplit[] = [];
-    // An original that is still in flight may yet be refused, and its duplicate with it.
-    const durable =
-      freshIds.length > 0
-        ? this.#claims.appendCall(lane, this.#host.references(), last, fresh, splits)
-        : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
-    const claim = this.#claim;
     // Kept, because a store that is closing no longer hands them out.
     const references = this.#host.references();
+    // An original that is still in flight may yet be refused, and its duplicate with it. So may the stream be gone.
+    const durable =
+      freshIds.length > 0
+        ? this.#claims.appendCall(lane, references, last, fresh, splits)
+        : Promise.all([
+            lane.barrier(),
+            this.#claim?.offset,
+            ids.length > 0 && references.committed?.(this.reference),
+          ]).then(() => 0);
+    const claim = this.#claim;
     const answers = call.answer({
       ids,
       isFresh,

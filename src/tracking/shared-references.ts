@@ -4,8 +4,10 @@
  * it sets.
  */
 import type { IdRange } from '../append/refused-ids.ts';
-import type { Clock } from '../base/clock.ts';
-import type { Coordinator, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
+import { required } from '../base/assert.ts';
+import { type Clock, systemClock } from '../base/clock.ts';
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isOvertaken } from '../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
@@ -18,8 +20,11 @@ import { warn } from '../errors/warnings.ts';
 /** Refusals that nobody has asked for; the oldest is forgotten first. */
 const REFUSALS_REMEMBERED = 1_000;
 
+type Call = NonNullable<ReturnType<OffsetCalls['get']>>;
+
 export interface SharedReferencesHost {
   readonly coordinator: Coordinator;
+  readonly lookups?: SharedLookups;
   readonly clock: Clock;
   /** Offsets are written this often at most; after a rest of that length, sooner. Milliseconds. */
   readonly maxInterval: number;
@@ -55,6 +60,8 @@ export class SharedReferences implements StreamReferences {
   #pending = new Map<string, number | undefined>();
   /** On their way to the coordinator, which may have them or not. */
   #underWay: ReadonlyMap<string, number | undefined> = new Map();
+  /** The last call for each reference that is not written. */
+  readonly #calls = new Map<string, Call>();
   /** The coordinator's offsets as last listed, with this process's writes since. For statistics only. */
   #known = new Map<string, number>();
   readonly #held = new HeldOffsets();
@@ -97,11 +104,14 @@ export class SharedReferences implements StreamReferences {
     // As it is now: what is stored while the coordinator answers may lie beyond the end that it tells.
     const unwritten = this.#unwritten();
     const deltas = this.#deltas;
-    const stored = await this.#host.coordinator.trackedOffsets(this.#streamId, { belowStart: true });
+    const options = { belowStart: true, unwritten: this.#callsOf(unwritten) };
+    const { superseded, ...stored } = await this.#host.coordinator.trackedOffsets(this.#streamId, options);
     // The listing may be older than a write that finished meanwhile.
     if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
     this.trimmed(stored.firstOffset);
-    return { ...stored, offsets: applyOffsets(new Map(stored.offsets), unwritten) };
+    const current = new Map(unwritten);
+    for (const reference of superseded ?? []) current.delete(reference);
+    return { ...stored, offsets: applyOffsets(new Map(stored.offsets), current) };
   }
 
   async store(
@@ -111,10 +121,12 @@ export class SharedReferences implements StreamReferences {
     check?: Promise<unknown>,
   ): Promise<void> {
     const { turn } = this.#held;
+    const call = { at: systemClock.monotonic(), isDurable: durable };
     // Watched in the step that takes it: `discard` tells only those who watch.
     const take = (verdict?: unknown): (() => void) | undefined => {
       if (verdict === false) return undefined;
       this.#tell(reference);
+      this.#calls.set(reference, call);
       if (!this.#held.keep(reference, offset, turn)) this.#gather(reference, offset);
       if (!durable) this.#arm();
       this.#host.changed?.();
@@ -187,6 +199,12 @@ export class SharedReferences implements StreamReferences {
   /** Oldest first. */
   #unwritten(): [string, number | undefined][] {
     return [...this.#underWay, ...this.#pending, ...this.#held.waiting()];
+  }
+
+  #callsOf(changes: Iterable<readonly [string, unknown]>): OffsetCalls {
+    const callOf = (reference: string): Call =>
+      required(this.#calls.get(reference), 'an unwritten offset has its call');
+    return new Map(Array.from(changes, ([reference]) => [reference, callOf(reference)]));
   }
 
   /** Writes what has gathered; resolves when it is durable. A stream that was deleted meanwhile has nothing to keep. */
@@ -262,11 +280,15 @@ export class SharedReferences implements StreamReferences {
   }
 
   async committed(reference: string): Promise<PublisherMark | undefined> {
+    const { coordinator, lookups } = this.#host;
+    const look = (): Promise<PublisherMark | undefined> => coordinator.publisherMark(this.#streamId, reference);
     try {
-      const mark = await this.#host.coordinator.publisherMark(this.#streamId, reference);
+      const mark = await (lookups?.share(`${this.#streamId} ${reference}`, look) ?? look());
       this.#hasWarned = false;
       return mark;
     } catch (error) {
+      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
+      if (isMillraceError(error, 'ERR_MILLRACE_CLOSED')) return undefined;
       const message = `the last id of publisher ${JSON.stringify(reference)} may be out of date`;
       if (!this.#hasWarned) warn('MILLRACE_UNCONFIRMED_ID', `${message}: ${String(error)}`);
       this.#hasWarned = true;
@@ -351,6 +373,9 @@ export class SharedReferences implements StreamReferences {
       this.#deltas += 1;
     } finally {
       this.#underWay = new Map();
+      for (const reference of this.#calls.keys()) {
+        if (!this.#pending.has(reference) && !this.#held.has(reference)) this.#calls.delete(reference);
+      }
       this.#writtenAt = clock.monotonic();
     }
   }
@@ -358,7 +383,7 @@ export class SharedReferences implements StreamReferences {
   /** One consumer too many: the others are stored all the same, one by one. */
   async #store(taken: ReadonlyMap<string, number | undefined>): Promise<void> {
     try {
-      await this.#host.coordinator.storeOffsets(this.#streamId, taken);
+      await this.#host.coordinator.storeOffsets(this.#streamId, taken, this.#callsOf(taken));
       applyOffsets(this.#known, taken);
     } catch (error) {
       if (!isMillraceError(error)) throw error;

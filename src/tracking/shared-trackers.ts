@@ -1,7 +1,9 @@
 /** Consumers and publishers of the open streams of a store without a WAL. */
 import type { Background } from '../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
+import { type RefusedIds, refusalsOf } from '../append/refused-ids.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import type { PublisherMark } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -17,6 +19,7 @@ const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: CompleteCoordinator;
+  readonly #lookups: SharedLookups;
   readonly #background: Background;
   readonly #failed: (error: unknown) => void;
   readonly #maxInterval: number;
@@ -26,6 +29,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     super();
     this.#filling = filling;
     this.#coordinator = coordinator;
+    this.#lookups = coordinator.shareLookups();
     this.#background = background;
     this.#failed = background.task('offsets').failed;
     this.#maxInterval = maxInterval;
@@ -54,6 +58,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { streamId } = stream;
     return new SharedReferences(streamId, {
       coordinator: this.#coordinator,
+      lookups: this.#lookups,
       clock: this.#background.clock,
       failed: this.#failed,
       maxInterval: this.#maxInterval,
@@ -74,6 +79,11 @@ export class SharedTrackers extends Trackers<SharedReferences> {
 
   noteConflict(streamId: number, reference: string, skipped: readonly number[]): void {
     this.find(streamId)?.noteConflict(reference, skipped);
+  }
+
+  refusalsOf(streamId: number, reference: string): RefusedIds | undefined {
+    const stream = this.streams.find(streamId);
+    return stream && refusalsOf(stream, reference);
   }
 
   hasConflict(streamId: number, reference: string): boolean {

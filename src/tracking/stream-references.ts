@@ -38,11 +38,14 @@ export interface PublisherReferences {
   ready(reference: string): Promise<void> | undefined;
   /** The publisher's latest record as far as it is known here. */
   publisher(reference: string): PublisherMark | undefined;
-  /** Where other processes may publish: the latest record that is committed now, if that can be found out. */
+  /**
+   * Where other processes may publish: the latest record that is committed now, if that can be found out. Rejects if
+   * the stream was deleted.
+   */
   committed?(reference: string): Promise<PublisherMark | undefined>;
   /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
   published(reference: string, publishingId: number, offset: number, records?: number): void;
-  /** Present from a conflict with another process until `forget`: the ids that it is known to have passed over. */
+  /** Present from a conflict with another process until `forget`: the ids that it passed over or gave to other records. */
   conflict?(reference: string): readonly IdRange[] | undefined;
   /** What is known of a publisher may be wrong: `ready` is to look again. */
   forget(reference: string): void;

@@ -8,8 +8,9 @@ import { type Clock, SteadyTime } from '../base/clock.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../limits/limits.ts';
-import { ageOvertaken, crowdedOut, dayOf, isOvertaken } from '../record/tracking-eviction.ts';
-import { encodeTracking, trackingBytes, type TrackingEntry } from '../record/tracking-format.ts';
+import { expiredProducers, EXPIRY_MARKER } from '../record/producer-expiry.ts';
+import { ageOvertaken, crowdedOut, dayOf, isOvertaken, isTransientPublisher } from '../record/tracking-eviction.ts';
+import { encodeTracking, TRACKING_ENTRY, trackingBytes, type TrackingEntry } from '../record/tracking-format.ts';
 import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
 import type { TrackingState } from '../record/tracking-state.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
@@ -59,6 +60,8 @@ export class StreamTracker implements StreamReferences {
   readonly state: TrackingState;
   /** The last publisher, if the open filling is known to name it and the host has been told of that filling. */
   #notedPublisher: string | undefined;
+  /** Whether a Kafka producer has written to the open filling. */
+  #hasProducer = false;
   /** Whether the host has been told of a publisher's record since it last asked for `stats`. */
   #isChangeTold = false;
   readonly #stream: WritableStreamState;
@@ -250,6 +253,7 @@ export class StreamTracker implements StreamReferences {
     this.state.published(reference, publishingId, offset);
     if (reference !== this.#notedPublisher) {
       this.#unsnapshotted.published(reference);
+      this.#hasProducer ||= isTransientPublisher(reference);
       if (this.#notedPublisher !== undefined || this.#host.logged?.() === true) this.#notedPublisher = reference;
     }
     if (this.#isChangeTold) return;
@@ -263,6 +267,7 @@ export class StreamTracker implements StreamReferences {
    */
   takeSnapshot(): Uint8Array | undefined {
     this.#notedPublisher = undefined;
+    if (this.#hasProducer) this.#expireProducers();
     if (!this.#unsnapshotted.endFilling()) return undefined;
     const entries = this.state.snapshot();
     const bytes = trackingBytes(entries);
@@ -275,6 +280,18 @@ export class StreamTracker implements StreamReferences {
     return encodeTracking(entries);
   }
 
+  /** Only the snapshot says so. If a crash loses that, the producers expire later. */
+  #expireProducers(): void {
+    this.#hasProducer = false;
+    const { publishers } = this.state;
+    const now = Math.floor(this.#time.now());
+    const expired = expiredProducers(publishers, publishers.size, now);
+    if (expired === undefined) return;
+    this.state.apply(expired.map((reference) => ({ type: TRACKING_ENTRY.publisherRemoved, reference })));
+    this.state.published(EXPIRY_MARKER, now, this.#stream.nextOffset - 1);
+    this.#unsnapshotted.wantSnapshot();
+  }
+
   stats(): TrackerStats {
     this.#isChangeTold = false;
     const now = this.#host.clock.monotonic();
@@ -283,7 +300,7 @@ export class StreamTracker implements StreamReferences {
       interval: this.#interval,
       share: this.#recent.share(now),
       references: this.#references.atLogStart + this.#references.inLog,
-      publishers: this.state.publishers.size,
+      publishers: this.state.publishers.size - Number(this.state.publishers.has(EXPIRY_MARKER)),
       deltas: this.#deltas,
       snapshots: this.#snapshots,
       bytes: this.#stream.trackingBytes + this.#snapshotBytes,

@@ -1,5 +1,6 @@
 /** Ids that a publisher has reached through another process are duplicates only if their records are stored. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -8,6 +9,7 @@ import { withRival } from '../support/rival-writers.ts';
 import { coded, openStore, texts } from '../support/test-store.ts';
 
 const CONFLICT = coded('ERR_MILLRACE_CONFLICT');
+const NOT_STORED = coded('ERR_MILLRACE_INVALID_ARGUMENT', 'not stored');
 
 function send(stream: Stream, ids: readonly number[], name = 'p') {
   return stream.publisher(name).appendMany(ids.map((id) => ({ publishingId: id, value: `${name}${id}` })));
@@ -19,7 +21,8 @@ async function behind(t: TestContext, steps: ((rival: Stream) => Promise<unknown
   const store = await openStore(t, { ...options, diskless: { ...options.diskless, maxQueuedBytes: 2 ** 24 } });
   const stream = await store.stream('s');
   for (const name of ['p', 'q']) await stream.publisher(name).lastPublishingId();
-  return { stream, objects: options.objects as string };
+  const plain = await openStore(t, options);
+  return { stream, objects: options.objects as string, own: store, store: plain, other: await plain.stream('s') };
 }
 
 for (const isCustom of [false, true]) {
@@ -37,8 +40,7 @@ for (const isCustom of [false, true]) {
       assert.rejects(stream.publisher('p').append(4, 'p4'), CONFLICT),
     ]);
     assert.deepEqual(answers, [[{ offset: 1, duplicate: true }], undefined, 3, 4, undefined]);
-    for (const id of [1, 2])
-      await assert.rejects(send(stream, [id]), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'not stored'));
+    for (const id of [1, 2]) await assert.rejects(send(stream, [id]), NOT_STORED);
     await send(stream, [0, 3, 4]);
     assert.deepEqual(await texts(stream.read()), ['p0', 'q0', 'p3', 'plain', 'conditional', 'p4']);
   });
@@ -48,10 +50,48 @@ for (const isCustom of [false, true]) {
     const values = Array.from({ length: 40 }, (_, id) => String(id).padEnd(9_000));
     const sendAll = () => values.map((value, id) => stream.publisher('p').append(id, value));
     await Promise.all(sendAll().map((call) => assert.rejects(call, CONFLICT)));
-    await Promise.all(sendAll());
+    const [first, ...rest] = sendAll();
+    await Promise.all([assert.rejects(first!, NOT_STORED), ...rest]);
     assert.deepEqual(await texts(stream.read()), ['p0', ...values.slice(1)]);
   });
+
+  test(`what is passed after its conflict is looked up (custom coordinator: ${isCustom})`, async (t) => {
+    const { stream, other } = await behind(t, [(rival) => rival.publisher('p').append(0, 'theirs')], isCustom);
+    await assert.rejects(send(stream, [0, 1, 2, 3]), CONFLICT);
+    await send(other, [1]);
+    await other.publisher('p').append(2, 'theirs');
+    await send(other, [4]);
+    assert.equal((await send(stream, [1]))[0]?.duplicate, true);
+    for (const id of [2, 3]) {
+      await assert.rejects(send(stream, [id]), CONFLICT);
+      await assert.rejects(send(stream, [id]), NOT_STORED);
+    }
+    await assert.rejects(send(stream, [0]), NOT_STORED);
+    assert.deepEqual(
+      (await send(stream, [4, 5])).map(({ duplicate }) => duplicate),
+      [true, false],
+    );
+  });
 }
+
+test('no record is a duplicate in a stream that another process has deleted', async (t) => {
+  const { stream, store } = await behind(t, []);
+  await send(stream, [0, 1, 2]);
+  await store.deleteStream('s');
+  await store.stream('s');
+  const publisher = stream.publisher('p');
+  const calls = [publisher.append(1, 'new'), send(stream, [0, 2]), publisher.lastPublishingId({ durable: true })];
+  await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_STREAM_NOT_FOUND'))));
+});
+
+test('duplicates that arrive together share their question to the coordinator', async (t) => {
+  const { stream, own } = await behind(t, []);
+  await send(stream, [1_000]);
+  const asked = () => Number(/_count\{[^}]*"publisherMark"[^}]*\} (\d+)/.exec(own.metrics())?.[1]);
+  const before = asked();
+  await Promise.all(Array.from({ length: 1_000 }, (_, id) => send(stream, [id])));
+  assert.equal(asked() - before, 1);
+});
 
 test('an equal record under another id is no original', async (t) => {
   const { stream } = await behind(t, [(rival) => rival.publisher('p').append(1, 'p0')]);
@@ -85,6 +125,8 @@ for (const fate of ['trimmed', 'unreadable']) {
     };
     const { stream, objects } = await behind(t, [publish]);
     const [latest] = await Promise.all([send(stream, [0, 1]), assert.rejects(send(stream, [0], 'q'), CONFLICT)]);
+    const warned = once(process, 'warning');
     assert.ok([...latest, ...(await send(stream, [0], 'q'))].every(({ duplicate }) => duplicate));
+    assert.match(String((await warned)[0]), /ids 0 to 0 of publisher "q" count as duplicates/);
   });
 }

@@ -195,7 +195,9 @@ export class Watermarks {
   /** What the runs placed so far change about feeds and publishers. */
   *events(): Sliced<StateEvent[]> {
     const events: StateEvent[] = this.#journals.events();
-    yield* visit(this.#streams.values(), 3, ({ publishers }) => events.push(...(publishers?.events() ?? [])));
+    yield* visit(this.#streams.values(), 3, ({ publishers }) =>
+      events.push(...(publishers?.events(this.#state.now) ?? [])),
+    );
     return events;
   }
 

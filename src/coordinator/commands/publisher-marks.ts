@@ -1,11 +1,15 @@
 /** The publishers of one stream while the runs of a commit are placed: each claim is compared, and set with its run. */
 import { invalid } from '../../errors/argument-checks.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
+import { expiredProducers, EXPIRY_MARKER } from '../../record/producer-expiry.ts';
 import { isTransientPublisher } from '../../record/tracking-eviction.ts';
 import type { PublisherClaim, PublisherMark } from '../runs.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
+
+/** Of one stream in one commit. The next commits forget the rest. */
+export const EXPIRED_AT_ONCE = 1_024;
 
 export class PublisherMarks {
   readonly #stream: StreamRow;
@@ -43,21 +47,38 @@ export class PublisherMarks {
     }
   }
 
-  events(): StateEvent[] {
+  events(now: number): StateEvent[] {
     if (this.#moved.size === 0) return [];
+    const expired = this.#expire(now);
     const marks = [...this.#moved].map(([reference, mark]) => ({ reference, ...mark }));
     const { streamId } = this.#stream;
-    return [{ type: 'publishersMarked', streamId, marks, forgotten: this.#leastRecent() }];
+    return [{ type: 'publishersMarked', streamId, marks, forgotten: [...expired, ...this.#leastRecent(expired)] }];
+  }
+
+  /** Returns the producers that go. It moves the marker once none is left. */
+  #expire(now: number): Set<string> {
+    const { publishers, publisherCount } = this.#stream;
+    const offset = [...this.#moved].findLast(([reference]) => isTransientPublisher(reference))?.[1].offset;
+    if (offset === undefined || this.#moved.size >= PUBLISHERS_MAX) return new Set();
+    const due = expiredProducers(publishers, publisherCount + this.#fresh, now);
+    const expired = due?.filter((reference) => !this.#moved.has(reference));
+    if (expired !== undefined && expired.length < EXPIRED_AT_ONCE) {
+      this.#moved.set(EXPIRY_MARKER, { publishingId: Math.floor(now), offset });
+    }
+    return new Set(expired?.slice(0, EXPIRED_AT_ONCE));
+  }
+
+  get #fresh(): number {
+    return [...this.#moved.keys()].filter((reference) => !this.#stream.publishers.has(reference)).length;
   }
 
   /** Those that make room: the ones whose latest records lie lowest, transient ones first. */
-  #leastRecent(): string[] {
+  #leastRecent(expired: ReadonlySet<string>): string[] {
     const { publishers, publisherCount } = this.#stream;
-    const fresh = [...this.#moved.keys()].filter((reference) => !publishers.has(reference)).length;
-    const excess = publisherCount + fresh - PUBLISHERS_MAX;
+    const excess = publisherCount + this.#fresh - expired.size - PUBLISHERS_MAX;
     if (excess <= 0) return [];
     const oldest = [...publishers]
-      .filter(([reference]) => !this.#moved.has(reference))
+      .filter(([reference]) => !this.#moved.has(reference) && !expired.has(reference))
       .sort(([, left], [, right]) => left.offset - right.offset)
       .map(([reference]) => reference);
     const lasting = oldest.filter((reference) => !isTransientPublisher(reference));

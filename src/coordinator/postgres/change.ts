@@ -59,7 +59,7 @@ async function carryOut<Answer>(
   const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
   if (events.length === 0) {
     if (loader.wrote) await keepTime(session, tables, 0);
-    return { answer, wrote: loader.wrote };
+    return { answer, wrote: loader.wrote || loader.wroteAside };
   }
   for (const event of events) await session.inSlices(applySliced(excerpt.state, event));
   // Inline objects need neither a grace nor a collector: readers look again, and their bytes go in this transaction.

@@ -14,6 +14,7 @@ import { mayUseNotes, NOTHING } from './change-notes.ts';
 import type { ConnectionQueue, Priority } from './connection-queue.ts';
 import { History } from './history.ts';
 import { keepTime } from './keep-time.ts';
+import { mayUseStamps, OffsetStamps } from './offset-stamps.ts';
 import { type Answers, Poll } from './polls.ts';
 import { failureKind, standbyError } from './postgres-errors.ts';
 import { Retries, type Failure, type RetryParts } from './retries.ts';
@@ -46,6 +47,7 @@ const FACTS_REMEMBERED = 10_000;
 
 export class Database {
   readonly history: History;
+  readonly stamps: OffsetStamps;
   readonly answers: Answers = new Map();
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
@@ -65,9 +67,10 @@ export class Database {
 
   constructor(parts: DatabaseParts) {
     this.history = new History(parts.tables, parts.place, parts.clock);
+    this.stamps = new OffsetStamps(parts.tables);
     this.#parts = parts;
-    this.#opening = `SELECT version, ${mayUseNotes(parts.tables, 'SELECT', 'INSERT', 'UPDATE')} AS notes
-      FROM (${versionQuery(parts.tables)}) AS latest`;
+    this.#opening = `SELECT version, ${mayUseNotes(parts.tables, 'SELECT', 'INSERT', 'UPDATE')} AS notes,
+      ${mayUseStamps(parts.tables)} AS stamps FROM (${versionQuery(parts.tables)}) AS latest`;
     this.#isWriter = parts.isWriter === true;
   }
 
@@ -142,10 +145,11 @@ export class Database {
       await session.beginWrite();
       session.share(tables.schema_versions);
       session.schemaVersion = this.schemaVersion;
-      await session.queue<VersionRow & { readonly notes: boolean | null }>(this.#opening, [], ([row]) => {
+      await session.queue<VersionRow & Record<'notes' | 'stamps', boolean | null>>(this.#opening, [], ([row]) => {
         checkVersion(row, schema);
         this.schemaVersion = session.schemaVersion = row?.version ?? 0;
         session.writesNotes = row?.notes === true;
+        this.stamps.isUsable = session.writesStamps = row?.stamps === true;
       });
       const {
         answer,

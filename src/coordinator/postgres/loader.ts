@@ -1,7 +1,9 @@
 /** Fills an excerpt from the tables, taking the locks on the way. */
 import { assert } from '../../base/assert.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
+import { EXPIRY_MARKER, PRODUCER_AGE } from '../../record/producer-expiry.ts';
 import { TRANSIENT_PUBLISHER_PREFIX } from '../../record/tracking-eviction.ts';
+import { EXPIRED_AT_ONCE } from '../commands/publisher-marks.ts';
 import type { StreamRange } from '../job.ts';
 import type { JobRow } from '../state/rows.ts';
 import { Excerpt } from './excerpt.ts';
@@ -32,6 +34,8 @@ export class Loader {
   readonly excerpt: Excerpt = new Excerpt();
   /** Something was written while loading. */
   wrote = false;
+  /** The same, of something that no poll reads. */
+  wroteAside = false;
   /**
    * Set where nothing is chosen by what was loaded. Rows then arrive with the reading of the time, and the writes
    * travel with the COMMIT.
@@ -166,7 +170,7 @@ export class Loader {
     }
   }
 
-  /** Loads publishers of locked streams, by stream id: those named, and as many that would have to make room. */
+  /** Loads publishers of locked streams, by stream id: those named, and those that would expire or make room. */
   async loadPublishers(named: ReadonlyMap<number, ReadonlySet<string>>): Promise<void> {
     for (const part of partsOf([...named])) await this.#loadPublishers(part);
   }
@@ -180,8 +184,12 @@ export class Loader {
       SELECT publishers + cardinality(names) - ${PUBLISHERS_MAX} FROM ${this.tables.streams} WHERE stream_id = id
     ) AS stream (excess)`;
     const isLasting = `reference NOT LIKE '${TRANSIENT_PUBLISHER_PREFIX}%'`;
+    const expired = `SELECT old.* FROM (${marks} AND '${EXPIRY_MARKER}' = ANY (names) AND reference = '${EXPIRY_MARKER}'
+        AND publishing_id + ${PRODUCER_AGE} <= ${this.tables.wall_clock}()) AS marker,
+      LATERAL (${marks} AND marked_offset <= marker.marked_offset AND NOT (${isLasting})
+        AND reference <> ALL (names) LIMIT ${EXPIRED_AT_ONCE}) AS old`;
     const text = `SELECT mark.* FROM json_to_recordset($1::json) AS wanted (id bigint, names text[]),
-      LATERAL ((${marks} AND reference = ANY (names))
+      LATERAL ((${marks} AND reference = ANY (names)) UNION ALL (${expired})
         UNION ALL (${marks} ORDER BY ${isLasting}, marked_offset LIMIT (${oldest}))) AS mark`;
     await this.#load<PublisherRecord>(text, [JSON.stringify(wanted)], (mark) => {
       if (!lockedStreams.has(mark.stream_id)) return;

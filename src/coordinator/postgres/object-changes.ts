@@ -1,9 +1,13 @@
 /** Changes of objects: reserved, committed, given up, deleted. */
-import { visit } from '../../base/slices.ts';
+import { type Sliced, visit } from '../../base/slices.ts';
+import { EXPIRY_MARKER } from '../../record/producer-expiry.ts';
+import { isTransientPublisher } from '../../record/tracking-eviction.ts';
+import type { BatchPart } from '../batches.ts';
 import { NONCE_BYTES, parseObjectKey } from '../object-key.ts';
 import { checkTrackingReference } from '../commands/checks.ts';
 import { commitBatchesSliced } from '../commands/commit-batches.ts';
 import { commitObjectSliced } from '../commands/commit-object.ts';
+import type { Decision } from '../commands/decision.ts';
 import { abortObject, advanceFlushed, confirmDeleted, expire, reserveObjects } from '../commands/object-commands.ts';
 import type {
   BatchCommit,
@@ -15,6 +19,7 @@ import type {
   ObjectCommit,
   Reservation,
 } from '../coordinator.ts';
+import type { State } from '../state/state.ts';
 import type { Random } from '../../base/random.ts';
 import { change, maintain, readTime } from './change.ts';
 import type { Database } from './database.ts';
@@ -54,14 +59,34 @@ export function commit(database: Database, object: ObjectCommit): Promise<Commit
 }
 
 export function commitWithBatches(database: Database, object: BatchCommit): Promise<BatchCommitAnswer> {
+  let judged: BatchCommitAnswer | undefined;
   const load = async (loader: Loader): Promise<void> => {
     const parts = object.batches.flat();
     const streamIds = parts.map(({ streamId }) => streamId);
     await loadForCommit(loader, object, streamIds);
     const tracked = parts.filter(({ offsets }) => offsets !== undefined && offsets.size > 0);
     await loader.loadConsumers(tracked.map(({ streamId }) => streamId));
+    const { session, alsoWrite } = loader;
+    loader.alsoWrite = async (): Promise<void> => {
+      await alsoWrite?.();
+      const applied = object.batches.filter((_, index) => judged?.batches[index]?.refusal === undefined);
+      if (session.writesStamps) await database.stamps.write(session, consumersIn(applied.flat()));
+    };
   };
-  return change(database, load, (state) => commitBatchesSliced(state, object), 'urgent');
+  function* judge(state: State): Sliced<Decision<BatchCommitAnswer>> {
+    const decision = yield* commitBatchesSliced(state, object);
+    judged = decision.answer;
+    return decision;
+  }
+  return change(database, load, judge, 'urgent');
+}
+
+/** Each once. */
+function consumersIn(parts: readonly BatchPart[]): { id: number; name: string }[] {
+  const named = parts.flatMap(({ streamId: id, offsets }) =>
+    [...(offsets?.keys() ?? [])].map((name) => ({ id, name })),
+  );
+  return [...new Map(named.map((each) => [`${each.id} ${each.name}`, each])).values()];
 }
 
 /**
@@ -104,6 +129,7 @@ async function loadPublishers(loader: Loader, runs: ObjectCommit['runs']): Promi
     for (const reference of references) checkTrackingReference(reference);
     const known = named.get(streamId) ?? new Set<string>();
     for (const reference of references) known.add(reference);
+    if (references.some(isTransientPublisher)) known.add(EXPIRY_MARKER);
     named.set(streamId, known);
   });
   await loader.session.inSlices(naming);

@@ -31,6 +31,7 @@ import {
   type RunsQuestion,
   type StreamFilter,
   type StreamTotals,
+  type OffsetCalls,
   type TrackedOffsets,
   type Trimmed,
   type Truncation,
@@ -72,6 +73,7 @@ import {
   objectsToDelete,
   runsOfObject,
 } from './object-queries.ts';
+import { ensureStampsTable } from './offset-stamps.ts';
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
 import { PostgresImport } from './postgres-import.ts';
 import { readConfigs } from './read-configs.ts';
@@ -133,6 +135,7 @@ export async function openPostgresCoordinator(
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
     if (migrate) await ensureReplicaIdentity(database);
     if (migrate) await ensureNotesTable(database);
+    await ensureStampsTable(database, migrate);
     if (isWriter) await markUsed(database, schema);
     const storeId = await readStoreId(database);
     const encoding = await limitedEncoding(database);
@@ -298,12 +301,15 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     return streamTotals(this.#database, streamId);
   }
 
-  storeOffsets(streamId: number, offsets: ReadonlyMap<string, number | undefined>): Promise<void> {
-    return keepOffsets(this.#database, streamId, offsets);
+  storeOffsets(streamId: number, offsets: ReadonlyMap<string, number | undefined>, calls?: OffsetCalls): Promise<void> {
+    return keepOffsets(this.#database, streamId, offsets, calls);
   }
 
-  trackedOffsets(streamId: number, options?: { readonly belowStart?: boolean }): Promise<TrackedOffsets> {
-    return trackedOffsets(this.#database, streamId, options?.belowStart === true);
+  trackedOffsets(
+    streamId: number,
+    options?: { readonly belowStart?: boolean; readonly unwritten?: OffsetCalls },
+  ): Promise<TrackedOffsets> {
+    return trackedOffsets(this.#database, streamId, options?.belowStart === true, options?.unwritten);
   }
 
   publisherMark(streamId: number, reference: string): Promise<PublisherMark | undefined> {

@@ -1,10 +1,12 @@
 /** Consumers and publishers of stores without a WAL. */
+import { warn } from '../../errors/warnings.ts';
 import { isEvictionMarker } from '../../record/tracking-eviction.ts';
 import { decide } from '../commands/decision.ts';
 import { storeOffsets } from '../commands/offset-commands.ts';
-import type { PublisherMark, TrackedOffsets } from '../coordinator.ts';
+import type { OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
+import type { Loader } from './loader.ts';
 import type { ConsumerRecord, PublisherRecord, StreamRecord } from './records.ts';
 import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { notFound, storableId } from './stream-queries.ts';
@@ -18,17 +20,24 @@ type ConsumerOfStream = StreamEnd &
   Pick<StreamRecord, 'first_offset'> &
   OrNulls<Pick<ConsumerRecord, 'reference' | 'stored_offset'>>;
 
+const warned = new WeakSet<Database>();
+
+type Offsets = ReadonlyMap<string, number | undefined>;
+
 /** A stream that is gone has nothing to keep, so that its deletion must be as durable as the offsets would be. */
 export async function keepOffsets(
   database: Database,
   streamId: number,
-  offsets: ReadonlyMap<string, number | undefined>,
+  given: Offsets,
+  calls: OffsetCalls = new Map(),
 ): Promise<void> {
+  let offsets = given;
   const exists = await change(
     database,
     async (loader) => {
       await loader.lockStreamEnds([streamId]);
       await loader.loadConsumers([streamId]);
+      offsets = await stampCurrent(database, loader, streamId, given, calls);
       loader.feedStreams = [...loader.excerpt.state.feeds.keys()];
     },
     (state) =>
@@ -37,10 +46,48 @@ export async function keepOffsets(
   if (!exists) throw notFound(database, streamId);
 }
 
+/** Returns the offsets that are not superseded. A buffered one that changes nothing writes nothing. */
+async function stampCurrent(
+  database: Database,
+  loader: Loader,
+  id: number,
+  offsets: Offsets,
+  calls: OffsetCalls,
+): Promise<Offsets> {
+  const { session, excerpt } = loader;
+  const consumers = excerpt.state.streams.get(id)?.consumers;
+  if (consumers === undefined || calls.size === 0) return offsets;
+  if (!session.writesStamps) {
+    if ([...calls.values()].some(({ isDurable }) => !isDurable)) warnOfMissingStamps(database);
+    return offsets;
+  }
+  const current = await database.stamps.current(session, id, calls);
+  const stamps = [...current]
+    .filter(([name]) => calls.get(name)?.isDurable === true || offsets.get(name) !== consumers.get(name))
+    .map(([name, time]) => ({ id, name, time }));
+  await database.stamps.write(session, stamps);
+  loader.wroteAside = stamps.length > 0;
+  // Only a new consumer adds a stamp that outlasts it.
+  if (stamps.some(({ name }) => !consumers.has(name))) await database.stamps.forgetOld(session, id);
+  return new Map([...offsets].filter(([name]) => current.has(name) || !calls.has(name)));
+}
+
+function warnOfMissingStamps(database: Database): void {
+  if (warned.has(database)) return;
+  warned.add(database);
+  const problem = `the table ${database.tables.consumer_stamps} is missing or not writable`;
+  const remedy = "open the store once with migrate, as the tables' owner";
+  warn(
+    'MILLRACE_OFFSETS_UNORDERED',
+    `${problem}, so a buffered offset can replace a later one of another process: ${remedy}`,
+  );
+}
+
 export async function trackedOffsets(
   database: Database,
   streamId: number,
   belowStart: boolean,
+  unwritten: OffsetCalls = new Map(),
 ): Promise<TrackedOffsets> {
   const { streams, consumer_offsets } = database.tables;
   const text = `SELECT first_offset, next_offset, epoch, reference, stored_offset, ${lastCommit(database.tables, '$1')}
@@ -48,9 +95,15 @@ export async function trackedOffsets(
     LEFT JOIN ${consumer_offsets} AS consumer ON consumer.stream_id = stream.stream_id
       AND ($2 OR stored_offset >= first_offset)
     WHERE stream.stream_id = $1`;
-  const rows = await database.read((session) => {
-    return session.rows<ConsumerOfStream>(text, [storableId(streamId), belowStart]);
-  });
+  const asks = unwritten.size > 0 && database.stamps.isUsable;
+  // The stamps come first, so that the rows hold what has superseded a call.
+  const [current, rows] = await database.read(
+    async (session) =>
+      [
+        asks ? await database.stamps.current(session, storableId(streamId), unwritten) : undefined,
+        await session.rows<ConsumerOfStream>(text, [storableId(streamId), belowStart]),
+      ] as const,
+  );
   const [first] = rows;
   if (first === undefined) throw notFound(database, streamId);
   database.history.note(endSighting(streamId, first.next_offset, first.epoch, first));
@@ -59,7 +112,8 @@ export async function trackedOffsets(
     if (row.reference === null || (belowStart && isEvictionMarker(row.reference))) continue;
     offsets.set(row.reference, row.stored_offset);
   }
-  return { offsets, firstOffset: first.first_offset, nextOffset: first.next_offset };
+  const tracked = { offsets, firstOffset: first.first_offset, nextOffset: first.next_offset };
+  return current ? { ...tracked, superseded: [...unwritten.keys()].filter((name) => !current.has(name)) } : tracked;
 }
 
 export async function publisherMark(

@@ -88,6 +88,7 @@ export class Session {
   schemaVersion: number = 0;
   /** Known once a transaction that writes has begun. */
   writesNotes: boolean = false;
+  writesStamps: boolean = false;
   readonly limits: Limits;
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;

@@ -28,6 +28,8 @@ const OTHERS = [
   /** Of no version, and optional: a table and its sequence. */
   'changes',
   'changes_place_seq',
+  /** Of no version, and optional. */
+  'consumer_stamps',
   /** The one function: the server's clock in milliseconds. */
   'wall_clock',
 ] as const;

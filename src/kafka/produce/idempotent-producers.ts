@@ -3,6 +3,7 @@
  * What is kept here only improves the answers to retries and to consoles, and may be lost at any time.
  */
 import { lru } from '../../base/lru.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { PackedRecords } from '../../record/packed-records.ts';
 import { TRANSIENT_PUBLISHER_PREFIX } from '../../record/tracking-eviction.ts';
 import type { Stream } from '../../stream/stream.ts';
@@ -151,7 +152,7 @@ class History {
         this.#recent = [];
         // Sequences keep the order. The publisher would also hold back a new epoch.
         publisher.skipRefused();
-        throw error;
+        return rethrow(error);
       },
     );
   }
@@ -161,12 +162,17 @@ class History {
 async function confirm(publisher: Publisher, retry: Retry, isLatest: boolean): Promise<Appended> {
   const { firstId, records } = retry;
   const isWhole = publisher.isAtomic(records);
-  const { lastOffset = NaN } = await publisher.appendPacked(firstId, records);
+  const { lastOffset = NaN } = await publisher.appendPacked(firstId, records).catch(rethrow);
   const first = lastOffset - records.length + 1;
   const baseOffset = await checkOriginal(retry, isLatest && isWhole && first >= 0 ? first : undefined);
   if (isLatest || baseOffset !== undefined) return { ...STORED_BEFORE, baseOffset };
   // A success for clients with several batches in flight. kafkajs, for which it is a failure, retries only its latest.
   throw new KafkaError('DUPLICATE_SEQUENCE_NUMBER', 'the batch is stored, and its offsets are not known');
+}
+
+function rethrow(error: unknown): never {
+  if (!isMillraceError(error) || error.details.skippedPublishingId === undefined) throw error;
+  throw new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'the producer has passed these sequences with other records');
 }
 
 async function checked(retry: Retry, durable: Promise<Appended>): Promise<Appended> {

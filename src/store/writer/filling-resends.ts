@@ -41,8 +41,15 @@ export class FillingResends {
     });
     const searches = await inSlices(this.#searchesOf(publishers));
     await OriginalsSearch.runAll(this.#source, searches);
-    for (const { streamId, reference, isConfirmed, skipped } of searches) {
-      if (!isConfirmed) this.#trackers.noteConflict(streamId, reference, skipped.toReversed());
+    for (const { streamId, reference, isConfirmed, missing, unknown } of searches) {
+      if (isConfirmed) continue;
+      this.#trackers.noteConflict(streamId, reference, missing);
+      this.#trackers.refusalsOf(streamId, reference)?.notFound(unknown);
+    }
+    for (const { streamId, reference, claims, mark } of publishers) {
+      if (!this.#trackers.hasConflict(streamId, reference)) continue;
+      const ids = [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0] as const;
+      this.#trackers.refusalsOf(streamId, reference)?.conflicted(ids, mark?.publishingId ?? -1);
     }
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
+import { systemClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { Store } from '../../../src/index.ts';
 import { CODES, failureOf } from '../../../src/kafka/errors.ts';
@@ -9,6 +10,7 @@ import { INIT_PRODUCER_ID } from '../../../src/kafka/produce/init-producer-id.ts
 import { firstIdOf } from '../../../src/kafka/produce/publishing-ids.ts';
 import { checkOriginal } from '../../../src/kafka/produce/stored-original.ts';
 import { PackedRecords } from '../../../src/record/packed-records.ts';
+import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { brokerContext, startKafka } from '../../support/kafka.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
@@ -185,4 +187,22 @@ it('never acknowledges other records under sequences that are stored', async (t)
       [GAP, GAP, GAP],
     );
   }
+});
+
+it('lets a producer go on that has expired', async (t) => {
+  let ahead = 0;
+  const clock = { now: () => systemClock.now() + ahead, monotonic: () => systemClock.monotonic() + ahead };
+  const folder = new StoreFolder(t, { ...systemEnvironment, clock });
+  const store = await folder.open();
+  const { stream, send } = await listener(store);
+  await send(0, 2);
+  for (const id of [8, 9]) {
+    await stream.publisher(`@kafka-producer:${id}`).append(0, 'other');
+    await store.flush();
+    ahead += 86_400_000;
+  }
+  assert.equal(store.stats().tracking?.publishers, 1);
+  await store.close();
+  const later = await listener(await folder.open());
+  assert.deepEqual([await later.send(2, 2), await later.send(2, 2), await later.send(4)], [4, 4, 6]);
 });

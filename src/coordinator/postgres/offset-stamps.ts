@@ -1,0 +1,130 @@
+/**
+ * Orders the offsets that several processes store for one consumer by their calls, and not by their writes. Each write
+ * leaves a stamp: the time of its call on the server's clock. The table is no migration, because earlier releases would
+ * refuse a new version.
+ */
+import { randomInt } from 'node:crypto';
+import { required } from '../../base/assert.ts';
+import { systemClock } from '../../base/clock.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { OffsetCalls } from '../coordinator.ts';
+import type { Database } from './database.ts';
+import { grantLike } from './migrations.ts';
+import type { Session } from './session.ts';
+import type { Tables } from './tables.ts';
+
+/** Milliseconds. Not `wall_clock`, which is too coarse. */
+const NOW = '(extract(epoch FROM clock_timestamp()) * 1000)::float8';
+/** Milliseconds for which a stamp is kept, and so for which a process may be cut off with a buffered offset. */
+const STAMP_AGE_MAX: number = 7 * 86_400_000;
+/** Readings of the server's clock for a call that is too close to a stamp to tell which came first. */
+const READINGS_MAX = 4;
+/** Milliseconds, against rounding. */
+const READING_ERROR = 0.002;
+
+/** Without a `time`, it is that of the statement. */
+interface Stamp {
+  readonly id: number;
+  readonly name: string;
+  readonly time?: number;
+}
+
+/** An SQL condition, which is not true without the table. */
+export function mayUseStamps({ consumer_stamps }: Tables): string {
+  return ['SELECT', 'INSERT', 'UPDATE', 'DELETE']
+    .map((privilege) => `has_table_privilege(to_regclass('${consumer_stamps}'), '${privilege}')`)
+    .join(' AND ');
+}
+
+export class OffsetStamps {
+  /** As last seen. */
+  isUsable: boolean = false;
+  readonly #table: string;
+  /** A process keeps its own calls in order. */
+  readonly #writer = randomInt(2 ** 47);
+
+  constructor(tables: Tables) {
+    this.#table = tables.consumer_stamps;
+  }
+
+  /** By reference, the stamps of those calls that no later call through another process has superseded. */
+  async current(session: Session, streamId: number, calls: OffsetCalls): Promise<Map<string, number>> {
+    const text = `SELECT now::text, reference, called_at::text FROM (SELECT ${NOW} AS now) AS moment
+      LEFT JOIN ${this.#table} ON stream_id = $1 AND reference = ANY ($2::text[]) AND writer <> $3
+      AND called_at <= now`;
+    // The server's clock is ahead of this one by an amount between these two.
+    let [least, most] = [-Infinity, Infinity];
+    for (let reading = 1; ; reading += 1) {
+      const sentAt = systemClock.monotonic();
+      const rows = await session.rows<Record<string, string | null>>(text, [streamId, [...calls.keys()], this.#writer]);
+      const now = Number(required(rows[0], 'an outer join has a row').now);
+      least = Math.max(least, now - systemClock.monotonic() - READING_ERROR);
+      most = Math.min(most, now - sentAt + READING_ERROR);
+      const others = new Map(rows.map(({ reference, called_at }) => [reference, Number(called_at)]));
+      const stamps = new Map<string, number>();
+      let isClose = false;
+      for (const [reference, { at, isDurable }] of calls) {
+        const [stamp, other] = [at + (isDurable ? most : least), others.get(reference) ?? -Infinity];
+        if (stamp >= other) stamps.set(reference, Math.min(stamp, now));
+        else isClose ||= at + most >= other;
+      }
+      if (!isClose || reading === READINGS_MAX) return stamps;
+    }
+  }
+
+  /** The streams are locked, and no consumer is named twice. */
+  async write(session: Session, stamps: readonly Stamp[]): Promise<void> {
+    if (stamps.length === 0) return;
+    const given = 'json_to_recordset($1::json) AS given (id bigint, name text, time float8)';
+    const values = [JSON.stringify(stamps), this.#writer];
+    await session.queue(
+      `INSERT INTO ${this.#table} SELECT id, name, coalesce(time, ${NOW}), $2::bigint FROM ${given}
+        ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, writer = excluded.writer`,
+      values,
+    );
+  }
+
+  /** Of a locked stream. */
+  forgetOld(session: Session, streamId: number): Promise<void> {
+    const text = `DELETE FROM ${this.#table} WHERE stream_id = $1 AND called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX})`;
+    return session.queue(text, [streamId]);
+  }
+}
+
+/** Waits neither for other transactions nor for a standby. What fails is left to the next open. */
+export async function ensureStampsTable(database: Database, migrate: boolean): Promise<void> {
+  const { tables, stamps } = database;
+  const look = async (session: Session): Promise<boolean> => {
+    const [row] = await session.rows<{ usable: boolean | null }>(`SELECT ${mayUseStamps(tables)} AS usable`);
+    return (stamps.isUsable = row?.usable === true);
+  };
+  try {
+    await database.read(async (session) => {
+      if (!(await look(session)) && migrate && (await addStampsTable(session, tables))) await look(session);
+    });
+  } catch (error) {
+    if (!isMillraceError(error)) throw error;
+  }
+}
+
+/** A publication may take in a new table by itself, which would stop its subscribers. It leaves out an unlogged one. */
+async function addStampsTable(session: Session, { consumer_stamps, streams }: Tables): Promise<boolean> {
+  const needed = `SELECT relowner::regrole::text AS owner, EXISTS (SELECT FROM pg_catalog.pg_publication_tables
+      WHERE schemaname = (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = relnamespace)) AS published
+    FROM pg_catalog.pg_class WHERE oid = to_regclass($1) AND to_regclass($2) IS NULL
+    AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'CREATE')
+    AND current_setting('transaction_read_only') = 'off'`;
+  const [found] = await session.rows<{ owner: string; published: boolean }>(needed, [streams, consumer_stamps]);
+  if (found === undefined) return false;
+  await session.script(`SET LOCAL lock_timeout = 100; SET LOCAL synchronous_commit = local;
+    CREATE ${found.published ? 'UNLOGGED' : ''} TABLE ${consumer_stamps} (
+      stream_id bigint NOT NULL REFERENCES ${streams} ON DELETE CASCADE,
+      reference text COLLATE "C" NOT NULL,
+      called_at float8 NOT NULL,
+      writer bigint NOT NULL,
+      PRIMARY KEY (stream_id, reference)
+    ) WITH (fillfactor = 70);
+    ALTER TABLE ${consumer_stamps} OWNER TO ${found.owner};
+    ${grantLike(streams, consumer_stamps)}`);
+  return true;
+}

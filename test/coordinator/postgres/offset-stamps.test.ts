@@ -1,0 +1,133 @@
+/** The processes of a shared store keep a consumer's offsets in the order of their calls. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, before, describe, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SeededRandom } from '../../../src/base/random.ts';
+import { postgres as coordinatorOf } from '../../../src/postgres.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { newSchema } from '../../support/postgres-coordinators.ts';
+import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { collect, numbered, StoreFolder } from '../../support/test-store.ts';
+
+const postgres = findPostgres();
+const skip = 'missing' in postgres ? postgres.missing : false;
+const DURABLE = { durable: true };
+
+describe('offsets that two processes store for one consumer', { skip }, () => {
+  let server: PostgresServer;
+  before(async () => {
+    if (!('missing' in postgres)) server = await PostgresServer.start(postgres.bin);
+  });
+  after(() => server.stop());
+
+  async function twoProcesses(t: TestContext) {
+    const [folder, schema, admin] = [new StoreFolder(t), newSchema(), await server.connect()];
+    atEnd(t, () => admin.end());
+    const join = async (migrate = true) => {
+      const coordinator = coordinatorOf({ ...server.options, schema, migrate });
+      const [objects, tracking] = [folder.path('objects'), { maxInterval: 600_000 }];
+      const store = await folder.open({ wal: false, diskless: { interval: 1 }, objects, coordinator, tracking });
+      const stream = await store.stream('s');
+      // After a write, the next one waits for the interval.
+      await stream.append('x');
+      await stream.storeOffset('first', 0, DURABLE);
+      return { store, stream };
+    };
+    const [one, other] = [await join(), await join()];
+    await one.stream.appendMany(numbered(98));
+    return { one, other, join, admin, stamps: `${schema}.consumer_stamps` };
+  }
+
+  test('a buffered one undoes no progress, rewind, deletion or batch, and is not read meanwhile', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await other.stream.storeOffset('unmoved', 5, DURABLE);
+    const references = ['ahead', 'rewound', 'unmoved', 'deleted', 'batched', 'refused', 'alone'];
+    for (const reference of references) await one.stream.storeOffset(reference, 50);
+    await other.stream.storeOffset('ahead', 99, DURABLE);
+    await other.stream.storeOffset('rewound', 0, DURABLE);
+    await other.stream.storeOffset('unmoved', 5, DURABLE);
+    await other.stream.deleteOffset('deleted', DURABLE);
+    await other.store.batch().storeOffset(other.stream, 'batched', 97).commit();
+    const conflicting = other.store.batch().append(other.stream, ['x'], { expectedOffset: 0 });
+    await assert.rejects(conflicting.storeOffset(other.stream, 'refused', 1).commit());
+    const expected = [99, 0, 5, undefined, 97, 50, 50];
+    assert.deepEqual(await Promise.all(references.map((name) => one.stream.queryOffset(name))), expected);
+    assert.equal((await collect(one.stream.read({ from: { reference: 'batched' } }))).length, 2);
+    await one.store.close();
+    assert.deepEqual(await Promise.all(references.map((name) => other.stream.queryOffset(name))), expected);
+  });
+
+  test('the same holds for the position in a feed', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    const [first, second] = [await one.store.feed('all', { prefix: '' }), await other.store.feed('all')];
+    await first.storeOffset('rest', 0, DURABLE);
+    await first.storeOffset('c', 50);
+    await second.storeOffset('c', 7, DURABLE);
+    await one.store.close();
+    assert.equal(await second.queryOffset('c'), 7);
+  });
+
+  test('the last call wins in any sequence of calls', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    const random = new SeededRandom(1);
+    const model = new Map<string, number>();
+    for (let step = 0; step < 150; step += 1) {
+      const { store, stream } = random.below(2) === 0 ? one : other;
+      const [reference, offset, kind] = [`c${random.below(3)}`, step % 100, random.below(6)];
+      if (kind === 0) await store.batch().storeOffset(stream, reference, offset).commit();
+      else await stream.storeOffset(reference, offset, { durable: kind === 1 });
+      model.set(reference, offset);
+      if (kind < 2) {
+        for (const each of [one, other]) assert.equal(await each.stream.queryOffset(reference), offset, `${step}`);
+      } else if (random.below(4) === 0) await store.flush();
+    }
+    // Of two buffered calls, the clocks must tell which came first.
+    await sleep(250);
+    for (const [reference, offset] of model) await other.stream.storeOffset(reference, offset + 1);
+    for (const { store } of [other, one]) await store.flush();
+    for (const [reference, offset] of model) assert.equal(await one.stream.queryOffset(reference), offset + 1);
+  });
+
+  test('a call that overlaps a write of its own process follows it', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    const batch = one.store.batch().storeOffset(one.stream, 'c', 5).commit();
+    await Promise.all([batch, one.stream.storeOffset('c', 4)]);
+    await one.store.flush();
+    assert.equal(await other.stream.queryOffset('c'), 4);
+  });
+
+  test('a stamp of a clock that was ahead holds nothing up, and stamps go by age and with the stream', async (t) => {
+    const { one, other, admin, stamps } = await twoProcesses(t);
+    await other.stream.storeOffset('c', 9, DURABLE);
+    await admin.query(`UPDATE ${stamps} SET called_at = CASE reference WHEN 'c' THEN called_at * 2 ELSE 1 END`);
+    await one.stream.storeOffset('c', 10);
+    await one.stream.storeOffset('new', 1, DURABLE);
+    assert.equal(await other.stream.queryOffset('c'), 10);
+    const count = async () => (await admin.query(`SELECT FROM ${stamps}`)).rowCount;
+    assert.equal(await count(), 2);
+    await one.store.deleteStream('s');
+    assert.equal(await count(), 0);
+  });
+
+  test('a schema of an earlier release works with a warning, until an open adds the table', async (t) => {
+    const { one, other, join, admin, stamps } = await twoProcesses(t);
+    await admin.query(`DROP TABLE ${stamps}`);
+    const { store, stream } = await join(false);
+    const warned = once(process, 'warning');
+    await stream.storeOffset('c', 1);
+    await store.flush();
+    assert.equal(((await warned)[0] as { code: string }).code, 'MILLRACE_OFFSETS_UNORDERED');
+    await admin.query('CREATE PUBLICATION everything FOR ALL TABLES');
+    await join();
+    const published = await admin.query(
+      `SELECT FROM pg_publication_tables WHERE schemaname || '.' || tablename = '${stamps}'`,
+    );
+    await admin.query('DROP PUBLICATION everything');
+    assert.equal(published.rowCount, 0);
+    await one.stream.storeOffset('c', 2);
+    await other.stream.storeOffset('c', 3, DURABLE);
+    await one.store.flush();
+    assert.equal(await stream.queryOffset('c'), 3);
+  });
+});
