@@ -2,7 +2,7 @@
 import { timestampOf } from '../read/read-options.ts';
 import type { End, Place } from '../units/place.ts';
 import { warn } from './output.ts';
-import type { TimeFlags } from './time-options.ts';
+import { type TimeFlags, warnOfReadings } from './time-options.ts';
 
 interface RangeOptions extends TimeFlags {
   readonly from?: Place;
@@ -12,9 +12,7 @@ interface RangeOptions extends TimeFlags {
 }
 
 export function warnOfRange({ from, to, since, until, reverse, json = false }: RangeOptions): void {
-  for (const [name, given] of Object.entries({ from, to, since, until })) {
-    if (given?.reading !== undefined) warn(`--${name} is read as ${given.reading}`, json);
-  }
+  warnOfReadings({ from, to, since, until }, json);
   if (since !== undefined && until !== undefined && since.timestamp >= until.timestamp) {
     warn('--since is not before --until, which is exclusive, so no record matches', json);
   }

@@ -21,6 +21,7 @@ import {
 } from './place.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted, time } from './text.ts';
+import { warnOfReadings } from './time-options.ts';
 
 interface RestoreCommandOptions {
   readonly backup?: number;
@@ -88,6 +89,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
     ...(backup === undefined ? {} : { backup }),
     ...(options.at && { at: options.at.timestamp }),
   };
+  warnOfReadings({ at: options.at }, json === true);
   if (chosen.at !== undefined && chosen.at > systemClock.now())
     note(`--at means ${time(chosen.at)}, which is in the future: check its time zone`, json === true);
   const report = await interruptible((signal) =>

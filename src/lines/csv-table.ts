@@ -6,14 +6,13 @@ import { MIB } from '../limits/limits.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
+import { reorderedTest } from './csv-reordered.ts';
 import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
 import { refuse } from './json-line.ts';
 import type { Rows, Table } from './line-appender.ts';
 
 export interface CsvOptions extends HeaderOptions {
   readonly maxRowBytes: number;
-  /** Rows are data even if they hold the names of the columns. */
-  readonly singleHeader?: boolean | undefined;
   /** Gets the text up to the end of the header, before any row is given out. */
   readonly onHeader: (text: Buffer, names: CsvHeader['names']) => void;
 }
@@ -33,7 +32,7 @@ export class CsvTable implements Table {
   #members: readonly (string | undefined)[] = [];
   /** What a later header would hold. Empty if there can be none. */
   #names: readonly string[] = [];
-  #foldedNames: readonly string[] = [];
+  #isReordered: (cells: readonly string[]) => boolean = () => false;
   #hasWarned = false;
 
   constructor(options: CsvOptions) {
@@ -58,6 +57,11 @@ export class CsvTable implements Table {
     const { headerLine } = this.#options;
     if (this.#header !== undefined || headerLine === undefined) return;
     throw invalid(`the input has no header on line ${headerLine}: check --header-line`);
+  }
+
+  /** Where the names come from, for errors. */
+  get #source(): string {
+    return this.#options.columns === undefined ? 'the header' : '--columns';
   }
 
   *#cut(isLast: boolean): Generator<Rows, void> {
@@ -95,8 +99,8 @@ export class CsvTable implements Table {
     if (header === undefined) return undefined;
     this.#line = header.nextLine;
     this.#members = header.names.map((name) => (name === undefined ? undefined : `${JSON.stringify(name)}:`));
-    if (this.#options.singleHeader !== true) this.#names = header.names.map((name) => name ?? '');
-    this.#foldedNames = this.#names.map(folded);
+    if (this.#options.singleHeader !== true) this.#names = header.replaced ?? header.names.map((name) => name ?? '');
+    this.#isReordered = reorderedTest(this.#names);
     this.#options.onHeader(text.subarray(0, header.end), header.names);
     return header;
   }
@@ -104,7 +108,7 @@ export class CsvTable implements Table {
   /** What makes the rows behind this one doubtful too, so that setting it aside would not help. */
   #problemOfRest({ line, cells, fault }: CsvRow): string | undefined {
     if (fault === 'open' || fault === 'unpaired') return QUOTE_FAULTS[fault];
-    if (!isReordered(cells, this.#names, trimmed) && !isReordered(cells, this.#foldedNames, folded)) return undefined;
+    if (!this.#isReordered(cells)) return undefined;
     return (
       'the row holds the names of the columns in another order: if it is data, add --single-header; if another ' +
       `file begins on line ${line}, ingest that by itself instead of resuming`
@@ -121,7 +125,7 @@ export class CsvTable implements Table {
       const advice = cells.length > names.length ? `: a cell that contains ${quote(separator)} must be in quotes` : '';
       throw refuse(
         line,
-        `the row must have as many cells as the header, ${names.length}, not ${cells.length}${advice}`,
+        `the row must have as many cells as ${this.#source}, ${names.length}, not ${cells.length}${advice}`,
       );
     }
     if (cells.every((cell, index) => cell.trim() === this.#names[index])) {
@@ -137,7 +141,7 @@ export class CsvTable implements Table {
       const member = this.#members[index];
       if (member === undefined) {
         if (cell.trim() === '') return;
-        if (index > 0) throw refuse(line, `column ${index + 1} has a value, but no name in the header`);
+        if (index > 0) throw refuse(line, `column ${index + 1} has a value, but no name in ${this.#source}`);
         members.push(`"":${JSON.stringify(cell)}`);
       } else if (cell === '' && names[index] === this.#options.keyField) {
         throw refuse(line, `column ${index + 1} holds the key, and must not be empty`);
@@ -145,26 +149,4 @@ export class CsvTable implements Table {
     });
     return Buffer.from(`{${members.join(',')}}`);
   }
-}
-
-function trimmed(name: string): string {
-  return name.trim();
-}
-
-function folded(name: string): string {
-  return name.trim().toLowerCase();
-}
-
-/** As where files were concatenated. Behind one without a last LF, the first name continues that file's last cell. */
-function isReordered(cells: readonly string[], names: readonly string[], nameOf: (cell: string) => string): boolean {
-  const isJoined = cells.length === 2 * names.length - 1;
-  if (!isJoined && cells.length !== names.length) return false;
-  // Almost every row ends the search here.
-  if (!names.includes(nameOf(cells.at(-1) ?? ''))) return false;
-  const [first = '', ...others] = cells.slice(-names.length).map(nameOf);
-  if (others.every((name, index) => name === names[index + 1])) return false;
-  const found = new Set(others);
-  const [missing, ...more] = names.filter((name) => !found.has(name));
-  if (more.length > 0) return false;
-  return missing === undefined || (isJoined ? first.includes(missing) : first === missing);
 }

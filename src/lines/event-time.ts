@@ -4,7 +4,7 @@
  */
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import { reasonOf } from '../units/calendar-day.ts';
+import { DATE_ORDERS, type DateOrder, reasonOf } from '../units/calendar-day.ts';
 import { type ExactDate, readExactDate } from '../units/dates.ts';
 import type { OptionNames, Warn } from './input-forms.ts';
 import type { ValueReader } from './json-field.ts';
@@ -18,6 +18,8 @@ export const TIMESTAMP_UNITS: readonly TimestampUnit[] = ['s', 'ms', 'us', 'ns']
 export interface EventTimeOptions {
   /** Of numbers, which are refused without it. */
   readonly timestampUnit?: TimestampUnit | undefined;
+  /** Of dates such as `01/02/2016`, which are refused without it. */
+  readonly dateOrder?: DateOrder | undefined;
   readonly names: OptionNames;
   readonly warn: Warn;
 }
@@ -36,14 +38,14 @@ const ZONE = String.raw`(z|utc|gmt|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)(?:\[[\
 const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${ZONE})?)?$`, 'i');
 const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
 const ASSUMPTIONS = {
-  UTC:
-    'has no time zone, and is read as UTC, although --since, --until, --from and --to read such a time ' +
+  UTC: (instant: string) =>
+    `has no time zone, and is read as UTC (${instant}), although --since, --until, --from and --to read such a time ` +
     'as local: add Z or an offset such as +01:00',
-  CST: 'is read as -06:00, as RFC 2822 defines CST: if it is the time of China, write +0800',
+  CST: () => 'is read as -06:00, as RFC 2822 defines CST: if it is the time of China, write +0800',
 } as const;
 
 /** Gives milliseconds since 1970, rounded down. Warns once of each kind of doubt. */
-export function eventTimeReader({ timestampUnit, names, warn }: EventTimeOptions): ValueReader<number> {
+export function eventTimeReader({ timestampUnit, dateOrder, names, warn }: EventTimeOptions): ValueReader<number> {
   const warned = { ofUnit: false, UTC: false, CST: false };
   const ofNumber = (parts: RegExpExecArray, line: number): number | string => {
     if (timestampUnit === undefined) return `is the number ${parts[0]}: set ${names.unit} to s, ms, us or ns`;
@@ -62,19 +64,26 @@ export function eventTimeReader({ timestampUnit, names, warn }: EventTimeOptions
     const text = textOf(json, start, end);
     const number = NUMBER.exec(text);
     if (number !== null) return ofNumber(number, line);
-    const date = dateOrProblem(text);
-    if (typeof date === 'string') return date;
+    const date = dateOrProblem(text, dateOrder);
+    if (typeof date === 'string') return date + orderAdvice(text, dateOrder, names.order);
     const { timestamp, assumedZone } = date;
     if (assumedZone !== undefined && !warned[assumedZone]) {
       warned[assumedZone] = true;
-      warn(`line ${line}: ${quote(text)} ${ASSUMPTIONS[assumedZone]}`);
+      warn(`line ${line}: ${quote(text)} ${ASSUMPTIONS[assumedZone](new Date(timestamp).toISOString())}`);
     }
     return timestamp;
   };
 }
 
+/** For a text that was refused. Names the option only if it would help. */
+function orderAdvice(text: string, given: DateOrder | undefined, option: string): string {
+  const fitting = DATE_ORDERS.filter((order) => typeof dateOrProblem(text, order) !== 'string');
+  if (fitting.length === 0) return '';
+  return given === undefined ? `: set ${option} to ${fitting.join(' or ')}` : `: check ${option}, which is ${given}`;
+}
+
 /** ISO 8601 is the usual form, and takes one pattern instead of a dozen. */
-function dateOrProblem(text: string): ExactDate | string {
+function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | string {
   const parts = ISO.exec(text);
   if (parts !== null) {
     const timestamp = isoTime(parts);
@@ -83,7 +92,7 @@ function dateOrProblem(text: string): ExactDate | string {
     return { timestamp, assumedZone: hours !== undefined && zone === undefined ? 'UTC' : undefined };
   }
   try {
-    const date = readExactDate(text);
+    const date = readExactDate(text, order);
     const isInRange = date.timestamp >= EARLIEST && date.timestamp <= LATEST;
     return isInRange ? date : `is ${quote(text)}, which is outside the years 0 to 9999`;
   } catch (error) {

@@ -7,6 +7,7 @@ export interface OptionNames {
   readonly lines: string;
   readonly records: string;
   readonly unit: string;
+  readonly order: string;
   /** Absent where CSV cannot be read. */
   readonly csv?: string;
 }

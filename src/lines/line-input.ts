@@ -14,8 +14,6 @@ export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledg
   readonly raw: boolean;
   /** Of `\r\n` at the end of a line neither is part of it. */
   readonly crlf: boolean;
-  /** Each line gets a publishing id, so CR ends lines only in text that could not be stored otherwise. */
-  readonly isNumbered?: boolean;
   readonly maxLineBytes: number;
   /** Limits what gzip expands to. */
   readonly bound?: (chunks: Chunks) => Chunks;
@@ -36,7 +34,9 @@ export async function appendLines(
   appender: BoundedAppender,
   options: LineInputOptions,
 ): Promise<void> {
-  const { format, raw, crlf, isNumbered = false, names, warn, pace, ledger, table } = options;
+  const { format, raw, crlf, names, warn, pace, ledger, table } = options;
+  // Each line gets a publishing id, so CR ends lines only in text that could not be stored otherwise.
+  const isNumbered = options.firstPublishingId !== undefined;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
   const isParsed = table !== undefined || parsesLines(options);

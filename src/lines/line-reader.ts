@@ -32,6 +32,8 @@ export interface ReaderOptions extends FieldOptions {
   readonly maxRecordBytes: number;
   /** Nothing is decoded or skipped. */
   readonly raw?: boolean;
+  /** Of a publisher's input, in which each record takes an id. */
+  readonly firstPublishingId?: number | undefined;
 }
 
 /** Whether each line has to be a JSON object. */
@@ -54,7 +56,8 @@ export function lineReader(options: ReaderOptions, isParsed: boolean = parsesLin
 }
 
 function parser(options: ReaderOptions): LineReader {
-  const { format, raw, maxAge, names, warn } = options;
+  const { format, raw, maxAge, firstPublishingId, names, warn } = options;
+  const checkId = firstPublishingId === undefined ? undefined : idCheck(firstPublishingId);
   const fieldRecord = fieldRecordReader(options);
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
@@ -71,7 +74,9 @@ function parser(options: ReaderOptions): LineReader {
     const isMarked = given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf && raw !== true;
     const bytes = isMarked ? given.subarray(3) : given;
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
-    const record: LineRecord = format === 'records' ? recordOf(bytes, line, advice, ignored) : fieldRecord(bytes, line);
+    const record: LineRecord =
+      format === 'records' ? recordOf(bytes, line, advice, ignored, checkId !== undefined) : fieldRecord(bytes, line);
+    checkId?.(record, line);
     if (warning === undefined && format === 'records') {
       warning = secondsWarning(record.timestamp);
       if (warning !== undefined) warn(`line ${line}: ${warning}`);
@@ -81,6 +86,20 @@ function parser(options: ReaderOptions): LineReader {
       if (expired !== undefined) warn(`line ${line}: ${expired}`);
     }
     return record;
+  };
+}
+
+/** An id that does not rise would pass for a duplicate, and requests are ordered by the first id that they announce. */
+function idCheck(firstId: number): (record: LineRecord, line: number) => void {
+  let last: number | undefined;
+  return ({ publishingId = last === undefined ? firstId : last + 1 }, line) => {
+    if (last === undefined && publishingId !== firstId) {
+      throw refuse(line, `the first publishingId must equal Millrace-Publishing-Id, ${firstId}, not ${publishingId}`);
+    }
+    if (last !== undefined && publishingId <= last) {
+      throw refuse(line, `publishingId must be above that of the record before, ${last}, not ${publishingId}`);
+    }
+    last = publishingId;
   };
 }
 

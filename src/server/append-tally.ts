@@ -19,7 +19,7 @@ const RANGES_MAX = 1_000;
 
 export interface PublisherPosition {
   readonly publisher: Publisher;
-  /** Id of the first record; each later one has the next. */
+  /** Id of the first record; each later one has the next, unless it names its own. */
   readonly firstPublishingId: number;
 }
 
@@ -65,15 +65,14 @@ export class AppendTally implements AppendTarget {
 
   async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
     const list = records instanceof PackedValues ? records.values() : records;
-    const published = await publisher.appendManyUntil(
-      this.#withdrawal,
-      list.map((record) => this.#withId(record)),
-    );
+    const numbered = list.map((record) => this.#withId(record));
+    const nextId = this.#nextPublishingId;
+    const published = await publisher.appendManyUntil(this.#withdrawal, numbered);
     for (const { offset, duplicate } of published) {
       if (duplicate) this.#duplicates += 1;
       else this.#add(offset ?? 0, 1);
     }
-    this.#settledPublishingId += published.length;
+    this.#settledPublishingId = nextId;
     return 0;
   }
 
@@ -87,8 +86,10 @@ export class AppendTally implements AppendTarget {
     };
   }
 
-  #withId(record: RecordInput): PublishedInput {
-    const publishingId = this.#nextPublishingId++;
+  #withId(record: RecordInput | PublishedInput): PublishedInput {
+    const publishingId =
+      !isBareValue(record) && 'publishingId' in record ? record.publishingId : this.#nextPublishingId;
+    this.#nextPublishingId = publishingId + 1;
     if (!Number.isSafeInteger(publishingId)) {
       throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing id must not exceed 2^53 - 1');
     }

@@ -12,6 +12,7 @@ import { headersOfText, type LineRecord } from '../lines/record-line.ts';
 import { secondsWarning } from '../lines/seconds-warning.ts';
 import type { AppendOptions } from '../record/record-input.ts';
 import type { Stream } from '../stream/stream.ts';
+import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
 import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
 import { bytesOf, mediaTypeOf } from './body.ts';
@@ -26,7 +27,7 @@ const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application
 const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
 /** What one request has on the way into the ring: many may do the same. */
 const IN_FLIGHT_BYTES_MAX: number = 4 * MIB;
-const FIELD_QUERY: readonly string[] = ['keyField', 'timestampField', 'timestampUnit'];
+const FIELD_QUERY: readonly string[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 const WHOLE = /^\d{1,16}$/;
 
 const PUBLISHER_HEADER = 'millrace-publisher';
@@ -49,7 +50,7 @@ export async function append(exchange: Exchange): Promise<void> {
     exchange.parameter('stream'),
     reference,
     firstPublishingId,
-    recordsMax(exchange),
+    idsMax(exchange),
   );
   try {
     const appendBody = appenderOf(exchange);
@@ -65,8 +66,12 @@ export async function append(exchange: Exchange): Promise<void> {
   }
 }
 
-/** The records of a body that was not read to its end cannot be counted, but each takes a byte once it is decoded. */
-function recordsMax(exchange: Exchange): number {
+/**
+ * How many ids a request may span. The records of a body that was not read to its end cannot be counted, but each takes
+ * a byte once it is decoded. Record lines may name any id.
+ */
+function idsMax(exchange: Exchange): number {
+  if (isOfLines(exchange) && exchange.query('format') !== 'lines') return Infinity;
   const { headers } = exchange.request;
   const isPlain = headers['content-encoding'] === undefined && exchange.query('raw') === 'true';
   const bytes = isPlain || !isOfLines(exchange) ? headers['content-length'] : undefined;
@@ -172,10 +177,13 @@ function lineQueryOf(exchange: Exchange): LineQuery {
       throw badRequest(400, `query parameter ${name} is only allowed when appending a single record`);
     }
   }
-  const [keyField, timestampField, unit] = FIELD_QUERY.map((name) => exchange.query(name));
+  const [keyField, timestampField, unit, order] = FIELD_QUERY.map((name) => exchange.query(name));
   const format = exchange.queryChoice('format', 'records', LINE_FORMATS);
-  if (unit !== undefined && timestampField === undefined) {
-    throw badRequest(400, 'query parameter timestampUnit requires timestampField');
+  if ((unit ?? order) !== undefined && timestampField === undefined) {
+    throw badRequest(
+      400,
+      `query parameter ${unit === undefined ? 'dateOrder' : 'timestampUnit'} requires timestampField`,
+    );
   }
   const field = FIELD_QUERY.find((name) => exchange.query(name) !== undefined);
   if (field !== undefined && format !== 'lines')
@@ -187,6 +195,7 @@ function lineQueryOf(exchange: Exchange): LineQuery {
     keyField,
     timestampField,
     timestampUnit,
+    dateOrder: order === undefined ? undefined : exchange.queryChoice('dateOrder', 'dmy', DATE_ORDERS),
     ...flags,
     ...headersOf(exchange),
     ...conditionOf(exchange),
@@ -202,7 +211,13 @@ async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, 
   const warn = (warning: string): void => void (warned.warnings ??= []).push(warning);
   const { expectedOffset } = query;
   const { maxAge } = stream.config.retention;
-  const options = { ...query, isNumbered: position !== undefined, maxRecordBytes: stream.maxRecordBytes, maxAge, warn };
+  const options = {
+    ...query,
+    firstPublishingId: position?.firstPublishingId,
+    maxRecordBytes: stream.maxRecordBytes,
+    maxAge,
+    warn,
+  };
   try {
     if (expectedOffset === undefined) await appendChunks(exchange, appender, options);
     else await appendWhole(exchange, (records) => tally.appendAt(expectedOffset, records), options);

@@ -7,7 +7,13 @@ import { RecordCollector } from '../lines/record-collector.ts';
 import { atomicBytesMax, boundedExpansion, chunksOf } from './body.ts';
 import type { Exchange } from './exchange.ts';
 
-const NAMES: OptionNames = { raw: 'raw=true', lines: 'format=lines', records: 'format=records', unit: 'timestampUnit' };
+const NAMES: OptionNames = {
+  raw: 'raw=true',
+  lines: 'format=lines',
+  records: 'format=records',
+  unit: 'timestampUnit',
+  order: 'dateOrder',
+};
 
 export type BodyLineOptions = Omit<LineInputOptions, 'names' | 'maxLineBytes' | 'bound' | 'pace'>;
 

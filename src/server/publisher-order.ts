@@ -36,8 +36,8 @@ export class PublisherOrder {
   readonly #unreported = new Map<string, Report[]>();
   #unreportedCount = 0;
 
-  /** Called as the headers of a request with at most `records` records arrive. */
-  enter(stream: string, reference: string, firstId: number, records: number): PublisherTurn {
+  /** Called as the headers of a request that spans at most `ids` ids arrive. */
+  enter(stream: string, reference: string, firstId: number, ids: number): PublisherTurn {
     const key = JSON.stringify([stream, reference]);
     const active = this.#active.get(key) ?? new Set();
     let found: Publisher | undefined;
@@ -45,7 +45,7 @@ export class PublisherOrder {
       if (active.delete(request) && active.size === 0) this.#active.delete(key);
       for (const wake of request.waiting) wake();
     };
-    const lastId = firstId + records - 1;
+    const lastId = firstId + ids - 1;
     const request = { firstId, lastId, end, waiting: new Set<() => void>() };
     this.#active.set(key, active.add(request));
     return {

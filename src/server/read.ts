@@ -167,6 +167,10 @@ function placeOf<T extends Place | End | Time>(
   }
   if (place.doubt !== undefined) exchange.warn(`${name} looks like seconds, but means ${place.doubt}`);
   if (place.reading !== undefined) exchange.warn(`${name} is read as ${place.reading}`);
+  if (place.localInstant !== undefined) {
+    const rule = 'a time without a zone is local to the server here, but UTC in timestampField, so add Z or an offset';
+    exchange.warn(`${name} is read as ${place.localInstant}: ${rule}`);
+  }
   return place;
 }
 

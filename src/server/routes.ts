@@ -30,7 +30,7 @@ const FEED_RANGE = ['from', 'to', 'consumer', 'onTrimmed', 'limit'];
 const PLACE = ['from', 'to', 'since', 'until', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const HISTORY = [HISTORY_HEADER];
-const FIELDS = ['keyField', 'timestampField', 'timestampUnit'];
+const FIELDS = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 const APPEND = ['create', 'format', ...FIELDS, 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];
 
 const open = (operation: string, path: string, handle: Route['handle']): Route => ({

@@ -1,6 +1,11 @@
 /** The year, month and day of a date in lower case. */
 import { invalid } from '../errors/argument-checks.ts';
 
+/** Of day and month, where both are numbers before the year. */
+export type DateOrder = 'dmy' | 'mdy';
+
+export const DATE_ORDERS: readonly DateOrder[] = ['dmy', 'mdy'];
+
 export interface CalendarDay {
   readonly year: number;
   /** From 1. */
@@ -57,7 +62,7 @@ const UNCLEAR_YEAR = formOf(String.raw`${DAY}_${MONTH}_\d\d?`);
 /** As RFC 2822 reads two digits. */
 const SHORT_YEAR_PIVOT = 50;
 const FOUR_DIGITS = 'the year must have four digits';
-const EITHER_ORDER = 'the order of day and month is ambiguous in this form, so put a four-digit year first';
+const EITHER_ORDER = 'the order of day and month is ambiguous in this form';
 const HELP = 'use a time such as @2026-01-31T12:00:00Z, a date such as @2026-01-31, or milliseconds since 1970';
 
 /** `_` stands for what separates the parts. A minus behind a space does not: it is the sign of an offset. */
@@ -77,13 +82,13 @@ export function reasonOf({ message }: Error): string | undefined {
 }
 
 /** `isMailDate`: a weekday, a time and a zone go with it, as in the obsolete mail and HTTP dates with short years. */
-export function readCalendarDay(text: string, isMailDate: boolean): CalendarDay {
-  const day = dayOf(text, isMailDate);
+export function readCalendarDay(text: string, isMailDate: boolean, order?: DateOrder): CalendarDay {
+  const day = dayOf(text, isMailDate, order);
   if (day === undefined) throw notADate(whyNot(text));
   return day;
 }
 
-function dayOf(text: string, isMailDate: boolean): CalendarDay | undefined {
+function dayOf(text: string, isMailDate: boolean, order: DateOrder | undefined): CalendarDay | undefined {
   const parts = FORMS.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
   // The calendar has no year minus zero.
   if (parts === undefined || parts['year'] === '-000000') return undefined;
@@ -91,10 +96,13 @@ function dayOf(text: string, isMailDate: boolean): CalendarDay | undefined {
   const century = Number(shortYear) < SHORT_YEAR_PIVOT ? 2_000 : 1_900;
   const fullYear = year === undefined ? century + Number(shortYear) : Number(year);
   const isAssumed = year === undefined && !isMailDate;
+  if (one !== undefined && year !== undefined && order !== undefined) {
+    return { year: fullYear, month: Number(order === 'dmy' ? other : one), day: Number(order === 'dmy' ? one : other) };
+  }
   if (one !== undefined)
     return {
       isAssumed: year === undefined,
-      doubt: EITHER_ORDER,
+      doubt: year === undefined ? FOUR_DIGITS : EITHER_ORDER,
       ...eitherOrder(fullYear, Number(one), Number(other), text),
     };
   const number = name === undefined ? Number(month) : monthOf(name);

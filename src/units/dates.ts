@@ -3,7 +3,7 @@
  * and skips words that it does not know, so it gets the checked parts, in the one format that ECMAScript defines. Other
  * text that it accepts is read with a warning, since programs rely on that.
  */
-import { type CalendarDay, inWords, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
+import { type CalendarDay, type DateOrder, inWords, notADate, readCalendarDay, twoDigits } from './calendar-day.ts';
 
 /** Bounds the backtracking of the patterns. */
 export const DATE_LENGTH_MAX = 200;
@@ -103,9 +103,19 @@ export function readDate(text: string, assumed?: (reading: string) => void, mend
   return timestamp;
 }
 
+/** Whether `readDate` took `timestamp` from the local time zone, and the same text is stored as another instant. */
+export function differsFromUtc(text: string, timestamp: number): boolean {
+  try {
+    return timestampOf(partsOf(text), 'Z') !== timestamp;
+  } catch {
+    // For any other form, `readDate` names the instant itself.
+    return false;
+  }
+}
+
 /** For a time that is stored. Throws as `readDate` does, and also for any form that has several readings. */
-export function readExactDate(text: string): ExactDate {
-  const parts = partsOf(text);
+export function readExactDate(text: string, order?: DateOrder): ExactDate {
+  const parts = partsOf(text, order);
   const { plain, calendarDay, zone } = parts;
   if (calendarDay.doubt !== undefined) throw notADate(calendarDay.doubt);
   const timestamp = timestampOf(parts, 'Z');
@@ -131,7 +141,7 @@ function timestampOf({ plain, day, clock, zone }: DateParts, defaultZone: string
   return timestamp + (LEAP_SECOND.test(plain) ? 1_000 : 0);
 }
 
-function partsOf(text: string): DateParts {
+function partsOf(text: string, order?: DateOrder): DateParts {
   if (text.length > DATE_LENGTH_MAX || text.includes(MARK)) throw notADate();
   const plain = text.toLowerCase().replaceAll(/\s+/g, ' ').trim().replace(BRACKETED, '$1').replace(GO_SUFFIX, '$1');
   const rest = new Remainder(plain.replace(ISO_BASIC, (_all, ...[a, b, c = '00']: string[]) => `${a}:${b}:${c}`));
@@ -148,7 +158,7 @@ function partsOf(text: string): DateParts {
   const isMailDate = weekday !== undefined && clock !== undefined && zone !== undefined;
   const date = dateOf(rest.text);
   if (/^\W*\d{4,6}\W*$/.test(date) && !ISO_YEAR.test(plain)) throw notADate();
-  const calendarDay = readCalendarDay(date, isMailDate);
+  const calendarDay = readCalendarDay(date, isMailDate, order);
   return { plain, calendarDay, day: isoDay(calendarDay, weekday), clock, zone };
 }
 

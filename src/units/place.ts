@@ -1,6 +1,6 @@
 /** Where a read begins and ends, as options and queries give it. Errors are as in `quantities.ts`. */
 import { invalid } from '../errors/argument-checks.ts';
-import { readDate } from './dates.ts';
+import { differsFromUtc, readDate } from './dates.ts';
 
 export interface Place {
   readonly from: 'first' | 'last' | 'next' | number | { readonly timestamp: number };
@@ -8,6 +8,8 @@ export interface Place {
   readonly doubt?: string;
   /** Of a date with several readings: the chosen one, and the fix. */
   readonly reading?: string | undefined;
+  /** Of a date without a zone: the instant that was chosen, if it is not the one in UTC. */
+  readonly localInstant?: string;
 }
 
 export interface End extends Omit<Place, 'from'> {
@@ -53,7 +55,8 @@ export function readTime(text: string, mended: string = text, help: string = TIM
 function dateTime(text: string, mended: string): Time {
   let reading: string | undefined;
   const timestamp = readDate(text, (assumed) => (reading = assumed), mended);
-  return { timestamp, reading };
+  const isLocal = differsFromUtc(text, timestamp);
+  return { timestamp, reading, ...(isLocal && { localInstant: new Date(timestamp).toISOString() }) };
 }
 
 function wholeNumber(text: string, help: string): number {

@@ -152,3 +152,45 @@ test('a look at piped input leaves Node able to resolve packages behind symbolic
   const { stdout } = await finished(spawn(process.execPath, ['--input-type=module', '--eval', script]));
   assert.equal(stdout.trim(), import.meta.resolve('./cli-process.js'));
 });
+
+test('a file without a header and with the day first is stored, and local times are named once', async (t) => {
+  const dir = await directory(t);
+  const csv = ['ingest', dir, 's', '--csv', '--timestamp-field', 'day'];
+  const input = '04/07/2026 12:00;flour\n';
+  const inZone = (TZ: string, ...args: string[]): Promise<CliResult> => {
+    const child = spawn(process.execPath, [MAIN, ...args], { env: { ...process.env, TZ } });
+    child.stdin.end();
+    return finished(child);
+  };
+  for (const [flags, message] of [
+    [[], /no column "day".*--columns/],
+    [['--columns', 'day,day'], /--columns has "day" twice/],
+    [['--columns', 'day;item'], /--columns has no column "day"/],
+    [['--columns', 'day,item'], /set --date-order to dmy or mdy/],
+    [['--columns', 'day,item', '--date-order', 'dmy'], /read as UTC \(2026-07-04T12:00:00.000Z\)/],
+  ] as const) {
+    assert.match((await host.run([...csv, ...flags], input)).stderr, message);
+  }
+  const range = ['--since', '2026-07-04T12:00', '--until', '2026-07-04T14:00'];
+  assert.deepEqual(
+    await inZone('UTC', 'read', dir, 's', ...range).then(({ stdout, stderr }) => [
+      stdout.includes('{"day":"04/07/2026 12:00","item":"flour"}'),
+      stderr,
+    ]),
+    [true, ''],
+  );
+  const { stderr } = await inZone('Asia/Tokyo', 'read', dir, 's', ...range);
+  assert.match(
+    stderr,
+    /^[^\n]*--since is read as 2026-07-04T03:00:00.000Z, and --until is read as 2026-07-04T05:00[^\n]*\n$/,
+  );
+  const restored = await inZone(
+    'Asia/Tokyo',
+    'restore',
+    join(dir, '..', 'none'),
+    join(dir, '..', 'to'),
+    '--at',
+    '2026-07-04T12:00',
+  );
+  assert.match(restored.stderr, /--at is read as 2026-07-04T03:00:00.000Z/);
+});

@@ -28,7 +28,7 @@ async function readChunks(
   });
   await appendLines(chunks(result), memory, appender, {
     ...{ format: 'lines', raw: false, crlf: false, maxLineBytes: 10_000, maxRecordBytes: 10_000, warn },
-    names: { raw: '', lines: '', records: '', unit: '' },
+    names: { raw: '', lines: '', records: '', unit: '', order: '' },
     pace: (taken) => taken,
     table: new CsvTable({ maxRowBytes: 10_000, warn, onHeader: () => undefined, ...options }),
     ledger: new LineLedger(1, (text, { message }) => {
@@ -155,4 +155,55 @@ test('a title that fills every column gets a warning that names the likely heade
   const titled = `Weather,Seattle\n${CLEAN}`;
   assert.match((await read(titled)).notes.join(), /title.*--header-line 2/);
   assert.deepEqual(await read(titled, { headerLine: 2 }), { values: VALUES, rejects: [], notes: [] });
+});
+
+test('columns name the cells of a file without a header, or replace its header', async () => {
+  const columns = ['id', ' text'];
+  const rows = CLEAN.replace('id,text\n', '');
+  for (const [input, headerLine] of [
+    ...[',', ';', '\t', '|'].map((separator) => [rows.replaceAll(',', separator)] as const),
+    [`sep=:\n${rows.replaceAll(',', ':')}`],
+    [`\n,\n${rows.trimEnd()}`],
+    [CLEAN],
+    [`a,a\n${rows}a,a\n`, 1],
+    [`Report\n"x\ny",\n${rows}`, 2],
+    [`Report\n${rows}`, 1],
+    [`Report\n\n${rows}`, 2],
+  ] as const) {
+    for (const size of [1, 4_096]) {
+      const { values, rejects } = await read(input, { columns, headerLine }, size);
+      assert.deepEqual([values, rejects], [VALUES, []], JSON.stringify(input));
+    }
+  }
+  assert.deepEqual((await read('x;y\n', { columns: ['a'] })).values, ['{"a":"x;y"}']);
+  assert.match((await read(`${rows}1\n`, { columns })).notes.join(), /line 3: .*as --columns, 2, not 1/);
+  assert.deepEqual((await read('1,2,\n', { columns: ['a', 'b', ''] })).values, ['{"a":"1","b":"2"}']);
+  assert.match((await read('1, 2\n', { columns })).notes.join(), /spaces around values/);
+  await assert.rejects(read('1,2,3\n', { columns }), /line 1: .*2 cells of --columns/);
+  await assert.rejects(read('1;2,5\n', { columns }), /set --separator/);
+});
+
+test('what a file without a header causes names --columns', async () => {
+  assert.match((await read('1,2\n3,4\n')).notes.join(), /--columns/);
+  for (const input of ['1,1\n2,3\n', '1,,2\n3,4,5\n', 'Report\n1,1\n2,3\n'])
+    await assert.rejects(read(input), /--columns/);
+  await assert.rejects(read('1,2\n3,4\n', { timestampField: 'day' }), /--columns/);
+});
+
+test('a suggested header line does not fail again', async () => {
+  const row = fc.array(fc.constantFrom('', 'a', 'b', 'c', '1', 'x;y'), { minLength: 1, maxLength: 3 });
+  const files = fc
+    .array(row, { minLength: 2, maxLength: 6 })
+    .map((rows) => `${rows.map((cells) => cells.join()).join('\n')}\n`);
+  const check = async (input: string): Promise<void> => {
+    const said = await read(input).then(({ notes }) => notes.join(), String);
+    for (const [, line, withRejects] of said.matchAll(/--header-line (\d+)( --rejects)?/g)) {
+      const { rejects } = await read(input, { headerLine: Number(line) });
+      assert.equal(rejects.length > 0, withRejects !== undefined, said);
+    }
+  };
+  await fc.assert(fc.asyncProperty(files, check), {
+    numRuns: 500,
+    examples: [['c\nc,\n,,c\n1,\n'], ['Report\na,a\n1,2\n'], ['a,,b\n1,2,2\n']],
+  });
 });

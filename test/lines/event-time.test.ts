@@ -5,7 +5,7 @@ import type { TimestampUnit } from '../../src/lines/event-time.ts';
 import { fieldRecordReader } from '../../src/lines/field-record.ts';
 import { readDate } from '../../src/units/dates.ts';
 
-const names = { raw: '', lines: '', records: '', unit: 'UNIT' };
+const names = { raw: '', lines: '', records: '', unit: 'UNIT', order: 'ORDER' };
 const NOON = Date.UTC(2026, 0, 31, 12);
 
 function timesOf(
@@ -109,8 +109,8 @@ test('what would need a guess is refused', () => {
   for (const [message, ...values] of [
     [/outside the years/, String(NOON), '1e999', '-1e999'],
     [/no such date/, '"2026-02-29"', '"2026-13-01"', '"2026-01-00"', '"2026-01-31T24:01Z"'],
-    [/order of day and month/, '"01/02/2026"', '"31/01/2026 12:00"', '"01.02.26"'],
-    [/four digits/, '"02 Jan 06 15:04 -0700"'],
+    [/order of day and month/, '"01/02/2026"', '"31/01/2026 12:00"', '"01.02.2026"'],
+    [/four digits/, '"01.02.26"', '"02 Jan 06 15:04 -0700"'],
     [/no year/, '"Jan  2 15:04:05"'],
     [/no day/, '"2026-01"', '"Jan 2026"'],
     [/date is missing/, '"3:04PM"'],
@@ -120,4 +120,21 @@ test('what would need a guess is refused', () => {
     [/must be an ISO/, 'null', 'true', '""', '{}', '[1]', '"01/02/2026"', '"2026-01-31 12:00 IST"', '1'.repeat(300)],
   ] as const)
     for (const value of values) assert.throws(() => timesOf([value], 's'), { code, message }, value);
+});
+
+test('the order of day and month is given, never guessed', () => {
+  const timeOf = (text: string, dateOrder?: 'dmy' | 'mdy'): unknown =>
+    fieldRecordReader({ timestampField: 't', dateOrder, names, warn: () => undefined })(
+      Buffer.from(`{"t":"${text}"}`),
+      1,
+    ).timestamp;
+  for (const text of ['01/02/2016 15:04', '1.2.2016 3:04 PM', '01-02-2016 16:04 +01:00']) {
+    assert.equal(timeOf(text, 'dmy'), Date.UTC(2016, 1, 1, 15, 4), text);
+    assert.equal(timeOf(text, 'mdy'), Date.UTC(2016, 0, 2, 15, 4), text);
+    assert.throws(() => timeOf(text), /set ORDER to dmy or mdy$/);
+  }
+  for (const text of ['2016/02/01', '2016-02-01', 'Feb 1 2016']) assert.equal(timeOf(text, 'dmy'), Date.UTC(2016, 1));
+  assert.throws(() => timeOf('31/01/2016', 'mdy'), /no such date: check ORDER, which is mdy$/);
+  assert.throws(() => timeOf('30/02/2016', 'dmy'), /no such date$/);
+  assert.throws(() => timeOf('01/02/16', 'dmy'), /four digits$/);
 });

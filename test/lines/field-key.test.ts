@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fieldRecordReader } from '../../src/lines/field-record.ts';
 
-const names = { raw: '', lines: '', records: '', unit: '' };
+const names = { raw: '', lines: '', records: '', unit: '', order: '' };
 
 function keyIn(json: string | Buffer, keyField = 'id'): unknown {
   return String(fieldRecordReader({ keyField, names, warn: (text) => assert.fail(text) })(Buffer.from(json), 7).key);

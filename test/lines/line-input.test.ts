@@ -53,7 +53,7 @@ async function outcomeOf(
     crlf: false,
     maxLineBytes: 100_000,
     maxRecordBytes: 100_000,
-    names: { raw: 'RAW', lines: 'LINES', records: 'RECORDS', unit: 'UNIT' },
+    names: { raw: 'RAW', lines: 'LINES', records: 'RECORDS', unit: 'UNIT', order: 'ORDER' },
     warn: (warning) => outcome.warnings.push(warning),
     pace: (work) => work,
     ...options,
@@ -123,15 +123,15 @@ suite('decoding', () => {
     for (const [text, options] of [
       ['10%\r50%\r100%', {}],
       ['a\rb\0\r', {}],
-      ['a\rb\r', { isNumbered: true }],
-      ['a\r', { isNumbered: true }],
+      ['a\rb\r', { firstPublishingId: 0 }],
+      ['a\r', { firstPublishingId: 0 }],
       ['{\r"id":1\r}\r', KEYED],
     ] as const) {
       const { values, warnings } = await read(text, options);
       assert.deepEqual([values, warnings.length], [[text], 1]);
       assert.match(warnings.join(), /no LF, and is kept as one line with CRs/);
     }
-    assert.deepEqual(await read('a\r', { isNumbered: true, crlf: true }), { values: ['a'], warnings: [] });
+    assert.deepEqual(await read('a\r', { firstPublishingId: 0, crlf: true }), { values: ['a'], warnings: [] });
   });
 
   test('text that cannot be one line is split at CR, with a note unless all its lines end so', async () => {
@@ -145,7 +145,7 @@ suite('decoding', () => {
       const { values, warnings } = await read(text, options);
       assert.deepEqual([values, warnings.length], [expected, 1]);
       assert.match(warnings.join(), /every CR is taken as a line end/);
-      assert.deepEqual((await read(text, { ...options, isNumbered: true })).values, expected);
+      assert.deepEqual((await read(text, { ...options, firstPublishingId: 0 })).values, expected);
     }
   });
 
@@ -156,7 +156,7 @@ suite('decoding', () => {
       ['ab\rcd\ref\r', { maxLineBytes: 4 }, ['ab', 'cd', 'ef']],
       ['abcd\r', { maxLineBytes: 4 }, ['abcd']],
     ] as const) {
-      const { values, warnings } = await read(text, { ...options, isNumbered: true });
+      const { values, warnings } = await read(text, { ...options, firstPublishingId: 0 });
       assert.deepEqual(values, expected);
       assert.match(warnings.join(), /each of these lines takes a publishing id/);
     }

@@ -115,3 +115,45 @@ test('a request that stalled holds nothing back once another server has stored i
   assert.deepEqual([await send(other, 3), await send(one, 4), await send(one, 3)], [200, 200, 200]);
   assert.deepEqual(await texts(stream.read()), ['0', '1', '2', '3', '4']);
 });
+
+const postIds = (client: ServedStore, firstId: number, ids: readonly unknown[]) =>
+  client.ask('POST', PATH, {
+    headers: { ...headersOf(firstId), 'content-type': 'application/x-ndjson' },
+    lines: ids.map((publishingId) => ({ publishingId, value: String(publishingId) })),
+  });
+
+test('lines name their own ids, so a source with gaps can be resent', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('s');
+  assert.equal((await postIds(client, 0, [0, 1, 2, 7])).json().nextPublishingId, 8);
+  assert.deepEqual((await postIds(client, 0, [0, 7, 9, undefined, 20])).json(), {
+    records: 3,
+    duplicates: 2,
+    ranges: [{ firstOffset: 4, records: 3 }],
+    nextPublishingId: 21,
+  });
+  assert.deepEqual(await texts(stream.read()), ['0', '1', '2', '7', '9', 'undefined', '20']);
+});
+
+test('an id that is invalid, out of order or without a publisher ends the request at its line', async (t) => {
+  const client = await served(t);
+  const stream = await client.store.stream('s');
+  assert.match((await postIds(client, 4, [5])).text, /line 1: .* must equal Millrace-Publishing-Id, 4, not 5/);
+  for (const id of [5, 4, -1, 6.5, '6', null, 2 ** 53]) {
+    const answer = await postIds(client, 5, [5, id, 9]);
+    assert.equal(answer.code, 'ERR_MILLRACE_INVALID_ARGUMENT');
+    assert.match(answer.text, /line 2: publishingId must be .*"nextPublishingId":6/);
+  }
+  const unnamed = await client.ask('POST', PATH, { lines: [{ publishingId: 6, value: 'v' }] });
+  assert.match(unnamed.text, /line 1: .*Millrace-Publisher/);
+  assert.deepEqual(await texts(stream.read()), ['5']);
+});
+
+test('a distant id behind a rejected line is not called a duplicate', async (t) => {
+  const client = await served(t);
+  await client.store.stream('s');
+  const far = 2 ** 40;
+  await postIds(client, 0, [0, far, 'bad', far + 5]);
+  assert.equal((await postIds(client, far + 9, [far + 9])).json().records, 1);
+  assert.match((await postIds(client, far + 5, [far + 5])).text, /is not stored/);
+});

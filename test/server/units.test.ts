@@ -104,3 +104,21 @@ test('deleteWhenEmpty is set and shown, and an append with create makes the stre
   await client.ask('POST', `${path}/records?create=true`, record);
   assert.equal(String((await (await client.store.stream('order')).get(0))?.value), 'new');
 });
+
+test('a time without a zone is named where it is not the instant that an append stores', async (t) => {
+  const before = process.env.TZ;
+  t.after(() => (before === undefined ? delete process.env.TZ : (process.env.TZ = before)));
+  process.env.TZ = 'Europe/London';
+  const client = await served(t);
+  const path = '/v1/streams/s/records';
+  await client.ask('POST', `${path}?create=true&format=lines&timestampField=t&dateOrder=dmy`, {
+    lines: [{ t: '04/07/2026 12:00' }],
+  });
+  assert.equal((await client.read(path))[0]?.timestamp, Date.UTC(2026, 6, 4, 12));
+  for (const name of ['from', 'to', 'since', 'until']) {
+    const warning = async (time: string) => (await client.get(`${path}?${name}=@${time}`)).headers['millrace-warning'];
+    assert.match(String(await warning('2026-07-04T12:00')), new RegExp(`^${name} is read as 2026-07-04T11:00:00.000Z`));
+    for (const time of ['2026-01-04T12:00', '2026-07-04', '2026-07-04T12:00+01:00'])
+      assert.equal(await warning(time), undefined, time);
+  }
+});

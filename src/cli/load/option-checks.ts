@@ -7,6 +7,7 @@ import { TIMESTAMP_UNITS } from '../../lines/event-time.ts';
 import type { Warn } from '../../lines/input-forms.ts';
 import { LINE_FORMATS } from '../../lines/line-reader.ts';
 import { keyField } from '../../record/header-input.ts';
+import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { parseDirectory, SERVER_URL } from '../arguments.ts';
 import { usageError } from '../failure.ts';
 import { checkFormat, type FormatOptions, parseSeparator } from '../input-format.ts';
@@ -26,6 +27,7 @@ const LOW_SHARE = 0.1;
 const positive: Check = (name, value) => optional(name, value, 1, Number.MAX_SAFE_INTEGER);
 const count: Check = (name, value) => optional(name, value, 0, Number.MAX_SAFE_INTEGER);
 const text = must('a string', (value) => typeof value === 'string');
+const texts = must('an array of strings', (all) => Array.isArray(all) && all.every((one) => typeof one === 'string'));
 const oneOf = (names: readonly string[]): Check =>
   must(`one of ${names.join(', ')}`, (value) => names.includes(value as string));
 
@@ -34,7 +36,9 @@ const PAYLOAD_CHECKS: Readonly<Record<keyof PayloadOptions, Check>> = {
   ...each(text, 'separator', 'keyField', 'timestampField'),
   format: oneOf(LINE_FORMATS),
   timestampUnit: oneOf(TIMESTAMP_UNITS),
+  dateOrder: oneOf(DATE_ORDERS),
   headerLine: positive,
+  columns: texts,
   headers: (_name, headers) => keyField(null, headers),
 };
 
@@ -47,7 +51,7 @@ const CHECKS: Readonly<Record<Name, Check>> = {
   ...each(checkFunction, 'record', 'progress', 'onTrial'),
   ...PAYLOAD_CHECKS,
   profile: oneOf(PROFILES),
-  thresholds: must('an array of strings', (all) => Array.isArray(all) && all.every((one) => typeof one === 'string')),
+  thresholds: texts,
   baseline: must('a path or a result', (value) => typeof value === 'string' || typeof value === 'object'),
   signal: (_name, signal) => checkSignal(signal),
 };

@@ -13,6 +13,8 @@ export interface PayloadOptions {
   readonly separator?: string | undefined;
   /** The line of the CSV header, from 1. */
   readonly headerLine?: number | undefined;
+  /** The names for CSV without a header. With `headerLine`, they replace the header. */
+  readonly columns?: readonly string[] | undefined;
   /** Takes no later CSV row for a header. */
   readonly singleHeader?: boolean | undefined;
   /** The JSON field that holds the key, such as `user.id`. */
@@ -21,6 +23,8 @@ export interface PayloadOptions {
   readonly timestampField?: string | undefined;
   /** The unit of numbers in that field. */
   readonly timestampUnit?: 's' | 'ms' | 'us' | 'ns' | undefined;
+  /** Whether a date such as `01/02/2016` in that field has the day or the month first. */
+  readonly dateOrder?: 'dmy' | 'mdy' | undefined;
   /** Added to every record. */
   readonly headers?: readonly (readonly [name: string, value: string | Uint8Array | null])[] | undefined;
   /** Strips CRLF as well as LF line endings. */

@@ -1,0 +1,64 @@
+/** The function of the forwarding guide sends each record once, through gaps, lost answers and a wiped device. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runInThisContext } from 'node:vm';
+import type { Stream } from '../../src/index.ts';
+import { served } from '../server/server-fixture.ts';
+import { numbered, openStore, texts } from '../support/test-store.ts';
+import { pageAt } from './snippets.ts';
+
+const code = pageAt('docs/guides/forwarding.md').snippets[0]?.code;
+const forward = runInThisContext(`(${code})`) as (source: Stream, url: URL) => Promise<void>;
+
+test('records arrive once and whole, from a compacted stream and from a wiped device', async (t) => {
+  const hub = await served(t);
+  const copy = await hub.store.stream('copy');
+  const url = new URL('/v1/streams/copy', hub.server.url);
+  const device = await openStore(t);
+  const source = await device.stream('s', { cleanup: 'compact' });
+  await forward(source, url);
+  await source.appendMany(['a', 'b', 'a', 'c', 'c'].map((key, index) => ({ key, value: `${key}${index}` })));
+  await device.flush();
+  await device.compact({ force: true });
+  await forward(source, url);
+  await forward(source, url);
+  assert.deepEqual(await texts(copy.read()), ['b1', 'a2', 'c4']);
+
+  const wiped = await (await openStore(t)).stream('s');
+  const bytes = Buffer.from([0xff, 0]);
+  await wiped.append(null, {
+    key: bytes,
+    timestamp: 1e12,
+    headers: [
+      ['h', bytes],
+      ['n', null],
+    ],
+  });
+  await forward(wiped, url);
+  const [sent, arrived] = [await wiped.get(0), await copy.get(3)];
+  for (const field of ['key', 'value', 'timestamp', 'headers'] as const)
+    assert.deepEqual(arrived?.[field], sent?.[field]);
+
+  await source.truncate({ after: 2 });
+  await assert.rejects(forward(source, url), /rolled back/);
+});
+
+test('a lost answer causes no duplicate', async (t) => {
+  const hub = await served(t);
+  const copy = await hub.store.stream('copy');
+  const url = new URL('/v1/streams/copy', hub.server.url);
+  const source = await (await openStore(t)).stream('s');
+  const values = numbered(200, 'x'.repeat(10_000));
+  await source.appendMany(values);
+  const { fetch } = globalThis;
+  const losing = t.mock.method(globalThis, 'fetch', async (target: string, options: RequestInit) => {
+    const response = await fetch(target, options);
+    if (options.method !== 'POST') return response;
+    await response.text();
+    throw new Error('lost');
+  });
+  await assert.rejects(forward(source, url), /lost/);
+  losing.mock.restore();
+  await forward(source, url);
+  assert.deepEqual(await texts(copy.read()), values);
+});
