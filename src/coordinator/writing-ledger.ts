@@ -18,7 +18,7 @@ import { changesNothing } from './commands/stream-commands.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
-import { manifestFileName, PENDING_TRIMS_VERSION, STEPS_VERSION } from './manifest/format.ts';
+import { CURRENT_NAME, manifestFileName, PENDING_TRIMS_VERSION, STEPS_VERSION } from './manifest/format.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
 import {
   loadManifest,
@@ -364,11 +364,10 @@ export class WritingLedger implements Ledger {
     }
   }
 
-  /** A snapshot that does not fit must not keep a full disk from being trimmed. Nothing names it or its log. */
+  /** A rotation that does not fit must not keep a full disk from being trimmed. CURRENT still names the old files. */
   #gaveUpSnapshot(error: unknown): boolean {
-    const paths = (['snapshot', 'log'] as const).map((kind) =>
-      join(this.#options.directory, manifestFileName(this.#fileNumber + 1, kind)),
-    );
+    const names = (['snapshot', 'log'] as const).map((kind) => manifestFileName(this.#fileNumber + 1, kind));
+    const paths = [...names, CURRENT_NAME].map((name) => join(this.#options.directory, name));
     if (!isDiskFull(error) || !paths.some((path) => String(error.details['file']).startsWith(path))) return false;
     try {
       removeOthers(this.#options, this.#fileNumber);

@@ -198,6 +198,43 @@ suite('manifest swap', () => {
     });
   }
 
+  const refusals: [Operation, 'ENOSPC' | 'EDQUOT' | 'a short count'][] = [
+    ['open', 'EDQUOT'],
+    ['write', 'ENOSPC'],
+    ['write', 'a short count'],
+    ['sync', 'EDQUOT'],
+    ['rename', 'ENOSPC'],
+  ];
+  for (const [operation, answer] of refusals) {
+    test(`a rotation is given up when the ${operation} of CURRENT.tmp ends in ${answer}`, async () => {
+      const disk = new SimulatedDisk({ directories: ['/store'] });
+      const faulty = new RecordingFileSystem(disk);
+      const coordinator = await openOver(faulty, { logBytesMin: 1 });
+      let isFull = true;
+      faulty.on(operation, ({ path }) => {
+        if (!isFull || !path.startsWith(CURRENT_PATH)) return undefined;
+        if (answer === 'a short count') return 1;
+        throw systemError(answer);
+      });
+      for (const name of ['a', 'b']) await makeStream(coordinator, name);
+      await coordinator.deleteStream(1);
+      assert.deepEqual(await dumpOf(disk.copy()), await dump(coordinator));
+      await coordinator.deleteStream(2);
+      assert.ok(disk.statSync(pathOf(1, 'log')) !== undefined);
+      isFull = false;
+      for (const name of ['c', 'd']) await makeStream(coordinator, name);
+      await coordinator.close();
+      assert.equal(disk.statSync(pathOf(1, 'log')), undefined);
+      disk.losePower(survivingPages(() => false));
+      const reopened = await openOver(disk);
+      assert.deepEqual(
+        (await reopened.streams()).map(({ name }) => name),
+        ['c', 'd'],
+      );
+      await reopened.close();
+    });
+  }
+
   const surviving: [string, (page: number) => boolean][] = [
     ['no page', () => false],
     ['every page', () => true],
