@@ -24,6 +24,11 @@ export function markOf(deadline: number): number {
   return Math.min(MARK_BASE + deadline, LAST_DATE);
 }
 
+/** The stored `rewriteBy` for bytes that died at a time. A deadline may be as long as the largest safe integer. */
+export function dateOf(diedAt: number, deadline: number): number {
+  return Math.min(diedAt + deadline, LAST_DATE);
+}
+
 export function describeDeadline(stored: number | undefined): ObjectDeadline {
   // A correction of the clock lowers a mark like every stored time, which only shortens the object's grace.
   const isMark = stored !== undefined && stored > MARKS_FROM;

@@ -12,10 +12,19 @@ import {
   blockBytes,
   blockSeed,
 } from '../../src/coordinator/manifest/format.ts';
+import { loadManifest, writeGeneration } from '../../src/coordinator/manifest/manifest.ts';
+import type { ManifestPlace } from '../../src/coordinator/manifest/place.ts';
 import { commitRuns, makeStream, mergedOutput, reserveKey, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { goldenDisk, goldenFile, ROOT } from '../bits/golden-files.ts';
-import { CLOSE_MARK_PATH, dump, openOver, pathOf } from '../coordinator/fixture.ts';
+import {
+  CLOSE_MARK_PATH,
+  dump,
+  DIRECTORY as OWN_DIRECTORY,
+  openOver,
+  pathOf,
+  STORE_ID,
+} from '../coordinator/fixture.ts';
 import { type Field, fieldsAt } from './edits.ts';
 import { decodedAsync, type Target } from './target.ts';
 
@@ -57,6 +66,15 @@ function chain(bytes: Uint8Array, previous: bigint): bigint {
   return before;
 }
 
+/** What loads can be written as a snapshot, and that snapshot loads. */
+async function assertRewritable(place: ManifestPlace): Promise<void> {
+  const { state, fileNumber, logHandle } = await loadManifest(place, 'read');
+  await logHandle.close();
+  await (await writeGeneration(place, fileNumber + 1, state)).log.close();
+  const again = await loadManifest(place, 'read').catch((error: unknown) => assert.fail(String(error)));
+  await again.logHandle.close();
+}
+
 function manifestTarget(name: string): Target {
   const disk = goldenDisk(STORE).snapshot();
   const files = NAMES.map((each) => goldenFile(STORE, join('manifest', each)));
@@ -88,6 +106,7 @@ function manifestTarget(name: string): Target {
         const coordinator = await openEmbeddedCoordinator({ fileSystem, directory: DIRECTORY, storeId, clock });
         await dump(coordinator);
         await coordinator.close();
+        await assertRewritable({ fileSystem, directory: DIRECTORY, storeId });
       });
     },
   };
@@ -119,6 +138,7 @@ async function rangeTarget(): Promise<Target> {
         const coordinator = await openOver(fileSystem);
         await dump(coordinator);
         await coordinator.close();
+        await assertRewritable({ fileSystem, directory: OWN_DIRECTORY, storeId: STORE_ID });
       });
     },
   };

@@ -8,7 +8,7 @@ import { parseObjectKey } from '../object-key.ts';
 import { parentsWork, planJob } from '../state/apply-job.ts';
 import type { ReplacingObject, ReplacingRun, RunKey } from '../state/event.ts';
 import { findRow, type InputRows, type JobRows, rowsOfJob } from '../state/input-rows.ts';
-import { endOfReplacement, layOutStretch, planWork, type StreamReplacement } from '../state/replace-runs.ts';
+import { gapIn, layOutStretch, planWork, type StreamReplacement } from '../state/replace-runs.ts';
 import type { JobRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
@@ -169,38 +169,8 @@ function checkContinuity(state: State, plan: StreamReplacement): void {
   const { stream } = plan;
   const stretch = layOutStretch(state, plan);
   if (typeof stretch === 'string') throw conflict(`stream ${stream.streamId}: ${stretch}`);
-  const endOf = (row: number): number => state.runs.get(row, RUN.endOffset);
-  let expected = stretch.from === 0 ? undefined : endOf(stream.runs.at(stretch.from - 1));
-  for (const item of stretch.items) {
-    const isRow = typeof item === 'number';
-    const first = isRow ? state.runs.get(item, RUN.firstOffset) : item.run.firstOffset;
-    const end = isRow ? endOf(item) : endOfReplacement(state, item);
-    if (!isRow && item.run.nextOffset < end) {
-      throw gap(
-        `a run ends at ${item.run.nextOffset}, its parents at ${end}`,
-        stream.streamId,
-        end,
-        item.run.nextOffset,
-      );
-    }
-    if (expected === undefined) {
-      // At the front, parents may have been trimmed since the claim, and records below the log start be left out.
-      const most = isRow
-        ? first
-        : Math.max(state.runs.get(item.parents[0] as number, RUN.firstOffset), stream.firstOffset);
-      if (first > most || first > end)
-        throw gap(`the first run starts at ${first}, after ${most}`, stream.streamId, most, first);
-    } else if (first !== expected) {
-      throw gap(`a run starts at ${first}, not at ${expected}`, stream.streamId, expected, first);
-    }
-    expected = end;
-  }
-  const behind = stretch.from + stretch.count;
-  if (expected === undefined || behind === stream.runs.length) return;
-  const next = state.runs.get(stream.runs.at(behind), RUN.firstOffset);
-  if (next !== expected) throw gap(`a run starts at ${next}, not at ${expected}`, stream.streamId, expected, next);
-}
-
-function gap(what: string, streamId: number, expected: number, actual: number): MillraceError {
-  return conflict(`stream ${streamId}: ${what}`, { streamId, expected, actual });
+  const gap = gapIn(state, stream, stretch);
+  if (gap === undefined) return;
+  const { streamId } = stream;
+  throw conflict(`stream ${streamId}: ${gap.what}`, { streamId, expected: gap.expected, actual: gap.actual });
 }

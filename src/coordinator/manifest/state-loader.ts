@@ -16,6 +16,9 @@ import type {
   StreamSnapshotRow,
 } from './snapshot-rows.ts';
 
+/** No store has counted this far, and from here no log can count beyond the safe integers. */
+const COUNTER_MAX: number = 2 ** 52;
+
 export class StateLoader {
   readonly #state: State;
   readonly #deleting: ObjectRow[] = [];
@@ -102,6 +105,8 @@ export class StateLoader {
   }
 
   #addHead(row: HeadRow): void {
+    const counter = Math.max(row.nextStreamId, row.nextObjectNumber, row.nextJobId);
+    if (counter > COUNTER_MAX) throw new PayloadError(`no store has assigned ${counter} ids`);
     const state = this.#state;
     state.revisedAt = state.now = Math.max(state.now, row.now);
     state.nextStreamId = row.nextStreamId;

@@ -8,6 +8,7 @@ import { endJob, markCommitted, settleObject } from './object-changes.ts';
 import { rowsOf } from './object-rows.ts';
 import {
   endOfReplacement,
+  gapIn,
   layOutStretch,
   planWork,
   replaceStretch,
@@ -93,7 +94,8 @@ export function* applyJobCommitted(state: State, event: JobCommitted | RangeComm
     (plan) => {
       if (range !== undefined) dateCopies(state, plan);
       const stretch = layOutStretch(state, plan);
-      assert(typeof stretch !== 'string', 'a committed job leaves no gap');
+      assert(typeof stretch !== 'string', 'a committed job replaces runs that follow each other');
+      assert(gapIn(state, plan.stream, stretch) === undefined, 'a committed job leaves no gap');
       replaceStretch(state, plan, stretch);
       reindex(state, plan.stream.streamId);
     },

@@ -128,7 +128,7 @@ function* commitObject(state: State, event: EventOf<'objectCommitted'>): Sliced<
     const stream = state.streams.get(streamId);
     if (stream !== undefined) applyPendingTrims(state, stream);
   });
-  if (!asAsked) object.answer = answer;
+  if (!asAsked) object.answer = storable(answer);
   if (event.wal !== undefined) advanceLane(state, event.wal);
   settleObject(state, object);
   for (const parts of state.indexes.size > 0 ? [event.truncations, event.runs] : []) {
@@ -138,7 +138,14 @@ function* commitObject(state: State, event: EventOf<'objectCommitted'>): Sliced<
 
 function keepBatchAnswers(state: State, { objectNumber, answer }: EventOf<'batchesJudged'>): void {
   const object = state.object(objectNumber);
-  object.answer = required(object.answer, 'a commit with batches is relative').concat(answer);
+  object.answer = required(object.answer, 'a commit with batches is relative').concat(storable(answer));
+}
+
+/** A snapshot counts the offsets of an answer from `ANSWER_REFUSED`. */
+function storable<Answer extends readonly number[]>(answer: Answer): Answer {
+  const fits = answer.every((offset) => Number.isSafeInteger(offset - ANSWER_REFUSED));
+  assert(fits, 'an answer names offsets that a stream can reach');
+  return answer;
 }
 
 function abandonObjects(state: State, { objectNumbers }: EventOf<'objectsAbandoned'>): void {

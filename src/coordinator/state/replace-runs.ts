@@ -75,6 +75,47 @@ export function endOfReplacement(state: State, replacement: Replacement): number
   return state.runs.get(replacement.parents[replacement.parents.length - 1] as number, RUN.endOffset);
 }
 
+/** Where two offsets that must meet do not. */
+export interface Gap {
+  readonly what: string;
+  readonly expected: number;
+  readonly actual: number;
+}
+
+/** The first place at which the stream's runs would not follow each other once the stretch is carried out. */
+export function gapIn(state: State, stream: StreamRow, stretch: Stretch): Gap | undefined {
+  const endOf = (row: number): number => state.runs.get(row, RUN.endOffset);
+  let expected = stretch.from === 0 ? undefined : endOf(stream.runs.at(stretch.from - 1));
+  for (const item of stretch.items) {
+    const isRow = typeof item === 'number';
+    const first = isRow ? state.runs.get(item, RUN.firstOffset) : item.run.firstOffset;
+    const end = isRow ? endOf(item) : endOfReplacement(state, item);
+    if (!isRow && item.run.nextOffset < end) {
+      const actual = item.run.nextOffset;
+      return { what: `a run ends at ${actual}, its parents at ${end}`, expected: end, actual };
+    }
+    if (expected === undefined) {
+      // At the front, parents may have been trimmed since the claim, and records below the log start be left out.
+      const most = isRow
+        ? first
+        : Math.max(state.runs.get(item.parents[0] as number, RUN.firstOffset), stream.firstOffset);
+      if (first > most || first > end)
+        return { what: `the first run starts at ${first}, after ${most}`, expected: most, actual: first };
+    } else if (first !== expected) {
+      return wrongStart(expected, first);
+    }
+    expected = end;
+  }
+  const behind = stretch.from + stretch.count;
+  if (expected === undefined || behind === stream.runs.length) return undefined;
+  const next = state.runs.get(stream.runs.at(behind), RUN.firstOffset);
+  return next === expected ? undefined : wrongStart(expected, next);
+}
+
+function wrongStart(expected: number, actual: number): Gap {
+  return { what: `a run starts at ${actual}, not at ${expected}`, expected, actual };
+}
+
 /** Carries a stretch out. The rows of the replacing runs are made. */
 export function replaceStretch(state: State, { stream, replacements }: StreamReplacement, stretch: Stretch): void {
   const kept = stretch.items.filter((item) => typeof item === 'number');

@@ -1,6 +1,6 @@
 /** Changes to the run list of a stream, and the searches in it. */
 import { assert } from '../../base/assert.ts';
-import { stricter } from '../object-deadline.ts';
+import { dateOf, stricter } from '../object-deadline.ts';
 import { dropTrimmedDates } from './references.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { countTracking, countVisible, isBelow, killRun } from './run-links.ts';
@@ -170,5 +170,5 @@ export function wantObjectRewrite(state: State, stream: StreamRow, object: Objec
   const { deletionDeadline } = stream.config;
   if (deletionDeadline === undefined) return;
   const diedAt = stream.pendingTrims[0]?.trimmedAt ?? state.now;
-  object.rewriteBy = stricter(object.rewriteBy, diedAt + deletionDeadline, state.now);
+  object.rewriteBy = stricter(object.rewriteBy, dateOf(diedAt, deletionDeadline), state.now);
 }
