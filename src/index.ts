@@ -47,6 +47,7 @@ export type { JsonPublishedInput, JsonPublisher } from './stream/json-publisher.
 export type { JsonRecord } from './stream/json-reader.ts';
 export type { BatchRecord, ListBatch } from './record/list-batch.ts';
 export type { JsonBatch, JsonReadOptions, JsonStream } from './stream/json-stream.ts';
+export type { TrimOptions } from './stream/trim-options.ts';
 export type { RecordHeader } from './record/header-format.ts';
 export type { AppendOptions, HeaderInput, RecordInput, RecordValue } from './record/record-input.ts';
 export type { RecordBatch, StreamRecord } from './record/record-batch.ts';

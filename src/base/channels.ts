@@ -75,7 +75,7 @@ export interface TrimMessage {
 export interface OvertakenMessage {
   /** 32 hexadecimal digits. */
   readonly storeId: string;
-  /** Name of the stream. For a feed it is `feed/<name>`, which no stream can be called. */
+  /** Name of the stream. For a feed it is `feed/<name>`, for which `findStream` gives `undefined`. */
   readonly stream: string;
   /** Name of the feed, if the consumer reads one. `from` and `to` are positions then. */
   readonly feed?: string;

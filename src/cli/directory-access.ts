@@ -88,7 +88,7 @@ function accessOf(stream: Stream): StreamAccess {
     },
     info: () => stream.info(),
     offsets: () => stream.lags(),
-    trim: (before) => stream.trim(before),
+    trim: (before, options) => stream.trim(before, options),
     configure: (options) => stream.configure(options),
     appendOrThrow: (records, splits) => stream.appendOrThrow(records, splits),
     appendAt: (records, expectedOffset) => stream.appendSpool(records, expectedOffset),

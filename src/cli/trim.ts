@@ -10,6 +10,10 @@ import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { counted } from './text.ts';
 
+interface TrimFlags extends StoreOptions {
+  readonly wait: boolean;
+}
+
 export function trimCommand(): Command {
   return storeCommand('trim')
     .summary('remove the records below an offset')
@@ -19,6 +23,7 @@ export function trimCommand(): Command {
     )
     .argument('<stream>', 'name of the stream', parseStreamName)
     .argument('<offset>', 'the first offset to keep', parseOffset)
+    .option('--no-wait', "do not wait for the stream's pending appends at a server")
     .addOption(objectsOption())
     .addOption(ignoredInlineOption())
     .option('--json', 'print a JSON object')
@@ -26,17 +31,22 @@ export function trimCommand(): Command {
       'after',
       examples('millrace trim ./data orders 1000', 'millrace trim http://127.0.0.1:6455 orders 1000'),
     )
-    .action((store: StoreLocation, stream: string, offset: number, options: StoreOptions) =>
+    .action((store: StoreLocation, stream: string, offset: number, options: TrimFlags) =>
       trim(store, stream, offset, options),
     );
 }
 
-async function trim(location: StoreLocation, name: string, offset: number, options: StoreOptions): Promise<void> {
+async function trim(
+  location: StoreLocation,
+  name: string,
+  offset: number,
+  { wait, ...options }: TrimFlags,
+): Promise<void> {
   const json = options.json === true;
   const store = await accessStore(location, 'write', withoutInline(options));
   try {
     const stream = await existingStream(store, name);
-    await stream.trim(offset);
+    await stream.trim(offset, { wait });
     const { firstOffset, nextOffset, records } = await stream.info();
     if (json) await printJson({ stream: name, firstOffset, nextOffset, records });
     else await print(`${name} starts at offset ${firstOffset} and holds ${counted(records, 'record')}\n`);

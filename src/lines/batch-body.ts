@@ -13,6 +13,7 @@ import { quote } from '../errors/quote.ts';
 import type { Batch } from '../stream/batch.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
+import { checkStreamName } from '../stream/name.ts';
 import { expiredWarning } from './expired-warning.ts';
 import { refuse } from './json-line.ts';
 import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';
@@ -75,6 +76,7 @@ export async function commitBatchBody(
   for (const name of names) {
     const stream = await store.findStream(name);
     if (stream === undefined) {
+      checkStreamName(name);
       const message = `stream ${quote(name)} does not exist: create it before the batch`;
       throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { stream: name } });
     }

@@ -15,7 +15,7 @@ import type { Stream } from '../stream/stream.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
 import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
 import { bytesOf, mediaTypeOf } from './body.ts';
-import { streamOf } from './context.ts';
+import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { conditionally, passes } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
@@ -99,7 +99,7 @@ async function targetOf(exchange: Exchange): Promise<Stream> {
     return stream;
   }
   const { expectedOffset = 0 } = conditionOf(exchange);
-  const exists = async (): Promise<boolean> => (await store.findStream(name)) !== undefined;
+  const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
   return conditionally(exchange, exists, async () => {
     // A new stream could only lose, and would be left behind.
     if (expectedOffset > 0 && !(await exists())) throw offsetConflict(name, expectedOffset, 0);

@@ -5,6 +5,7 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { Store } from '../store/store.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
+import { checkStreamName } from '../stream/name.ts';
 import type { BodyMemory } from './body-memory.ts';
 import type { Connections } from './connections.ts';
 import type { RequestMetrics } from './request-metrics.ts';
@@ -31,9 +32,16 @@ export interface ServerContext {
   readonly stopping: AbortSignal;
 }
 
+/** As `findStream`, but `feed/<name>` is an invalid name in a request. */
+export async function findNamed(store: Store, name: string): Promise<Stream | undefined> {
+  const stream = await store.findStream(name);
+  if (stream === undefined) checkStreamName(name);
+  return stream;
+}
+
 /** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
 export async function streamOf(store: Store, name: string): Promise<Stream> {
-  const stream = await store.findStream(name);
+  const stream = await findNamed(store, name);
   if (stream !== undefined) return stream;
   throw new HttpError(
     404,

@@ -68,7 +68,7 @@ export const ROUTES: readonly Route[] = [
   checking(guarded('putStream', 'PUT', STREAM, putStream)),
   guarded('patchStream', 'PATCH', STREAM, patchStream),
   guarded('deleteStream', 'DELETE', STREAM, deleteStream),
-  guarded('trimStream', 'POST', `${STREAM}/trim`, trimStream),
+  checking(guarded('trimStream', 'POST', `${STREAM}/trim`, trimStream)),
   {
     ...checking(taking(PUBLISHER_HEADERS, guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND))),
     checksBacklog: true,

@@ -215,12 +215,11 @@ class Handler {
   }
 }
 
-/** A trim follows the appends of its connection. */
+/** Notes the appends of a connection, for the trims that follow them. */
 function writeInOrder(exchange: Exchange, route: Route): Promise<void> {
   const { appends } = exchange.context.connections.of(exchange.request.socket);
   const name = exchange.parameter('stream');
-  const earlier = route.operation === 'trimStream' ? appends.settled(name) : undefined;
-  const written = earlier?.then(() => carryOut(exchange, route)) ?? carryOut(exchange, route);
+  const written = carryOut(exchange, route);
   if (route.operation === 'appendRecords') appends.addAppend(name, written);
   if (route.operation === 'commitBatch') appends.addBatch(exchange.request, written);
   return written;

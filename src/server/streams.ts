@@ -4,11 +4,12 @@ import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { streamPages } from '../store/stream-listing.ts';
 import type { Stream } from '../stream/stream.ts';
+import { namingWayOut } from '../stream/trim-options.ts';
 import { objectOf } from './body.ts';
-import { streamOf } from './context.ts';
+import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
-import { conditionally } from './preconditions.ts';
+import { conditionally, routePasses } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 import { settingsOf } from './stream-settings.ts';
 
@@ -77,7 +78,7 @@ export async function putStream(exchange: Exchange): Promise<void> {
   const name = exchange.parameter('stream');
   const body = await objectOf(exchange);
   const { options, warnings } = settingsOf(body);
-  const exists = async (): Promise<boolean> => (await store.findStream(name)) !== undefined;
+  const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
   await conditionally(exchange, exists, async () => {
     const status = (await exists()) ? 200 : 201;
     const stream = await store.stream(name, options);
@@ -108,14 +109,23 @@ export async function deleteStream(exchange: Exchange): Promise<void> {
   exchange.noContent();
 }
 
-/** `{"before": offset}`: removes the records below. */
+/** `{"before": offset}`: removes the records below. Unless `wait` is false, it follows its connection's appends. */
 export async function trimStream(exchange: Exchange): Promise<void> {
-  const { before, ...others } = await objectOf(exchange);
-  if (typeof before !== 'number' || Object.keys(others).length > 0) {
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be {"before": <offset>}');
+  const { connections, store } = exchange.context;
+  const name = exchange.parameter('stream');
+  // Asked at once, before later requests of the connection begin.
+  const earlier = connections.of(exchange.request.socket).appends.settled(name);
+  const body = objectOf(exchange);
+  // A failed precondition goes before a fault of the body.
+  if ((await body.catch(() => undefined))?.['wait'] !== false) await namingWayOut(earlier);
+  if (!(await routePasses(exchange))) return;
+  const { before, wait = true, ...others } = await body;
+  if (typeof before !== 'number' || typeof wait !== 'boolean' || Object.keys(others).length > 0) {
+    const message = 'request body must be {"before": <offset>}, and may have "wait": true or false';
+    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message);
   }
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  await stream.trim(before);
+  const stream = await streamOf(store, name);
+  await stream.trim(before, { wait });
   const { firstOffset, nextOffset } = await stream.info();
   exchange.json({ firstOffset, nextOffset });
 }

@@ -17,6 +17,17 @@ export function checkFeedName(name: unknown): asserts name is string {
   checkName(name, 'feed name', STREAM_NAME_BYTES_MAX - INDEX_NAME_PREFIX.length);
 }
 
+/** Whether `name` is `feed/<name>`, as events give it for a feed. That feed may be deleted by now. */
+export function namesFeed(name: unknown): boolean {
+  if (typeof name !== 'string' || !name.startsWith(INDEX_NAME_PREFIX)) return false;
+  try {
+    checkFeedName(name.slice(INDEX_NAME_PREFIX.length));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** Throws for a prefix that no stream name can start with. */
 export function prefixOf(options: FeedOptions): string | undefined {
   checkOptionNames(options, NAMES, 'store.feed');

@@ -30,7 +30,7 @@ import { ExternalConsumers } from './stats/external-consumers.ts';
 import { LagGauge } from './stats/lag-gauge.ts';
 import { lagSource } from './lag-source.ts';
 import { closeParts } from './close-parts.ts';
-import type { FeedOptions } from './feed-rules.ts';
+import { type FeedOptions, namesFeed } from './feed-rules.ts';
 import { OpenFeeds } from './open-feeds.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
@@ -167,10 +167,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return this.#streams.open(name, options);
   }
 
-  /** The stream of that name, as it is; `undefined` when there is none. */
+  /** The stream of that name, as it is; `undefined` when there is none, and for the `feed/<name>` of an event. */
   async findStream(name: string): Promise<Stream | undefined> {
     this.#check();
-    return this.#streams.find(name);
+    return namesFeed(name) ? undefined : this.#streams.find(name);
   }
 
   /**

@@ -107,7 +107,7 @@ export function streamContext(
 function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
   const { coordinator, writer, wal, followers, recovered } = parts;
   if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
-  const committed = committedTail({ coordinator, lane: writer?.lane, trimming, gate: parts.replica?.gate });
+  const committed = committedTail({ coordinator, writer, trimming, gate: parts.replica?.gate });
   return parts.followed === undefined ? committed : followedTail(committed, parts.followed.streams);
 }
 

@@ -59,6 +59,7 @@ import { readStream } from './stream-reader.ts';
 import { ReadStream, type StartWatch } from './read-target.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { StreamState } from './tail.ts';
+import { namingWayOut, type TrimOptions, waitsForAppends } from './trim-options.ts';
 import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
@@ -83,7 +84,7 @@ export class Stream {
   #configuring: Turns | undefined;
 
   static {
-    takeNoOptions('stream', this.prototype, ['get', 'trim', 'queryOffset', 'offsets', 'lags', 'publisher', 'info']);
+    takeNoOptions('stream', this.prototype, ['get', 'queryOffset', 'offsets', 'lags', 'publisher', 'info']);
     takeNoOptions('stream', this.prototype, ['writable', 'json']);
   }
 
@@ -300,15 +301,16 @@ export class Stream {
   }
 
   /**
-   * Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. Waits for
-   * the stream's earlier appends, and rejects with nothing removed if the store fails to take one of them.
+   * Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. Unless `wait`
+   * is `false`, it waits for the stream's earlier appends, and removes nothing if the store fails to take one of them.
    */
-  async trim(beforeOffset: number): Promise<void> {
+  async trim(beforeOffset: number, options?: TrimOptions): Promise<void> {
+    const waits = waitsForAppends(options);
     checkOffset(beforeOffset);
     this.#writer();
     const [context, stream] = [this.#context, this.#state];
     for (const writable of this.#writables ?? []) writable.appendBuffered();
-    const earlier = context.tail.earlierAppends(stream);
+    const earlier = waits ? namingWayOut(context.tail.earlierAppends(stream)) : undefined;
     await whenAssigned(context, stream, beforeOffset - 1, async () => {
       this.#check();
       await context.tail.trim(stream, beforeOffset, earlier).catch((error: unknown) => {

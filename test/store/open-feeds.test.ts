@@ -203,9 +203,12 @@ test('feeds are listed and deleted in call order, and are no streams', async (t)
     (await store.streams({ limit: 2 })).map(({ name }) => name),
     ['feed', 'order-a'],
   );
-  for (const call of ['stream', 'findStream', 'deleteStream'] as const) {
+  for (const call of ['stream', 'deleteStream'] as const) {
     await assert.rejects(store[call]('feed/orders'), coded('ERR_MILLRACE_INVALID_STREAM_NAME'));
   }
+  for (const name of ['feed/orders', 'feed/deleted']) assert.equal(await store.findStream(name), undefined);
+  for (const name of ['feed/', 'feed/a/b', 'a/b'])
+    await assert.rejects(store.findStream(name), coded('ERR_MILLRACE_INVALID_STREAM_NAME'));
   await feed.storeOffset('totals', 1);
   const calls = [
     store.deleteFeed('orders'),

@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { suite, test, type TestContext } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { attachProducer, type Store, type Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { serve } from '../../src/server.ts';
@@ -100,6 +101,20 @@ for (const diskless of [false, true]) {
       assert.deepEqual(await Promise.all([log, batched, other].map(startOf)), [0, 0, 1]);
     });
 
+    test('with `wait: false`, a trim neither waits for appends nor fails with them', async (t) => {
+      const { store, fill, recover } = await storeBehindOutages(t, diskless);
+      const [logs, refusing] = [await logsOf(store), await logOf(store, 'refusing')];
+      fill();
+      const appends = logs.map((log) => WAYS[log.name]!(log, store));
+      await Promise.all(logs.map((log) => log.trim(1, { wait: false })));
+      for (const log of logs) assert.equal(await startOf(log), 1, log.name);
+      appends.push(refusing.appendMany(Array.from({ length: 20 }, () => LARGE)));
+      const refused = assert.rejects(refusing.append('7'), coded('ERR_MILLRACE_QUEUE_FULL'));
+      await Promise.all([refused, refusing.trim(1, { wait: false })]);
+      recover();
+      await Promise.all(appends);
+    });
+
     test("a trim goes ahead after an append's own fault", async (t) => {
       const log = await logOf(await openInThread(t, options));
       await Promise.all([
@@ -119,6 +134,28 @@ for (const diskless of [false, true]) {
     });
   });
 }
+
+test(
+  'without a WAL, a waiting trim starts the uploads that it needs, and no others',
+  { timeout: 60_000 },
+  async (t) => {
+    const store = await openInThread(t, { wal: false, diskless: { interval: 600_000 } });
+    for (const [name, append] of Object.entries(WAYS)) {
+      const log = await store.stream(name);
+      await Promise.all([log.append('event'), store.flush()]);
+      await Promise.all([append(log, store), log.trim(1)]);
+      assert.equal((await texts(log.read())).at(-1), '7', name);
+    }
+    const [log, idle] = [await store.stream('append'), await store.stream('many')];
+    const calls = [log.append('8'), log.trim(1)];
+    await setTimeout(1);
+    await Promise.all([...calls, log.append('9'), log.trim(2)]);
+    const later = log.append('later');
+    await Promise.all([idle.trim(2), log.trim(3, { wait: false }), setTimeout(100)]);
+    assert.deepEqual(await texts(log.read()), ['9']);
+    await Promise.all([later, store.close()]);
+  },
+);
 
 for (const isHeld of [false, true]) {
   test(`closing in an outage fails both calls${isHeld ? ', behind a truncation' : ''}`, async (t) => {
@@ -203,6 +240,7 @@ test('a producer that answers no more, and then ends, concerns only the trims be
 test('a trim follows an append in its HTTP pipeline', async (t) => {
   const { store, fill, recover } = await storeBehindOutages(t);
   const [log, batched, idle] = [await logOf(store), await logOf(store, 'batched'), await logOf(store, 'idle')];
+  const hasty = await logOf(store, 'hasty');
   const server = await serve(store, { host: '127.0.0.1', port: 0 });
   atEnd(t, () => server.close());
   const { host, port } = new URL(server.url);
@@ -216,13 +254,30 @@ test('a trim follows an append in its HTTP pipeline', async (t) => {
       post('streams/log/trim', 'json', '{"before":1}') +
       post('batch', 'json', '{"appends":[{"stream":"batched","records":[{"value":"7"}]}]}') +
       post('streams/batched/trim', 'json', '{"before":1}') +
+      post('streams/hasty/records', 'x-ndjson', '{"value":"7"}\n') +
+      post('streams/hasty/trim', 'json', '{"before":1,"wait":false}') +
       post('streams/idle/trim', 'json', '{"before":1}', 'close'),
   );
-  await until('the last trim', async () => (await startOf(idle)) === 1);
+  await until('the last trim', async () => (await startOf(idle)) + (await startOf(hasty)) === 2);
   const starts = [await startOf(log), await startOf(batched)];
   recover();
-  assert.equal((await text(socket)).match(/HTTP\/1\.1 20/g)?.length, 5);
+  assert.equal((await text(socket)).match(/HTTP\/1\.1 20/g)?.length, 7);
   assert.deepEqual([...starts, await startOf(log), await startOf(batched)], [0, 0, 1, 1]);
+});
+
+test('over HTTP, `wait` must be a boolean, and a feed is no stream', async (t) => {
+  const store = await openInThread(t);
+  await logOf(store);
+  const server = await serve(store, { host: '127.0.0.1', port: 0 });
+  atEnd(t, () => server.close());
+  const codeOf = async (path: string, body: object): Promise<unknown> => {
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
+    return ((await (await fetch(new URL(`/v1/${path}`, server.url), request)).json()) as { code?: string }).code;
+  };
+  assert.equal(await codeOf('streams/log/trim', { before: 1, wait: 0 }), 'ERR_MILLRACE_INVALID_ARGUMENT');
+  assert.equal(await codeOf('streams/feed%2Fall/trim', { before: 1 }), 'ERR_MILLRACE_INVALID_STREAM_NAME');
+  const appends = [{ stream: 'feed/all', records: [{ value: '7' }] }];
+  assert.equal(await codeOf('batch', { appends }), 'ERR_MILLRACE_INVALID_STREAM_NAME');
 });
 
 suite('on a disk that is nearly full', () => {
@@ -246,10 +301,20 @@ suite('on a disk that is nearly full', () => {
     await store.close();
   });
 
+  test('with `wait: false`, a trim frees the room that the appends before it need', async (t) => {
+    const { store, log, burst } = await nearlyFull(t);
+    await Promise.all([burst(), log.trim(300, { wait: false })]);
+    assert.equal((await log.info()).records, 160);
+    await store.close();
+  });
+
   test('a trim fails with earlier appends that do not fit, and works when it is repeated', async (t) => {
     const { store, log, burst } = await nearlyFull(t);
     for (const append of [burst, () => log.append('7')]) {
-      await Promise.all([append(), log.trim(300)].map((call) => assert.rejects(call, coded('ERR_MILLRACE_DISK_FULL'))));
+      await Promise.all([
+        assert.rejects(append(), coded('ERR_MILLRACE_DISK_FULL')),
+        assert.rejects(log.trim(300), coded('ERR_MILLRACE_DISK_FULL', 'wait: false')),
+      ]);
     }
     assert.equal(await startOf(log), 0);
     await log.trim(300);

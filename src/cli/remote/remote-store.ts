@@ -23,6 +23,7 @@ import type {
   StoreAccess,
   StreamAccess,
 } from '../store-access.ts';
+import type { TrimOptions } from '../../stream/trim-options.ts';
 import { type Call, Client, type HistoryToken } from './client.ts';
 import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
@@ -180,8 +181,10 @@ class RemoteStream implements StreamAccess {
     return changeOffsetsAt(this.#client, this.#path, changes);
   }
 
-  async trim(before: number): Promise<void> {
-    await change(this.#client, { method: 'POST', path: `${this.#path}/trim`, body: { before } }, 'firstOffset');
+  async trim(before: number, options?: TrimOptions): Promise<void> {
+    // Servers up to 0.4.0 refuse the field.
+    const body = options?.wait === false ? { before, wait: false } : { before };
+    await change(this.#client, { method: 'POST', path: `${this.#path}/trim`, body }, 'firstOffset');
   }
 
   async configure(body: StreamOptions): Promise<void> {

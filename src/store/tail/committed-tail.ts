@@ -1,5 +1,4 @@
 /** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
-import type { Lane } from '../../append/lane.ts';
 import type { ChangeGate } from '../../base/change-gate.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
@@ -10,11 +9,12 @@ import type { StoredEnd, UnflushedTotals } from '../../read/stream-info.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import type { StreamState, StreamTail } from '../../stream/tail.ts';
 import type { Trimming } from '../maintenance/trimming.ts';
+import type { StoreWriter } from '../writer/store-writer.ts';
 
 export interface CommittedTailParts {
   readonly coordinator: CompleteCoordinator;
   /** Holds the appends that wait for their commit. Absent in a read-only store. */
-  readonly lane: Lane | undefined;
+  readonly writer: Pick<StoreWriter, 'lane' | 'hurry'> | undefined;
   /** Throws in a read-only store. */
   readonly trimming: () => Trimming;
   /** Of a store with a replica. */
@@ -32,7 +32,7 @@ const NO_RECORDS: UnflushedRecords = {
   readBefore: () => undefined,
 };
 
-export function committedTail({ coordinator, lane, trimming, gate }: CommittedTailParts): StreamTail {
+export function committedTail({ coordinator, writer, trimming, gate }: CommittedTailParts): StreamTail {
   async function endBeyond(stream: StreamState, offset: number): Promise<number> {
     if (stream.committedEnd <= offset) {
       const journal = isIndexName(stream.name) ? await coordinator.feedJournal(stream.streamId, 0, 0) : undefined;
@@ -58,11 +58,12 @@ export function committedTail({ coordinator, lane, trimming, gate }: CommittedTa
     endBeyond,
     isUnassigned: () => false,
     whenPlaced: () => undefined,
-    hasUncommitted: (streamId) => lane?.memtable.firstOffset(streamId) !== undefined,
-    earlierAppends: (stream) => lane?.earlierAppends(stream),
+    hasUncommitted: (streamId) => writer?.lane.memtable.firstOffset(streamId) !== undefined,
+    earlierAppends: (stream) => writer?.lane.earlierAppends(stream),
     trim: (stream, beforeOffset, earlier) => {
       const ready = endBeyond(stream, beforeOffset - 1).then((end) => {
         if (beforeOffset > end) throw outOfRange(stream.name, beforeOffset, end);
+        if (earlier !== undefined) writer?.hurry?.(earlier);
         return earlier;
       });
       // It is awaited only after the stream's earlier trims.

@@ -50,6 +50,7 @@ export class DisklessWriter implements StoreWriter {
   readonly #age: FillingAge;
   #release: (() => void) | undefined;
   #isSealingSoon = false;
+  #waitingTrims = 0;
 
   constructor(options: DisklessWriterOptions) {
     this.#options = options;
@@ -110,6 +111,14 @@ export class DisklessWriter implements StoreWriter {
 
   memoryOf(): Lane {
     return this.lane;
+  }
+
+  /** A trim waits for `appends`. Until they end, a filling is uploaded as soon as the one before is committed. */
+  hurry(appends: Promise<unknown>): void {
+    const end = (): void => void (this.#waitingTrims -= 1);
+    this.#waitingTrims += 1;
+    appends.then(end, end);
+    this.#sealSoon();
   }
 
   async flushAll(): Promise<void> {
@@ -205,7 +214,12 @@ export class DisklessWriter implements StoreWriter {
     }
     this.#release ??= this.#options.environment.timers.hold();
     this.#age.start();
-    if (this.#notes.size === 0 && this.#options.inline?.hasRoom === true) this.#sealSoon();
+    if (this.#isDue) this.#sealSoon();
+  }
+
+  /** Whether the filling does not wait for the interval. */
+  get #isDue(): boolean {
+    return this.#notes.size === 0 && (this.#waitingTrims > 0 || this.#options.inline?.hasRoom === true);
   }
 
   /** At the end of the turn, so that its appends share a commit, with those of callers who were just answered. */
@@ -214,7 +228,7 @@ export class DisklessWriter implements StoreWriter {
     this.#isSealingSoon = true;
     setImmediate(() => {
       this.#isSealingSoon = false;
-      if (this.#notes.size === 0 && this.lane.failure === undefined) this.lane.seal();
+      if (this.#isDue && this.lane.failure === undefined) this.lane.seal();
     });
   }
 }

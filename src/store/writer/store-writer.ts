@@ -31,6 +31,8 @@ export interface StoreWriter {
   readonly usualSlotBytes: number;
   /** Called when a filling is committed. The store sets it. */
   onCommitted: () => void;
+  /** Without a WAL: uploads what is appended without waiting for the interval, until `appends` settles. */
+  hurry?(appends: Promise<unknown>): void;
   /** Moves everything appended so far into segments. */
   flushAll(): Promise<void>;
   /** Appends are refused from now on. */

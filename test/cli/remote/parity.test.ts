@@ -200,6 +200,7 @@ test('trim and configure', async () => {
   await script(
     0,
     ['trim', 'long', '10'],
+    ['trim', 'long', '15', '--no-wait'],
     ['trim', 'long', '20', '--json'],
     ['offsets', 'long', '--set', 'overtaken=3'],
     ['offsets', 'long', '--delete', 'overtaken'],

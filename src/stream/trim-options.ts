@@ -1,0 +1,33 @@
+/** Whether a trim waits for the stream's earlier appends, and how it says that it failed with one. */
+import { warnOfSurplus } from '../errors/ignored-options.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+
+/** How a stream is trimmed. */
+export interface TrimOptions {
+  /**
+   * With `false`, the trim neither waits for the stream's earlier appends nor fails with them, so it can free the space
+   * that they need. Do not use it if one of them is a snapshot that replaces the trimmed records. Default `true`.
+   */
+  readonly wait?: boolean;
+}
+
+/** Anything else is ignored with a warning, because programs pass it to versions that take no options here. */
+export function waitsForAppends(options: TrimOptions | undefined): boolean {
+  const wait = options?.wait;
+  warnOfSurplus('stream.trim', typeof wait === 'boolean' ? { ...options, wait: undefined } : options);
+  return wait !== false;
+}
+
+/** For a trim that is to wait for `earlier`. Its error keeps the code and the facts, and names the way out. */
+export function namingWayOut(earlier: Promise<unknown> | undefined): Promise<unknown> | undefined {
+  const named = earlier?.catch((error: unknown) => {
+    if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_CLOSED') throw error;
+    // A subclass carries more, such as an HTTP status.
+    if (error.constructor !== MillraceError) throw error;
+    const advice = 'If no earlier append replaces the trimmed records, trim with { wait: false } or --no-wait';
+    throw new MillraceError(error.code, `${error.message}. ${advice}`, { details: error.details, cause: error.cause });
+  });
+  // The trim may look at it only when its turn has come.
+  named?.catch(() => undefined);
+  return named;
+}
