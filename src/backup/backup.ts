@@ -39,6 +39,8 @@ export interface BackupSource {
   readonly isFollower?: boolean;
   /** The shape that a restored store's WAL is to have. */
   wal(): BackupHead['wal'];
+  /** How many of `objects` the store has made since it was opened; 0 once it has written to its WAL. */
+  openingObjects?(objects: readonly ImageObject[]): number;
   /** The store now, for image `number` that begins at `position`. */
   instant(number: number, position: number): Promise<Instant>;
   /** Resolves with a test of whether an earlier backup holds a state from which `fresh` does not descend. */
@@ -139,6 +141,7 @@ export async function takeBackup(
     objectBytes: bytes,
     imageBytes: encoded.length,
     hasOnlyCopies: objects.every(({ key }) => ofStore.has(key)),
+    openingObjects: source.openingObjects?.(objects) ?? 0,
     wal: source.wal(),
   };
   let comparing: ReturnType<BackupSource['compare']> | undefined;

@@ -472,8 +472,9 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   /** For backups: whether the catalogue changes beside the flushes, and what a copy of it takes. */
-  catalogueFacts(): Promise<Pick<State, 'edits' | 'revisedAt' | 'now' | 'catalogueBytes'>> {
-    return this.#ledger.read(({ edits, revisedAt, catalogueBytes }, now) => ({
+  catalogueFacts(): Promise<Pick<State, 'edits' | 'revisedAt' | 'now' | 'catalogueBytes' | 'nextObjectNumber'>> {
+    return this.#ledger.read(({ edits, revisedAt, catalogueBytes, nextObjectNumber }, now) => ({
+      nextObjectNumber,
       edits,
       revisedAt,
       now,

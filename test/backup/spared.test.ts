@@ -166,6 +166,57 @@ test('snapshots of a running store that recover its WAL are of one history', asy
   assert.equal(await machine.listed(), '7');
 });
 
+const REMOVALS: Readonly<Record<string, (stream: Stream, store: Store) => Promise<unknown>>> = {
+  trims: (_stream, store) => trimAll(store),
+  truncates: async (stream) => stream.truncate({ after: (await stream.info()).nextOffset - 3 }),
+  deletes: (_stream, store) => store.deleteStream('s'),
+  'removes a consumer from': (stream) => stream.deleteOffset('reader', { durable: true }),
+};
+for (const [name, remove] of Object.entries(REMOVALS)) {
+  test(`\`keep\` prunes the snapshots of a store that ${name} what their WAL held`, async (t) => {
+    const [live, machine] = [new StoreFolder(t, SINGLE_THREAD), new Machine(t)];
+    const running = await live.open({ compaction: false });
+    await running.feed('all', { prefix: 's' });
+    for (let night = 0; night < 4; night += 1) {
+      const stream = await running.stream('s');
+      await stream.storeOffset(night % 2 === 0 ? 'reader' : 'other', await stream.appendMany(numbered(5, 'a ')), {
+        durable: true,
+      });
+      rmSync(machine.dir, { recursive: true, force: true });
+      cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
+      const snapshot = await machine.open({ compaction: false });
+      await snapshot.backup(machine.target, { keep: 2 }).finally(() => snapshot.close());
+      await running.flush();
+      await remove(stream, running);
+      await running.flush();
+    }
+    assert.equal(await machine.listed(), '3,4');
+  });
+}
+
+for (const isFlushed of [false, true]) {
+  test(`a backup after a crash is spared for ${isFlushed ? 'flushed records' : 'records that differ'}`, async (t) => {
+    const [live, machine] = [new StoreFolder(t, SINGLE_THREAD), new Machine(t)];
+    const replay =
+      (text: string): Work =>
+      async (store) =>
+        (await store.stream('s')).appendMany([text, 'last'].map((value) => ({ value, timestamp: 1 })));
+    await machine.run(append(10, 'common '));
+    machine.snapshot();
+    cpSync(`${machine.dir}-snapshot`, live.dir, { recursive: true });
+    const running = await live.open({ compaction: false });
+    await replay('lost')(running);
+    if (isFlushed) await running.flush().then(() => append(1, 'lost ')(running));
+    rmSync(machine.dir, { recursive: true });
+    cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
+    const crashed = await machine.open({ compaction: false });
+    await crashed.backup(machine.target).finally(() => crashed.close());
+    machine.goBack();
+    const trimmed: Work = (store) => merged(append(50, 'new '))(store).then(() => merged(trimAll)(store));
+    assert.deepEqual((await machine.run(isFlushed ? trimmed : replay('anew'))).sparedBackups, [2]);
+  });
+}
+
 test('a lost record is found before a last one that is the same', async (t) => {
   const machine = new Machine(t);
   const replay =

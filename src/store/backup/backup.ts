@@ -17,6 +17,7 @@ import type { FileSystem } from '../../base/file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../../coordinator/manifest/image.ts';
+import { parseObjectKey } from '../../coordinator/object-key.ts';
 import { checkSpareHeap } from '../../coordinator/state/stream-limit.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { oldSpaceBytes } from '../../limits/heap.ts';
@@ -62,6 +63,8 @@ export interface BackupDescription {
 /** The store's writer, where it is this process. */
 export interface BackupWriter {
   flush(): Promise<void>;
+  /** Whether its own lane has taken a record, an offset or a truncation since the store was opened. */
+  hasAppended(): boolean;
   /** By lane. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
 }
@@ -69,15 +72,19 @@ export interface BackupWriter {
 /** Resolves with the source of one backup, which holds everything acknowledged before the call. */
 export type BackupSources = (writer: BackupWriter | undefined) => Promise<BackupSource>;
 
-/** What backups are taken of, in a store whose metadata lie in its directory. `log`: absent without a WAL. */
-export function backupSourceOf(
+/**
+ * What backups are taken of, in a store whose metadata lie in its directory. Call it before the WAL is recovered.
+ * `log`: absent without a WAL.
+ */
+export async function backupSourceOf(
   coordinator: EmbeddedCoordinator,
   objects: ObjectStoreDescriptor,
   clock: Clock,
   log: LogPlace | undefined,
   isFollower: boolean,
-): BackupSources {
+): Promise<BackupSources> {
   const { storeId } = coordinator;
+  const { nextObjectNumber } = await coordinator.catalogueFacts();
   return async (writer) => {
     const { edits, catalogueBytes } = await coordinator.catalogueFacts();
     await writer?.flush();
@@ -109,7 +116,11 @@ export function backupSourceOf(
       }
     };
     const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
-    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
+    const openingObjects: BackupSource['openingObjects'] = (all) =>
+      writer?.rings?.size === 1 && !writer.hasAppended()
+        ? all.filter(({ key }) => (parseObjectKey(key)?.number ?? 0) >= nextObjectNumber).length
+        : 0;
+    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), openingObjects, instant, compare };
   };
 }
 

@@ -27,12 +27,19 @@ interface StreamRuns {
   readonly runs: FoundRun[];
 }
 
-/** `foreign` has the keys of those segments in `backup`. */
+/** Keys of segments in the backup. */
+interface Keys {
+  /** Those that the store never committed. */
+  readonly foreign: ReadonlySet<string>;
+  /** Those that a recovery made. The store may since have removed their content, so only a contradiction counts. */
+  readonly recovered: ReadonlySet<string>;
+}
+
 export async function holdsForeignRuns(
   segments: SegmentAccess,
   store: Image,
   backup: Image,
-  foreign: ReadonlySet<string>,
+  { foreign, recovered }: Keys,
 ): Promise<boolean> {
   const waiting: number[] = [];
   await backup.visit((row) => {
@@ -47,8 +54,10 @@ export async function holdsForeignRuns(
       if (!holds) return;
       const ours = own.get(id)?.runs ?? [];
       const theirs = runs.filter(({ objectKey }) => foreign.has(objectKey));
-      if (!(await hasRecords(segments, ours, theirs, firstOffset))) holds = false;
-      else if (theirs.some(hasTracking) && !(await hasOffsets(segments, ours, runs))) holds = false;
+      const tracking = theirs.filter(hasTracking);
+      const isRecovered = tracking.every(({ objectKey }) => recovered.has(objectKey));
+      if (!(await hasRecords(segments, ours, theirs, firstOffset, recovered))) holds = false;
+      else if (tracking.length > 0 && !(await hasOffsets(segments, ours, runs, isRecovered))) holds = false;
     });
   }
   return holds;
@@ -71,21 +80,26 @@ async function hasRecords(
   ours: readonly FoundRun[],
   theirs: readonly FoundRun[],
   firstOffset: number,
+  recovered: ReadonlySet<string>,
 ): Promise<boolean> {
   const from = Math.max(firstOffset, theirs[0]?.firstOffset ?? 0);
   const own = batchesOf(segments, ours, from);
   let held: RecordBatch | undefined;
   let hasLast = true;
   try {
-    for await (const batch of batchesOf(segments, theirs, from)) {
-      for (const record of batch) {
-        while (held === undefined || held.nextOffset <= record.offset) {
-          held = (await own.next()).value;
-          if (held === undefined) return false;
+    for (const run of theirs) {
+      const isRecovered = recovered.has(run.objectKey);
+      for await (const batch of batchesOf(segments, [run], from)) {
+        for (const record of batch) {
+          while (held === undefined || held.nextOffset <= record.offset) {
+            held = (await own.next()).value;
+            if (held === undefined) return isRecovered && hasLast;
+          }
+          const found = held.find(record.offset);
+          if (isRecovered && (found === undefined || found.epoch > record.epoch)) continue;
+          hasLast = found !== undefined;
+          if (hasLast && !isDeepStrictEqual(found, record)) return false;
         }
-        const found = held.find(record.offset);
-        hasLast = found !== undefined;
-        if (hasLast && !isDeepStrictEqual(found, record)) return false;
       }
     }
     return hasLast;
@@ -107,11 +121,12 @@ async function hasOffsets(
   segments: SegmentAccess,
   ours: readonly FoundRun[],
   theirs: readonly FoundRun[],
+  isRecovered: boolean,
 ): Promise<boolean> {
   const [own, other] = [await offsetsOf(segments, ours), await offsetsOf(segments, theirs)];
   const newest = ours.findLast(hasTracking)?.objectKey;
   if (theirs.some(({ objectKey }) => objectKey === newest)) return isDeepStrictEqual(own, other);
-  return [...other].every(([reference, offset]) => offset <= (own.get(reference) ?? -1));
+  return isRecovered || [...other].every(([reference, offset]) => offset <= (own.get(reference) ?? -1));
 }
 
 async function offsetsOf(segments: SegmentAccess, runs: readonly FoundRun[]): Promise<Map<string, number>> {

@@ -189,13 +189,14 @@ function assemble(
     memory.addCache(segments);
     const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
+    const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
+    const backupSource = local && (await backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly));
     const writing =
       jobs === undefined
         ? noWriter()
         : await openWriter({ ...jobs, inline, admit: (runs) => compaction?.admit(runs) }, local, objects, followers);
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
-    const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
     const working = { ...writing, collector: garbage.collector };
     const replica = local && jobs && prepared && (await prepared.attach(jobs, local, location, working));
     const store = new Store({
@@ -208,7 +209,7 @@ function assemble(
       segments,
       spillPlace: spillPlaceOf(environment, settings),
       usage: { timings, cache, pool: pool?.requests ?? {} },
-      backupSource: local && backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly),
+      backupSource,
       clock,
       timers,
       shared: local === undefined,
