@@ -301,8 +301,8 @@ export class Stream {
   }
 
   /**
-   * Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. Unless `wait`
-   * is `false`, it waits for the stream's earlier appends, and removes nothing if the store fails to take one of them.
+   * Removes the records below `beforeOffset`. They are unreadable at once; their bytes go with compaction. Unless
+   * `wait` is `false`, it waits for earlier appends, and removes nothing if the store fails to take one of them.
    */
   async trim(beforeOffset: number, options?: TrimOptions): Promise<void> {
     const waits = waitsForAppends(options);
