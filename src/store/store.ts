@@ -30,7 +30,7 @@ import { ExternalConsumers } from './stats/external-consumers.ts';
 import { LagGauge } from './stats/lag-gauge.ts';
 import { lagSource } from './lag-source.ts';
 import { closeParts } from './close-parts.ts';
-import type { FeedOptions } from './feed-rules.ts';
+import { type FeedOptions, namesFeed } from './feed-rules.ts';
 import { OpenFeeds } from './open-feeds.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
@@ -68,6 +68,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   declare readonly externalConsumers: ExternalConsumers;
   /** @internal */
   declare readonly lagGauge: LagGauge;
+  readonly #logEndAtOpening: number | undefined;
   readonly #parts: StoreParts;
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
@@ -95,6 +96,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   constructor(parts: StoreParts) {
     super();
     this.#parts = parts;
+    this.#logEndAtOpening = parts.writer?.lane.producer.logEnd;
     const { dir, coordinator } = parts.settings;
     this.#directory = dir === undefined || coordinator !== undefined ? undefined : resolve(dir);
     emitMessages(this, parts.announcer);
@@ -167,10 +169,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     return this.#streams.open(name, options);
   }
 
-  /** The stream of that name, as it is; `undefined` when there is none. */
+  /** The stream of that name, as it is; `undefined` when there is none, and for the `feed/<name>` of an event. */
   async findStream(name: string): Promise<Stream | undefined> {
     this.#check();
-    return this.#streams.find(name);
+    return namesFeed(name) ? undefined : this.#streams.find(name);
   }
 
   /**
@@ -371,7 +373,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {
     const { writer, wal, backupSource, collector } = this.#parts;
-    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: wal?.rings });
+    const hasAppended = (): boolean => writer?.lane.producer.logEnd !== this.#logEndAtOpening;
+    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), hasAppended, rings: wal?.rings });
     const release = writer && (await collector.hold());
     try {
       return await backUp(source, target, options);
