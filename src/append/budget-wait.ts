@@ -30,13 +30,18 @@ export class BudgetWait {
   }
 
   end(): void {
-    this.reset();
+    this.stop();
     this.#isOver = true;
   }
 
-  reset(): void {
+  /** `isLast`: no other flush is left to wait for. */
+  released(isLast: boolean): void {
+    if (isLast) this.stop();
+    this.#isOver = false;
+  }
+
+  stop(): void {
     this.#cancel?.();
     this.#cancel = undefined;
-    this.#isOver = false;
   }
 }

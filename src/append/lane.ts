@@ -434,7 +434,7 @@ export class Lane {
     this.memtable.dropThrough(slotSequence);
     this.producer.release(slotSequence);
     this.holds.release(slotSequence);
-    this.#budgetWait?.reset();
+    this.#budgetWait?.released(this.producer.slotsInUse <= 1);
     if (this.#failure === undefined) this.#drainQueue();
   }
 
@@ -449,7 +449,7 @@ export class Lane {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#closer?.stop();
-    this.#budgetWait?.reset();
+    this.#budgetWait?.stop();
     const queued = this.#queue.clear();
     this.#arena.clear();
     this.#durability.fail(error);

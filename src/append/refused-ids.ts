@@ -178,6 +178,7 @@ export class RefusedIds {
   block(missing: number, ids: readonly number[]): MillraceError {
     const cause = required(this.state.cause, 'an awaited id has a cause');
     this.#await(ids);
+    if (cause.code === 'ERR_MILLRACE_CONFLICT') this.conflicted([ids[0] as number, ids.at(-1) as number], -1);
     return new MillraceError(
       cause.code,
       `publisher ${this.#reference} must resend refused id ${missing} before higher ids (${cause.message})`,
@@ -205,7 +206,7 @@ export class RefusedIds {
   #warnOfUnknown(): void {
     const ids = `ids ${this.#unknown.join(' to ')} of publisher ${JSON.stringify(this.#reference)}`;
     this.#unknown = EMPTY;
-    const problem = 'it has passed them through another process, but their records are removed or unreadable';
+    const problem = 'it has passed them through another process, but their records could not be looked up';
     warn('MILLRACE_UNCONFIRMED_ID', `${ids} count as duplicates: ${problem}`);
   }
 
@@ -219,11 +220,19 @@ export class RefusedIds {
       last = id;
     }
     if (last >= to) state.dropped = EMPTY;
-    if (last >= this.#unjudged[1]) this.#unjudged = EMPTY;
+    this.#passUnjudged(ids[0] as number, last);
     const done = countUpTo(state.awaited, last);
     if (done === state.awaited.length) this.#isRetrying = false;
     if (2 * done > state.awaited.length) state.awaited.splice(0, done);
     this.#blockedSince = undefined;
+  }
+
+  /** Those in the range are judged at their commit. Lower ones cannot follow them there. */
+  #passUnjudged(first: number, last: number): void {
+    const [from, to] = this.#unjudged;
+    if (last < from) return;
+    if (first > from) this.notFound([from, Math.min(to, first - 1)]);
+    this.#unjudged = last < to ? [last + 1, to] : EMPTY;
   }
 
   /** The ids above `last` were truncated or not committed: gaps among them can be filled again. */

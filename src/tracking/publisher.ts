@@ -406,7 +406,7 @@ export class Publisher {
         : Promise.all([
             lane.barrier(),
             this.#claim?.offset,
-            ids.length > 0 && references.committed?.(this.reference),
+            ids.length > 0 && references.confirm?.(this.reference),
           ]).then(() => 0);
     const claim = this.#claim;
     const answers = call.answer({

@@ -5,31 +5,26 @@
  */
 import type { IdRange } from '../append/refused-ids.ts';
 import { required } from '../base/assert.ts';
-import { type Clock, systemClock } from '../base/clock.ts';
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import { systemClock } from '../base/clock.ts';
 import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isOvertaken } from '../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
+import { MarkLookups, type MarkLookupsHost } from './mark-lookups.ts';
 import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
 import { Turns } from '../base/turns.ts';
-import { warn } from '../errors/warnings.ts';
 
 /** Refusals that nobody has asked for; the oldest is forgotten first. */
 const REFUSALS_REMEMBERED = 1_000;
 
 type Call = NonNullable<ReturnType<OffsetCalls['get']>>;
 
-export interface SharedReferencesHost {
+export interface SharedReferencesHost extends MarkLookupsHost {
   readonly coordinator: Coordinator;
-  readonly lookups?: SharedLookups;
-  readonly clock: Clock;
   /** Offsets are written this often at most; after a rest of that length, sooner. Milliseconds. */
   readonly maxInterval: number;
-  /** Calls back after some milliseconds, unless cancelled. */
-  readonly later: (milliseconds: number, callback: () => void) => () => void;
   /** A write that nobody waits for has failed, and will be repeated. */
   readonly failed?: (error: unknown) => void;
   /** A publisher's records entered the open filling. `previousId`: the id before them, as far as this process knows. */
@@ -54,14 +49,15 @@ export interface BatchedOffsetsHold {
 
 export class SharedReferences implements StreamReferences {
   readonly #streamId: number;
-  #hasWarned = false;
+  #lookups: MarkLookups | undefined;
   readonly #host: SharedReferencesHost;
   /** Stored and not with the coordinator yet; `undefined` means removed. */
   #pending = new Map<string, number | undefined>();
   /** On their way to the coordinator, which may have them or not. */
   #underWay: ReadonlyMap<string, number | undefined> = new Map();
-  /** The last call for each reference that is not written. */
+  /** The calls of the offsets that are pending or under way, and of those that are held. */
   readonly #calls = new Map<string, Call>();
+  readonly #heldCalls = new Map<string, Call>();
   /** The coordinator's offsets as last listed, with this process's writes since. For statistics only. */
   #known = new Map<string, number>();
   readonly #held = new HeldOffsets();
@@ -104,7 +100,7 @@ export class SharedReferences implements StreamReferences {
     // As it is now: what is stored while the coordinator answers may lie beyond the end that it tells.
     const unwritten = this.#unwritten();
     const deltas = this.#deltas;
-    const options = { belowStart: true, unwritten: this.#callsOf(unwritten) };
+    const options = { belowStart: true, unwritten: callsOf(unwritten, this.#heldCalls, this.#calls) };
     const { superseded, ...stored } = await this.#host.coordinator.trackedOffsets(this.#streamId, options);
     // The listing may be older than a write that finished meanwhile.
     if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
@@ -126,8 +122,8 @@ export class SharedReferences implements StreamReferences {
     const take = (verdict?: unknown): (() => void) | undefined => {
       if (verdict === false) return undefined;
       this.#tell(reference);
-      this.#calls.set(reference, call);
-      if (!this.#held.keep(reference, offset, turn)) this.#gather(reference, offset);
+      if (this.#held.keep(reference, offset, turn)) this.#heldCalls.set(reference, call);
+      else this.#gather(reference, offset, call);
       if (!durable) this.#arm();
       this.#host.changed?.();
       return durable ? this.#watch(reference) : undefined;
@@ -186,12 +182,14 @@ export class SharedReferences implements StreamReferences {
       applyOffsets(this.#known, hold.offsets);
       this.#deltas += 1;
     }
-    for (const [reference, offset] of later) this.#gather(reference, offset);
+    for (const [reference, offset] of later) this.#gather(reference, offset, callIn(reference, this.#heldCalls));
+    for (const reference of hold.offsets.keys()) if (!this.#held.has(reference)) this.#heldCalls.delete(reference);
     if (later.size > 0) this.#arm();
     this.#host.changed?.();
   }
 
-  #gather(reference: string, offset: number | undefined): void {
+  #gather(reference: string, offset: number | undefined, call: Call): void {
+    this.#calls.set(reference, call);
     if (this.#pending.size === 0) this.#pendingSince = this.#host.clock.monotonic();
     this.#pending.set(reference, offset);
   }
@@ -199,12 +197,6 @@ export class SharedReferences implements StreamReferences {
   /** Oldest first. */
   #unwritten(): [string, number | undefined][] {
     return [...this.#underWay, ...this.#pending, ...this.#held.waiting()];
-  }
-
-  #callsOf(changes: Iterable<readonly [string, unknown]>): OffsetCalls {
-    const callOf = (reference: string): Call =>
-      required(this.#calls.get(reference), 'an unwritten offset has its call');
-    return new Map(Array.from(changes, ([reference]) => [reference, callOf(reference)]));
   }
 
   /** Writes what has gathered; resolves when it is durable. A stream that was deleted meanwhile has nothing to keep. */
@@ -279,21 +271,16 @@ export class SharedReferences implements StreamReferences {
     return this.#publishers.get(reference);
   }
 
-  async committed(reference: string): Promise<PublisherMark | undefined> {
-    const { coordinator, lookups } = this.#host;
-    const look = (): Promise<PublisherMark | undefined> => coordinator.publisherMark(this.#streamId, reference);
-    try {
-      const mark = await (lookups?.share(`${this.#streamId} ${reference}`, look) ?? look());
-      this.#hasWarned = false;
-      return mark;
-    } catch (error) {
-      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
-      if (isMillraceError(error, 'ERR_MILLRACE_CLOSED')) return undefined;
-      const message = `the last id of publisher ${JSON.stringify(reference)} may be out of date`;
-      if (!this.#hasWarned) warn('MILLRACE_UNCONFIRMED_ID', `${message}: ${String(error)}`);
-      this.#hasWarned = true;
-      return undefined;
-    }
+  get #marks(): MarkLookups {
+    return (this.#lookups ??= new MarkLookups(this.#streamId, this.#host));
+  }
+
+  committed(reference: string): Promise<PublisherMark | undefined> {
+    return this.#marks.ask(reference);
+  }
+
+  confirm(reference: string): Promise<void> {
+    return this.#marks.confirm(reference);
   }
 
   published(reference: string, publishingId: number, offset: number, records: number = 1): void {
@@ -373,9 +360,7 @@ export class SharedReferences implements StreamReferences {
       this.#deltas += 1;
     } finally {
       this.#underWay = new Map();
-      for (const reference of this.#calls.keys()) {
-        if (!this.#pending.has(reference) && !this.#held.has(reference)) this.#calls.delete(reference);
-      }
+      for (const reference of this.#calls.keys()) if (!this.#pending.has(reference)) this.#calls.delete(reference);
       this.#writtenAt = clock.monotonic();
     }
   }
@@ -383,7 +368,7 @@ export class SharedReferences implements StreamReferences {
   /** One consumer too many: the others are stored all the same, one by one. */
   async #store(taken: ReadonlyMap<string, number | undefined>): Promise<void> {
     try {
-      await this.#host.coordinator.storeOffsets(this.#streamId, taken, this.#callsOf(taken));
+      await this.#host.coordinator.storeOffsets(this.#streamId, taken, callsOf(taken, this.#calls));
       applyOffsets(this.#known, taken);
     } catch (error) {
       if (!isMillraceError(error)) throw error;
@@ -423,6 +408,14 @@ export class SharedReferences implements StreamReferences {
       this.#writeNow().catch((error: unknown) => this.#host.failed?.(error));
     });
   }
+}
+
+function callIn(reference: string, ...known: readonly OffsetCalls[]): Call {
+  return required(known.find((calls) => calls.has(reference))?.get(reference), 'an unwritten offset has its call');
+}
+
+function callsOf(changes: Iterable<readonly [string, unknown]>, ...known: readonly OffsetCalls[]): OffsetCalls {
+  return new Map(Array.from(changes, ([reference]) => [reference, callIn(reference, ...known)]));
 }
 
 /** Changes `offsets` as the coordinator would, and returns them. */

@@ -43,6 +43,8 @@ export interface PublisherReferences {
    * the stream was deleted.
    */
   committed?(reference: string): Promise<PublisherMark | undefined>;
+  /** As `committed`, before a duplicate is answered from memory. It does not wait long for the coordinator. */
+  confirm?(reference: string): Promise<void>;
   /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
   published(reference: string, publishingId: number, offset: number, records?: number): void;
   /** Present from a conflict with another process until `forget`: the ids that it passed over or gave to other records. */

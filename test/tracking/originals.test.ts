@@ -5,6 +5,8 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Stream } from '../../src/index.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
+import { MarkLookups } from '../../src/tracking/mark-lookups.ts';
 import { withRival } from '../support/rival-writers.ts';
 import { coded, openStore, texts } from '../support/test-store.ts';
 
@@ -73,6 +75,30 @@ for (const isCustom of [false, true]) {
     );
   });
 }
+
+test('an id that a conflict held back is looked up too, and one that a higher id passed here warns', async (t) => {
+  const { stream, other } = await behind(t, [(rival) => rival.publisher('p').append(0, 'theirs')]);
+  for (const ids of [[0, 1], [2], [3]]) await assert.rejects(send(stream, ids), CONFLICT);
+  await send(other, [1, 9]);
+  await send(stream, [1]);
+  await assert.rejects(send(stream, [2]), CONFLICT);
+  await send(stream, [10]);
+  const warned = once(process, 'warning');
+  await send(stream, [3]);
+  assert.match(String((await warned)[0]), /ids 3 to 3 of publisher "p" count as duplicates/);
+});
+
+test('duplicates wait once for a coordinator that hangs', async () => {
+  const [time, asked] = [new SimulatedTime(), [] as string[]];
+  const publisherMark = (_: number, reference: string) => new Promise<undefined>(() => asked.push(reference));
+  const lookups = new MarkLookups(1, { coordinator: { publisherMark }, clock: time, later: time.after.bind(time) });
+  const warned = once(process, 'warning');
+  await Promise.all([lookups.confirm('first'), time.advance(2_000), warned]);
+  await lookups.confirm('second');
+  await time.advance(5_000);
+  void lookups.confirm('third');
+  assert.deepEqual(asked, ['first', 'third']);
+});
 
 test('no record is a duplicate in a stream that another process has deleted', async (t) => {
   const { stream, store } = await behind(t, []);

@@ -6,6 +6,7 @@
 import { randomInt } from 'node:crypto';
 import { required } from '../../base/assert.ts';
 import { systemClock } from '../../base/clock.ts';
+import { lru } from '../../base/lru.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { OffsetCalls } from '../coordinator.ts';
 import type { Database } from './database.ts';
@@ -17,6 +18,8 @@ import type { Tables } from './tables.ts';
 const NOW = '(extract(epoch FROM clock_timestamp()) * 1000)::float8';
 /** Milliseconds for which a stamp is kept, and so for which a process may be cut off with a buffered offset. */
 const STAMP_AGE_MAX: number = 7 * 86_400_000;
+const SWEEP_INTERVAL = 3_600_000;
+const STREAMS_REMEMBERED = 10_000;
 /** Readings of the server's clock for a call that is too close to a stamp to tell which came first. */
 const READINGS_MAX = 4;
 /** Milliseconds, against rounding. */
@@ -40,6 +43,7 @@ export class OffsetStamps {
   /** As last seen. */
   isUsable: boolean = false;
   readonly #table: string;
+  readonly #sweptAt = lru<number, number>(STREAMS_REMEMBERED);
   /** A process keeps its own calls in order. */
   readonly #writer = randomInt(2 ** 47);
 
@@ -82,12 +86,18 @@ export class OffsetStamps {
         ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, writer = excluded.writer`,
       values,
     );
+    await this.#sweep(session, stamps);
   }
 
-  /** Of a locked stream. */
-  forgetOld(session: Session, streamId: number): Promise<void> {
-    const text = `DELETE FROM ${this.#table} WHERE stream_id = $1 AND called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX})`;
-    return session.queue(text, [streamId]);
+  /** Deletes the old stamps of streams that are written, so that consumers which come and go leave none for good. */
+  async #sweep(session: Session, stamps: readonly Stamp[]): Promise<void> {
+    const now = systemClock.monotonic();
+    const isDue = (id: number): boolean => now - (this.#sweptAt.get(id) ?? -Infinity) >= SWEEP_INTERVAL;
+    const due = [...new Set(stamps.map(({ id }) => id))].filter(isDue);
+    if (due.length === 0) return;
+    for (const id of due) this.#sweptAt.set(id, now);
+    const old = `called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX})`;
+    await session.queue(`DELETE FROM ${this.#table} WHERE stream_id = ANY ($1::bigint[]) AND ${old}`, [due]);
   }
 }
 

@@ -46,7 +46,7 @@ export async function keepOffsets(
   if (!exists) throw notFound(database, streamId);
 }
 
-/** Returns the offsets that are not superseded. A buffered one that changes nothing writes nothing. */
+/** Returns the offsets that are not superseded. One that changes nothing is stamped too, since it may be a rewind. */
 async function stampCurrent(
   database: Database,
   loader: Loader,
@@ -55,20 +55,17 @@ async function stampCurrent(
   calls: OffsetCalls,
 ): Promise<Offsets> {
   const { session, excerpt } = loader;
-  const consumers = excerpt.state.streams.get(id)?.consumers;
-  if (consumers === undefined || calls.size === 0) return offsets;
+  if (!excerpt.state.streams.has(id) || calls.size === 0) return offsets;
   if (!session.writesStamps) {
     if ([...calls.values()].some(({ isDurable }) => !isDurable)) warnOfMissingStamps(database);
     return offsets;
   }
   const current = await database.stamps.current(session, id, calls);
-  const stamps = [...current]
-    .filter(([name]) => calls.get(name)?.isDurable === true || offsets.get(name) !== consumers.get(name))
-    .map(([name, time]) => ({ id, name, time }));
-  await database.stamps.write(session, stamps);
-  loader.wroteAside = stamps.length > 0;
-  // Only a new consumer adds a stamp that outlasts it.
-  if (stamps.some(({ name }) => !consumers.has(name))) await database.stamps.forgetOld(session, id);
+  await database.stamps.write(
+    session,
+    [...current].map(([name, time]) => ({ id, name, time })),
+  );
+  loader.wroteAside = current.size > 0;
   return new Map([...offsets].filter(([name]) => current.has(name) || !calls.has(name)));
 }
 

@@ -58,6 +58,15 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     assert.deepEqual(await Promise.all(references.map((name) => other.stream.queryOffset(name))), expected);
   });
 
+  test('nor a rewind to the stored offset that was buffered too', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await one.stream.storeOffset('first', 20);
+    await sleep(250);
+    await other.stream.storeOffset('first', 0);
+    for (const { store } of [other, one]) await store.flush();
+    assert.equal(await other.stream.queryOffset('first'), 0);
+  });
+
   test('the same holds for the position in a feed', async (t) => {
     const { one, other } = await twoProcesses(t);
     const [first, second] = [await one.store.feed('all', { prefix: '' }), await other.store.feed('all')];
@@ -98,12 +107,14 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
   });
 
   test('a stamp of a clock that was ahead holds nothing up, and stamps go by age and with the stream', async (t) => {
-    const { one, other, admin, stamps } = await twoProcesses(t);
+    const { one, other, join, admin, stamps } = await twoProcesses(t);
     await other.stream.storeOffset('c', 9, DURABLE);
     await admin.query(`UPDATE ${stamps} SET called_at = CASE reference WHEN 'c' THEN called_at * 2 ELSE 1 END`);
     await one.stream.storeOffset('c', 10);
-    await one.stream.storeOffset('new', 1, DURABLE);
+    await one.store.flush();
     assert.equal(await other.stream.queryOffset('c'), 10);
+    await admin.query(`INSERT INTO ${stamps} SELECT stream_id, 'gone', 1, 1 FROM ${stamps} LIMIT 1`);
+    await join();
     const count = async () => (await admin.query(`SELECT FROM ${stamps}`)).rowCount;
     assert.equal(await count(), 2);
     await one.store.deleteStream('s');
