@@ -18,6 +18,7 @@ import type { CompactionCounters } from './counters.ts';
 import { Driver, type DriverOptions, type RoundRequest } from './driver.ts';
 import type { RunAccess } from './feeds/entry-judge.ts';
 import { IndexPruner, type Pruning } from './feeds/index-pruner.ts';
+import { HoldUps } from './hold-ups.ts';
 import { fillsMerge, moveInline } from './inline-moves.ts';
 import type { Round } from './job/round.ts';
 import { findJobs } from './plan/plan.ts';
@@ -50,6 +51,8 @@ const SHARE_BYTES: number = 256 * MIB;
 const SHARE_SECONDS = 2;
 
 export class CompactionAgent {
+  /** As in `PlanRequest`. Retention keeps it up to date. */
+  readonly overfull: Set<number> = new Set();
   readonly #options: CompactionAgentOptions;
   /** Rounds take its turns: two at once would plan the same jobs. */
   readonly #task: Task;
@@ -58,8 +61,12 @@ export class CompactionAgent {
   readonly #backlog: RunBacklog;
   readonly #inline = new Turns();
   readonly #indexes: IndexPruner;
+  readonly #holdUps: HoldUps;
   readonly #quietKeys = { dirt: new QuietKeys(), deadlines: new QuietKeys() };
-  readonly #due: RoundRequest['planner'] = (request) => inSlices(findJobs({ ...request, quietKeys: this.#quietKeys }));
+  readonly #due: RoundRequest['planner'] = async (request) => {
+    await this.#holdUps.look(request.view);
+    return inSlices(findJobs({ ...request, quietKeys: this.#quietKeys, overfull: this.overfull }));
+  };
   #isStarted = false;
   #paused = false;
   /** The least dead bytes that `nudge` has seen since it last started a round. */
@@ -70,6 +77,7 @@ export class CompactionAgent {
     this.#task = options.background.task('compaction', 'compaction');
     this.#driver = new Driver(options, this.#task, ({ runsRemoved }) => this.#backlog.removed(runsRemoved));
     const parts = { ...options, limits: this.#driver.limits, failed: this.#task.failed };
+    this.#holdUps = new HoldUps(options.coordinator);
     this.#reclaimer = new Reclaimer(this.#driver);
     this.#backlog = new RunBacklog({ ...parts, wake: () => this.#wakeForRuns() });
     this.#indexes = new IndexPruner(parts.limits.sweeps ? parts : { ...parts, segments: undefined });
@@ -140,7 +148,7 @@ export class CompactionAgent {
     let requestedAt: number | undefined;
     const planner: RoundRequest['planner'] = async (request) => {
       requestedAt ??= request.view.now;
-      const { plans, bytes } = await inSlices(planShare({ ...request, requestedAt }, budget));
+      const { plans, bytes } = await inSlices(planShare({ ...request, requestedAt, overfull: this.overfull }, budget));
       budget -= bytes;
       return plans;
     };

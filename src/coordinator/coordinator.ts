@@ -197,6 +197,14 @@ export interface Trimmed {
   readonly bytes: number;
 }
 
+/** What one call of `enforceRetention` leaves alone. */
+export interface RetentionLimits {
+  /** It trims at most this many runs. */
+  readonly maxRuns?: number;
+  /** It ignores the `retention.maxBytes` of streams with `cleanup: 'compact'`. Default false. */
+  readonly sparesTables?: boolean;
+}
+
 export interface RetentionResult {
   /** Streams that lost runs. */
   readonly streams: readonly (Trimmed & { readonly streamId: number })[];
@@ -332,6 +340,8 @@ export interface Coordinator extends SteppedJobs {
    * Optional: without it, the store refuses that option with `ERR_MILLRACE_UNSUPPORTED`.
    */
   readonly storesKeyCompaction?: boolean;
+  /** Says that `enforceRetention` honours `sparesTables`. Optional: without it, it is called for each stream. */
+  readonly canSpareTables?: boolean;
 
   /**
    * Creates the stream, or returns the existing one of that name with its own config unchanged.
@@ -436,7 +446,7 @@ export interface Coordinator extends SteppedJobs {
    * Trims the oldest runs that the streams' retention no longer keeps; of every stream, or of one. The newest run
    * with offsets goes by age only.
    */
-  enforceRetention(streamId?: number, limits?: { readonly maxRuns?: number }): Promise<RetentionResult>;
+  enforceRetention(streamId?: number, limits?: RetentionLimits): Promise<RetentionResult>;
   /**
    * The ids of the streams of which `enforceRetention` may trim `runs`, or whose oldest `records` may be past
    * `retention.maxAge`. Optional, like `streamRules`: without them, timers list the configured streams.

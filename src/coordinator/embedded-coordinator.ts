@@ -54,6 +54,7 @@ import {
   type PublisherMark,
   type Reservation,
   type OversizedStream,
+  type RetentionLimits,
   type RetentionResult,
   type RunsAnswer,
   type RunsQuestion,
@@ -163,6 +164,7 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly storesKeyCompaction: boolean = true;
+  readonly canSpareTables: boolean = true;
   readonly takesStreamRanges: boolean = true;
   readonly #ledger: Ledger;
   readonly #random: Random;
@@ -331,7 +333,7 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
     return this.#ledger.change(dropPendingTrims);
   }
 
-  enforceRetention(streamId?: number, limits: { readonly maxRuns?: number } = {}): Promise<RetentionResult> {
+  enforceRetention(streamId?: number, limits: RetentionLimits = {}): Promise<RetentionResult> {
     return this.#ledger.change((state) => enforceRetentionSliced(state, streamId, limits));
   }
 

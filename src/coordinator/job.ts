@@ -24,7 +24,8 @@ export interface SteppedJobs {
   readonly takesStreamRanges?: boolean;
   /**
    * Whether a job may store more references that start with U+0001 `@`, which must never cause a consumer to be refused
-   * or evicted. Optional: without it, a record with a future timestamp may stay one `retention.maxAge` longer.
+   * or evicted. Optional: without it, a record with a future timestamp may stay one `retention.maxAge` longer,
+   * and consumers are not told of expired tombstones.
    */
   hasRoomForDates?(): Promise<boolean>;
   /**

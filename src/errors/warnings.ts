@@ -10,6 +10,8 @@ type WarningCode =
   | 'MILLRACE_BACKUPS_SPARED'
   /** A callback in the options of [`serveKafka`](kafka.md) threw. The listener carries on. */
   | 'MILLRACE_CALLBACK_FAILED'
+  /** A timestamp in the future [holds up](compaction.md#times-of-a-stream) the key compaction of a stream. */
+  | 'MILLRACE_COMPACTION_HELD_UP'
   /** The encoding of the [database](postgres.md) cannot hold every character of names and metadata. */
   | 'MILLRACE_DATABASE_ENCODING'
   /** The journal of a [feed](feeds.md) keeps growing, because it cannot be moved to the object store. */
@@ -64,6 +66,8 @@ type WarningCode =
   | 'MILLRACE_REPLICA_WAITING'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
+  /** A table stays above its [`retention.maxBytes`](deletion.md#retention) until key compaction runs. */
+  | 'MILLRACE_TABLE_OVER_LIMIT'
   /** The last id of a [publisher](offset-tracking.md) may be out of date, because the coordinator did not answer. */
   | 'MILLRACE_UNCONFIRMED_ID'
   /** A [read-only store](read-only.md) cannot read the WAL, and shows newer records only once they are flushed. */

@@ -15,6 +15,7 @@ import type { FrameVisitor } from '../memtable/memtable.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { BatchMemory } from '../record/record-index.ts';
 import { CutWatch } from './cut-watch.ts';
+import type { ExpiredTombstones } from './expired-tombstones.ts';
 import type { Follower } from './followers.ts';
 import type { Halt } from './halt.ts';
 import { DirectLocator, type Locator } from './locator.ts';
@@ -88,6 +89,8 @@ export interface CursorTarget {
    * `offset`, or in reverse lies below it.
    */
   readonly givesUp?: ((offset: number, passedBytes: number) => boolean) | undefined;
+  /** Of a named consumer. */
+  readonly expired?: ExpiredTombstones;
   /** Bytes taken at once, a multiple of 8. By default it depends on the limit. */
   readonly readBytes?: number;
 }
@@ -326,6 +329,8 @@ class ForwardCursor {
     const found = await locator.find(this.#offset);
     this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(this.#target.streamId, found));
     if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#offset);
+    const { expired } = this.#target;
+    if (expired !== undefined) await expired.look(found, !this.#start.exact && !this.#hasDelivered);
     if (options.signal?.aborted === true) throw readAborted(options.signal);
     if (this.#offset < found.firstOffset) {
       if (this.#held !== undefined) yield RecordBatch.empty(this.#offset);
@@ -346,12 +351,19 @@ class ForwardCursor {
         if (this.#wasTruncated(truncations)) return;
         assert(batch.nextOffset > this.#offset, 'a batch moves on');
         if (this.#filter !== undefined && batch.length === 0) this.#cutWatch.skipped(batch.nextOffset, found.epoch);
-        yield batch;
+        if (expired?.isIn(batch, this.#offset) === true) yield* this.#around(expired, batch);
+        else yield batch;
       }
       if (this.#wasTruncated(truncations)) return;
       // The rest of a run may hold no records, after key compaction or a salvage.
-      if (run.endOffset > this.#offset) yield RecordBatch.empty(run.endOffset);
+      if (run.endOffset <= this.#offset) continue;
+      if (expired === undefined) yield RecordBatch.empty(run.endOffset);
+      else yield* this.#around(expired, RecordBatch.empty(run.endOffset));
     }
+  }
+
+  #around(expired: ExpiredTombstones, batch: RecordBatch): Iterable<RecordBatch> {
+    return expired.around(batch, this.#offset, this.#endOffset, this.#filter !== undefined);
   }
 
   /** The reader goes on at the log start, also where that is in no segment yet: it is looked for in memory then. */

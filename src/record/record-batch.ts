@@ -182,6 +182,11 @@ export class RecordBatch implements Iterable<StreamRecord> {
     return new RecordBatch(this.#index, this.#start, count, this.offset(count), this.#step);
   }
 
+  /** @internal The records below `offset` of a forward batch, as one that ends there. */
+  before(offset: number): RecordBatch {
+    return new RecordBatch(this.#index, this.#start, this.countBefore(offset), offset, this.#step);
+  }
+
   /** The records from `index` on as a batch. */
   rest(index: number): RecordBatch {
     if (index === 0) return this;

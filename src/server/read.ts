@@ -43,9 +43,14 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const limit = pageLimitOf(exchange);
   const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone };
+  const isConsumer = exchange.query('consumer') !== undefined;
   let gap: readonly [from: number, to: number] | undefined;
   const skipped = (from: number, to: number): void => {
     if (!page.hasRecords) gap = [gap?.[0] ?? from, to];
+    // A client may ask for the next page by offset, and would then not hear of tombstones that expired in this one.
+    else if (!isConsumer) return;
+    else if (exchange.response.headersSent) exchange.response.addTrailers(skippedHeader(gap ?? [from, to]));
+    else gap ??= [from, to];
   };
   const token = tokenOf(exchange);
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
@@ -67,8 +72,12 @@ export async function readRange(exchange: Exchange): Promise<void> {
     // Later pages start at an offset, and so lack the time in `from`.
     if (!hasMore || isTime(options.from)) await warnOfLateRecords(exchange, stream, options, begun);
     if (next !== undefined) exchange.response.setHeader('millrace-next', next);
-    return gap && { 'millrace-skipped': `from=${gap[0]}, to=${gap[1]}` };
+    return gap && skippedHeader(gap);
   });
+}
+
+function skippedHeader([from, to]: readonly [number, number]): Record<string, string> {
+  return { 'millrace-skipped': `from=${from}, to=${to}` };
 }
 
 export async function warnOfLateRecords(

@@ -4,6 +4,7 @@ import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { stepsBefore } from '../read/backward-cursor.ts';
 import { countTruncations, type CursorStart, readAborted, stepsFrom } from '../read/batch-cursor.ts';
+import { ExpiredTombstones } from '../read/expired-tombstones.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
 import { isPromise, type Steps, wait } from '../read/steps.ts';
@@ -111,5 +112,6 @@ function resume(
     stream.reached(nextOffset);
   };
   const { streamId, name, givesUp } = stream;
-  return stepsFrom(context, { streamId, name, reached, givesUp }, start, resuming as BatchReadOptions, halt);
+  const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);
+  return stepsFrom(context, { streamId, name, reached, givesUp, expired }, start, resuming as BatchReadOptions, halt);
 }

@@ -20,7 +20,7 @@ const START = 1_000_000;
 const OPTIONAL = new Set(
   `storesMetadata commitBatches findManyRuns findRunsBefore dueStreams streamRules cutRuns correctClock identity
   hasRoomForDates takesStreamRanges objectRunsFrom cutStamps reconfiguredStreams oversizedStreams
-  declareFeed feedJournal journalSizes previewJob storesKeyCompaction`.split(/\s+/),
+  declareFeed feedJournal journalSizes previewJob storesKeyCompaction canSpareTables`.split(/\s+/),
 );
 const REQUIRED = Object.getOwnPropertyNames(EmbeddedCoordinator.prototype).filter(
   (name) => name !== 'constructor' && !OPTIONAL.has(name),

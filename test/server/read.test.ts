@@ -57,6 +57,18 @@ suite('ranges', () => {
     assert.equal((await client.get(`${RECORDS}?consumer=done`)).headers['millrace-skipped'], undefined);
   });
 
+  test('name the place of expired tombstones for a consumer, also behind records', async (t) => {
+    const client = await served(t);
+    const keyCompaction = { tombstoneRetention: 0 };
+    const orders = await client.store.stream('orders', { cleanup: 'compact', keyCompaction });
+    await orders.appendMany(['a', 'b', 'a', 'c'].map((key, at) => ({ key, value: at === 2 ? null : key })));
+    await orders.storeOffset('slow', 0);
+    await client.store.flush();
+    await client.store.compact({ force: true });
+    assert.equal((await client.get(`${RECORDS}?consumer=slow`)).headers['millrace-skipped'], 'from=2, to=3');
+    assert.deepEqual(offsetsOf(await client.read(`${RECORDS}?consumer=slow`)), [1, 3]);
+  });
+
   test('hold a thousand records unless more are asked for, whatever the batches are', async (t) => {
     const client = await served(t);
     await (await client.store.stream('orders')).appendMany(numbered(5_000));

@@ -66,6 +66,21 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     for (const value of values) await stream.append(value);
   }
 
+  test('a table keeps its cold keys, and another process tells a consumer of an expired tombstone', async () => {
+    const store = await openPlain();
+    const keyCompaction = { tombstoneRetention: 0 };
+    const table = await store.stream('s', { cleanup: 'compact', retention: { maxBytes: 100 }, keyCompaction });
+    await table.appendMany(['gone', 'cold', 'gone'].map((key, at) => ({ key, value: at === 2 ? null : key })));
+    await table.storeOffset('slow', 0, { durable: true });
+    for (const value of numbers(4)) await table.append(value.repeat(60), { key: 'hot' });
+    await store.compact();
+    const seen: unknown[] = [];
+    const skipped = (from: number, to: number): void => void seen.push([from, to]);
+    const other = await (await openPlain()).stream('s');
+    for await (const { offset } of other.read({ from: { reference: 'slow' }, skipped })) seen.push(offset);
+    assert.deepEqual(seen, [1, [2, 6], 6]);
+  });
+
   test('a process that was open before, without the option, reads and moves them', async () => {
     const plain = await openPlain();
     assert.equal(await count('schema_versions'), 3);

@@ -5,6 +5,7 @@
 import { sideBySide } from '../../base/side-by-side.ts';
 import { required } from '../../base/assert.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { readExpiries } from '../../coordinator/complete/expiry-markers.ts';
 import type { FindLimits, FoundRun, FoundRuns } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -77,7 +78,19 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
         entry.lost = Math.max(0, Math.min(entry.count, records.logStart - entry.firstOffset));
         await judging.spend(0.5);
       }
+      await keepExpiries(judging, own);
     });
+  }
+}
+
+/** The entry of an expired tombstone stays while it has a marker, so that consumers can be told when they pass it. */
+async function keepExpiries({ coordinator, spend }: Judging, entries: readonly Entry[]): Promise<void> {
+  const emptied = entries.filter(({ isDead, lost, count }) => isDead && lost < count);
+  if (emptied[0] === undefined) return;
+  const { offsets } = await readExpiries(coordinator, emptied[0].streamId);
+  await spend(QUESTION_WORK);
+  for (const entry of emptied) {
+    entry.isDead = !offsets.some((offset) => offset >= entry.firstOffset && offset < entry.firstOffset + entry.count);
   }
 }
 

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
 import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { markExpiry, settleExpiry, unlessCoded } from '../../coordinator/complete/expiry-markers.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
@@ -106,7 +107,11 @@ class JobRun {
       const outputs = result.outputs.map((output) => jobOutput(layout, this.#keys.indexOf(output.key), output));
       await this.#slicer.spend(inputRuns);
       const { range } = this.#plan;
+      const { coordinator } = this.#environment;
+      const expired = [...(result.expired ?? [])];
+      await sideBySide(expired, (marker) => markExpiry(coordinator, ...marker));
       await this.#commit({ jobId, token, outputs, dropped, ...(range && { range }) });
+      await sideBySide(expired, (marker) => settleExpiry(coordinator, ...marker)).catch(unlessCoded);
       return {
         plan: this.#plan,
         inputs: this.#job.inputs.length,

@@ -43,6 +43,8 @@ export interface PlanRequest {
   readonly areGenerationsGiven?: boolean | undefined;
   /** The objects of jobs that have steps left, with the kinds of those jobs. */
   readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
+  /** The ids of the streams that replaced values keep above their `retention.maxBytes`. */
+  readonly overfull?: ReadonlySet<number>;
   /** What earlier rounds found. It saves work, and changes no plan. */
   readonly quietKeys?: { readonly dirt: QuietKeys; readonly deadlines: QuietKeys } | undefined;
 }

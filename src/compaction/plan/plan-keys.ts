@@ -30,7 +30,7 @@ export function* planKeyCompaction(context: PlanContext): Sliced<Plan[]> {
     const unripe = dirtyParts.findIndex(({ part }) => (part.times?.allRipeAt ?? now) > now);
     const dirtyBytes = bytesOf(unripe < 0 ? dirtyParts : dirtyParts.slice(0, unripe));
     if (dirtyBytes < bytesOf(prefix) * settings.dirtyRatio) return 'no';
-    // Replaced records count towards the limit, so that waiting would have retention remove live keys.
+    // Replaced records count towards the limit, so that waiting would keep the stream above it.
     return prefix.some(({ part }) => part.hasMaxBytes) ? 'urgent' : 'by bytes';
   };
   let earliest = Infinity;
@@ -89,6 +89,21 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
   });
   quiet?.remember(suspects, view.now, earliest);
   return jobs.plans(context.force);
+}
+
+/** Streams that only key compaction brings back to their `retention.maxBytes`. Their flushed objects do not wait. */
+export function* planOverfull(context: PlanContext): Sliced<Plan[]> {
+  const { available, view, limits, overfull, force, streamId: only } = context;
+  if (force || overfull === undefined || overfull.size === 0) return [];
+  const usable = new Set(available);
+  const jobs = new KeyJobs(limits);
+  const dirty = available.filter((object) => object.keyedParts.length > 0 && !isCompacted(object));
+  yield* visitStreams(view, dirty, (parts, streamId) => {
+    if (!overfull.has(streamId) || (only !== undefined && streamId !== only)) return;
+    const prefix = usablePrefix(parts, usable, context);
+    if (prefix.some(hasNewRecords)) jobs.add(streamId, parts, prefix, true);
+  });
+  return jobs.plans(false);
 }
 
 function hasNewRecords({ object, part }: PlacedPart): boolean {

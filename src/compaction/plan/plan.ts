@@ -4,7 +4,7 @@
 import type { Sliced } from '../../base/slices.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
-import { planKeyCompaction, planKeyDeadlines } from './plan-keys.ts';
+import { planKeyCompaction, planKeyDeadlines, planOverfull } from './plan-keys.ts';
 import { planMerges } from './plan-merge.ts';
 import { planAged, planDeadlines, planDirty, planForced, planTracking } from './plan-rewrite.ts';
 import { planPiledRuns } from './plan-runs.ts';
@@ -17,6 +17,7 @@ const DEADLINE_PLANNERS: readonly Planner[] = [planKeyDeadlines, planDeadlines];
 /** In the order of urgency. Jobs that free space come before merges, which need space. */
 const PLANNERS: readonly Planner[] = [
   ...DEADLINE_PLANNERS,
+  planOverfull,
   planKeyCompaction,
   planTombstones,
   planDirty,

@@ -26,8 +26,8 @@ interface VisibleParent {
 
 type MutableRecord = { -readonly [Field in keyof KeyedRecord]: KeyedRecord[Field] };
 
-/** With the ordinal of the first record in its chunk. */
-type Visit = (record: KeyedRecord, chunkOrdinal: number) => void;
+/** With the ordinal of the first record in its chunk, and its own offset. */
+type Visit = (record: KeyedRecord, chunkOrdinal: number, offset: number) => void;
 
 export type StreamSelectionOptions = Pick<KeySelectionOptions, 'index' | 'spill' | 'now' | 'tombstoneRetention'> &
   Pick<RewriteJob, 'compactedAt'>;
@@ -35,6 +35,8 @@ export type StreamSelectionOptions = Pick<KeySelectionOptions, 'index' | 'spill'
 export interface StreamSelection extends Selection {
   /** Runs that keep a tombstone for a later job. */
   readonly withTombstones: ReadonlySet<LayoutRun>;
+  /** The offset of the last tombstone that has expired. */
+  readonly lastExpired: number | undefined;
 }
 
 /** `runs` are the stream's runs in the job whose keys are compared, in order. */
@@ -62,9 +64,11 @@ export async function selectStream(
   const withTombstones = new Set<LayoutRun>();
   const datedChunks = new Map<number, number>();
   let walked: VisibleParent;
-  let walkedChunk = 0;
+  let [walkedChunk, walkedOffset] = [0, 0];
+  let lastExpired: number | undefined;
   const pass = async (visit: (record: KeyedRecord) => void): Promise<void> => {
-    const inChunk: Visit = (record, chunkOrdinal) => {
+    const inChunk: Visit = (record, chunkOrdinal, offset) => {
+      walkedOffset = offset;
       walkedChunk = chunkOrdinal;
       visit(record);
     };
@@ -75,8 +79,10 @@ export async function selectStream(
     if (compactedAt < Infinity) datedChunks.set(walkedChunk, walked.compactedAt);
   };
   const checkCancelled = (): void => reader.checkCancelled();
-  const kept = await selectLatest(pass, { records, completeUpTo, onTombstoneKept, checkCancelled, ...options });
-  return { kept, withTombstones, datedChunks, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
+  const onTombstoneExpired = (): void => void (lastExpired = walkedOffset);
+  const hooks = { onTombstoneKept, onTombstoneExpired, checkCancelled };
+  const kept = await selectLatest(pass, { records, completeUpTo, ...hooks, ...options });
+  return { kept, withTombstones, lastExpired, datedChunks, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 
 /** Shared by all walks, each of which is done with a chunk before it awaits the next. */
@@ -116,7 +122,7 @@ function walkChunk(
       keyed.key = body.subarray(keyAt, keyAt + keyBytes);
       keyed.isTombstone = valueBytes < 0;
       keyed.timestamp = timestamp;
-      visit(keyed, firstOrdinal);
+      visit(keyed, firstOrdinal, first + delta);
     });
   }
 }

@@ -35,6 +35,8 @@ export interface KeySelectionOptions {
   readonly tombstoneRetention: number;
   /** Called during a pass for each tombstone that is left for a later job. */
   readonly onTombstoneKept?: (record: KeyedRecord) => void;
+  /** Likewise for each that is dropped because it has expired. */
+  readonly onTombstoneExpired?: () => void;
   /** Throws to end the selection. */
   readonly checkCancelled?: () => void;
 }
@@ -46,8 +48,10 @@ export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions
   if (!tombstones || unplaced) return kept;
   await pass((record) => {
     if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
-    if (hasExpired(record, options) && record.ordinal < options.completeUpTo) kept.drop(record.ordinal);
-    else options.onTombstoneKept?.(record);
+    if (hasExpired(record, options) && record.ordinal < options.completeUpTo) {
+      kept.drop(record.ordinal);
+      options.onTombstoneExpired?.();
+    } else options.onTombstoneKept?.(record);
   });
   return kept;
 }

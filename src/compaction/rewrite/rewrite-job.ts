@@ -77,6 +77,8 @@ export interface WrittenOutput {
 export interface RewriteResult {
   /** In the order in which they were finished. */
   readonly outputs: readonly WrittenOutput[];
+  /** By stream id, the offset of the last tombstone that has expired. */
+  readonly expired?: ReadonlyMap<number, number>;
   readonly counters: Readonly<RewriteCounters>;
 }
 

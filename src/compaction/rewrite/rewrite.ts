@@ -79,6 +79,7 @@ class Rewrite {
   #wave: Wave<RewriteInput> | undefined;
   readonly #open: Map<number, OutputProgress> = new Map();
   readonly #finished: WrittenOutput[] = [];
+  readonly #expired: Map<number, number> = new Map();
   /** Made for the first stream with keys, and used for all. */
   #keys: KeyIndex | undefined;
   readonly #counters: RewriteCounters = {
@@ -117,7 +118,7 @@ class Rewrite {
     this.#reader.close();
     this.#counters.readBytes = this.#account.readBytes;
     this.#counters.peakBufferedBytes = this.#account.peak;
-    return { outputs: this.#finished, counters: this.#counters };
+    return { outputs: this.#finished, expired: this.#expired, counters: this.#counters };
   }
 
   /** Leaves nothing behind. Never rejects: what cannot be deleted now is a reservation that the coordinator ends. */
@@ -138,6 +139,8 @@ class Rewrite {
       streamId,
       runs.map(({ run }) => run).filter(({ keys }) => keys !== 'all'),
     );
+    const expired = selection?.lastExpired;
+    if (expired !== undefined) this.#expired.set(streamId, Math.max(expired, this.#expired.get(streamId) ?? 0));
     for (const { run, output } of runs) {
       const tracking = await foldTracking(this.#reader, run);
       const progress = this.#open.get(output) ?? (await this.#openOutput(output));

@@ -1,6 +1,6 @@
 /** Which runs the streams' retention no longer keeps. */
 import { atOnce, type Sliced } from '../../base/slices.ts';
-import type { RetentionResult, Trimmed } from '../coordinator.ts';
+import type { RetentionLimits, RetentionResult, Trimmed } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
@@ -20,7 +20,7 @@ export function enforceRetention(...call: Parameters<typeof enforceRetentionSlic
 export function* enforceRetentionSliced(
   state: State,
   streamId: number | undefined,
-  limits: { readonly maxRuns?: number },
+  limits: RetentionLimits,
 ): Sliced<Decision<RetentionResult>> {
   const { maxRuns = RETENTION_RUNS_DEFAULT } = limits;
   checkInteger(maxRuns, 'maxRuns', 1);
@@ -32,7 +32,7 @@ export function* enforceRetentionSliced(
   for (const target of targets) {
     if (more) break;
     const stream = findStreamRow(state, target);
-    const { runs, taken, done } = expiredRuns(state, stream, budget);
+    const { runs, taken, done } = expiredRuns(state, stream, budget, limits.sparesTables);
     more ||= !done;
     budget -= taken;
     yield 4 + runs;
@@ -70,8 +70,11 @@ function expiredRuns(
   state: State,
   stream: StreamRow,
   budget: number,
+  sparesTables = false,
 ): { readonly runs: number; readonly taken: number; readonly done: boolean } {
-  const { maxBytes = Infinity, maxAge = Infinity } = stream.config.retention;
+  const { retention, cleanup } = stream.config;
+  const { maxAge = Infinity } = retention;
+  const maxBytes = sparesTables && cleanup === 'compact' ? Infinity : (retention.maxBytes ?? Infinity);
   if (maxBytes === Infinity && maxAge === Infinity) return { runs: 0, taken: 0, done: true };
   const newest = newestWithOffsets(state, stream);
   let rest = stream.userBytes;

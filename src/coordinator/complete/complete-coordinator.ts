@@ -116,6 +116,9 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     get storesKeyCompaction() {
       return supports('keyCompaction');
     },
+    get canSpareTables() {
+      return inner.canSpareTables === true;
+    },
     get takesStreamRanges() {
       return inner.takesStreamRanges === true;
     },

@@ -26,6 +26,7 @@ import {
   type PublisherMark,
   type Reservation,
   type OversizedStream,
+  type RetentionLimits,
   type RetentionResult,
   type RunsAnswer,
   type RunsQuestion,
@@ -148,6 +149,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly storesKeyCompaction: boolean = true;
+  readonly canSpareTables: boolean = true;
   readonly takesStreamRanges: boolean = true;
   readonly #database: Database;
   readonly #trims: TrimBatches;
@@ -314,7 +316,7 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     return this.#trims.trim(streamId, beforeOffset);
   }
 
-  enforceRetention(streamId?: number, limits?: { readonly maxRuns?: number }): Promise<RetentionResult> {
+  enforceRetention(streamId?: number, limits?: RetentionLimits): Promise<RetentionResult> {
     return keepRetention(this.#database, streamId, limits);
   }
 

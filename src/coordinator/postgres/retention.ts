@@ -2,7 +2,7 @@
 import { checkInteger } from '../commands/checks.ts';
 import { decide, type Decision } from '../commands/decision.ts';
 import { coversOffsets, enforceRetention, RETENTION_RUNS_DEFAULT } from '../commands/retention.ts';
-import type { RetentionResult } from '../coordinator.ts';
+import type { RetentionLimits, RetentionResult } from '../coordinator.ts';
 import type { State } from '../state/state.ts';
 import { countBelow } from '../state/stream-runs.ts';
 import { maintain } from './change.ts';
@@ -28,7 +28,7 @@ interface Step extends RetentionResult {
 export async function keepRetention(
   database: Database,
   streamId: number | undefined,
-  limits: { readonly maxRuns?: number } = {},
+  limits: RetentionLimits = {},
 ): Promise<RetentionResult> {
   const { maxRuns = RETENTION_RUNS_DEFAULT } = limits;
   checkInteger(maxRuns, 'maxRuns', 1);
@@ -37,7 +37,7 @@ export async function keepRetention(
   for await (const group of streamId === undefined ? dueGroups(database) : [[streamId]]) {
     let step: Step;
     do {
-      step = await takeStep(database, group, budget, streamId);
+      step = await takeStep(database, group, budget, streamId, limits);
       budget -= step.taken;
       for (const stream of step.streams) {
         const { runs, bytes } = trimmed.get(stream.streamId) ?? { runs: 0, bytes: 0 };
@@ -67,13 +67,19 @@ async function* dueGroups(database: Database): AsyncGenerator<number[]> {
 }
 
 /** With no budget left, only tells whether there would be something to do. A stream that is `named` must exist. */
-function takeStep(database: Database, group: number[], budget: number, named: number | undefined): Promise<Step> {
+function takeStep(
+  database: Database,
+  group: number[],
+  budget: number,
+  named: number | undefined,
+  limits: RetentionLimits,
+): Promise<Step> {
   const maxRuns = Math.max(1, Math.min(budget, STEP_RUNS));
   return maintain<Step>(
     database,
     (loader) => loadOldest(loader, group, maxRuns),
     (state) => {
-      const decision = enforceRetention(state, named, { maxRuns });
+      const decision = enforceRetention(state, named, { ...limits, maxRuns });
       if (budget > 0) return { ...decision, answer: { ...decision.answer, taken: takenBy(state, decision) } };
       const { streams, more } = decision.answer;
       return decide({ streams: [], more: more || streams.length > 0, taken: 0 });

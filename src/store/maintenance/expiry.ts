@@ -7,6 +7,7 @@ import { required } from '../../base/assert.ts';
 import type { Background, Task } from '../../base/background.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
+import { Turns } from '../../base/turns.ts';
 import { DateMarkers } from '../../compaction/common/date-markers.ts';
 import { culpritOf } from '../../compaction/job/resting-inputs.ts';
 import { nowOf } from '../../coordinator/complete/change-queries.ts';
@@ -16,6 +17,7 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { expiredPrefixes, type RecordSource, type RetainedFrom, type StoredPrefix } from './retained.ts';
 import { SizeCuts } from './size-cuts.ts';
+import { TableCuts } from './table-cuts.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -26,6 +28,9 @@ export class Expiry {
   readonly #source: RecordSource;
   readonly #trimming: Trimming;
   readonly #sizeCuts: SizeCuts;
+  readonly #tableCuts: TableCuts;
+  /** Each look at a table holds keys in memory. */
+  readonly #tableTurns = new Turns();
   readonly #clock: Clock;
   /** Of the streams that were looked at lately, the monotonic time of their next turn. */
   readonly #restsUntil = new Map<number, number>();
@@ -33,11 +38,13 @@ export class Expiry {
   readonly #causes = new Set<unknown>();
   readonly #configChanges: () => Promise<ConfigChanges>;
 
-  constructor(source: RecordSource, trimming: Trimming, background: Background) {
+  /** `overfull` is as in `TableCuts`. */
+  constructor(source: RecordSource, trimming: Trimming, background: Background, overfull: Set<number> = new Set()) {
     this.#source = source;
     this.#configChanges = source.coordinator.watchConfigs();
     this.#trimming = trimming;
     this.#sizeCuts = new SizeCuts(source);
+    this.#tableCuts = new TableCuts(source, background.clock, overfull);
     this.#clock = background.clock;
     this.task = background.task('expiry');
   }
@@ -50,11 +57,18 @@ export class Expiry {
 
   async #bySize(): Promise<void> {
     const due = new Map((await this.#sizeCuts.due()).map((stream) => [stream.streamId, stream]));
-    await this.#inGroups([...due.keys()], (streams) =>
-      this.#trim(streams, ({ streamId, config }, trimTo) =>
+    const streamIds = new Set([...due.keys(), ...(await this.#source.coordinator.dueStreams('runs'))]);
+    this.#tableCuts.keepOnly(streamIds);
+    await this.#inGroups([...streamIds], async (streams) => {
+      const others = streams.filter(({ streamId, config }) => config.cleanup !== 'compact' && due.has(streamId));
+      await this.#trim(others, ({ streamId, config }, trimTo) =>
         this.#sizeCuts.find(required(due.get(streamId), 'it is due'), config).then(trimTo),
-      ),
-    );
+      );
+      const tables = streams.filter(({ config }) => config.cleanup === 'compact' && 'maxBytes' in config.retention);
+      await this.#trim(tables, (table, trimTo) =>
+        this.#tableTurns.take(() => this.#tableCuts.find(table)).then(trimTo),
+      );
+    });
   }
 
   async #inGroups(streamIds: number[], work: (streams: StreamDescription[]) => Promise<unknown>): Promise<void> {

@@ -3,7 +3,6 @@
  * slow stream's oldest records to its newest.
  */
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
-import { isCompacted } from '../../compaction/common/generation.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
 import { BackwardScan } from '../../read/backward-scan.ts';
@@ -43,10 +42,9 @@ export class SizeCuts {
   }
 
   /** The last record of the oldest run from which on the stream holds `maxBytes`; `undefined` if it starts there. */
-  async find(stream: OversizedStream, { cleanup, retention }: StreamConfig): Promise<RetainedFrom | undefined> {
+  async find(stream: OversizedStream, { retention }: StreamConfig): Promise<RetainedFrom | undefined> {
     const { streamId, maxBytes, objectKey, firstOffset } = stream;
     if (maxBytes !== retention.maxBytes) return undefined;
-    const isKeyed = cleanup === 'compact';
     let oldest: { run: FoundRun; from: number; epoch: number } | undefined;
     let [countedBytes, laterBytes] = [0, 0];
     for await (const found of runsOf(this.#source.coordinator, streamId)) {
@@ -56,37 +54,26 @@ export class SizeCuts {
       if (oldest === undefined) oldest = run.records > 0 ? found : undefined;
       // A merge came in between, so records would count twice.
       else if (run.firstOffset < from) return undefined;
-      // How much is left of a truncated run is not known, nor what key compaction will leave.
-      else if (run.endOffset === run.nextOffset && !isKeyed) laterBytes += run.userBytes;
+      // How much is left of a truncated run is not known.
+      else if (run.endOffset === run.nextOffset) laterBytes += run.userBytes;
     }
     if (oldest?.run.objectKey !== objectKey || oldest.run.userBytes === countedBytes) return undefined;
-    const isSpared = isKeyed && (oldest.run.userBytes <= maxBytes || !(await this.#isCompacted(objectKey)));
-    const { offset = firstOffset, behindBytes = maxBytes } = isSpared
-      ? {}
-      : await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes, isKeyed);
+    const { offset = firstOffset, behindBytes = maxBytes } = await this.#suffix(
+      oldest.run,
+      oldest.from,
+      maxBytes - laterBytes,
+    );
     const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
     this.#cuts.set(streamId, cut);
     return offset > firstOffset ? cut : undefined;
   }
 
-  async #isCompacted(key: string): Promise<boolean> {
-    const [object] = await this.#source.coordinator.listObjects({ after: key.slice(0, -1), limit: 1 });
-    return object?.key === key && isCompacted(object);
-  }
-
   /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */
-  async #suffix(
-    run: FoundRun,
-    from: number,
-    bytes: number,
-    isKeyed: boolean,
-  ): Promise<{ offset?: number; behindBytes: number }> {
+  async #suffix(run: FoundRun, from: number, bytes: number): Promise<{ offset?: number; behindBytes: number }> {
     const scan = new BackwardScan(this.#source.segments, new BatchMemory());
     let behindBytes = 0;
     for await (const batch of scan.batches(run, from, run.endOffset)) {
       for (let index = batch.length - 1; index >= 0; index -= 1) {
-        // Tombstones go by themselves, and must not push live keys out.
-        if (isKeyed && batch.key(index) !== null && batch.value(index) === null) continue;
         const withRecord = behindBytes + userBytesOf(batch, index);
         if (withRecord >= bytes) return { offset: batch.offset(index), behindBytes };
         behindBytes = withRecord;
@@ -97,7 +84,7 @@ export class SizeCuts {
   }
 }
 
-function userBytesOf(batch: RecordBatch, index: number): number {
+export function userBytesOf(batch: RecordBatch, index: number): number {
   let bytes = (batch.key(index)?.length ?? 0) + (batch.value(index)?.length ?? 0);
   for (const [name, value] of batch.headers(index)) bytes += Buffer.byteLength(name) + (value?.length ?? 0);
   return bytes;

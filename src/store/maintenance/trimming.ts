@@ -102,7 +102,8 @@ export class Trimming {
       const trim = async (stream: StreamDescription, { offset, epoch }: RetainedFrom): Promise<void> => {
         const { streamId, name, config } = stream;
         if (this.#isTruncated(streamId) || (await coordinator.findRuns(streamId, 0, ONE_RUN)).epoch !== epoch) return;
-        if (!isDeepStrictEqual((await coordinator.findStream(name))?.config.retention, config.retention)) return;
+        const now = (await coordinator.findStream(name))?.config;
+        if (!isDeepStrictEqual(now?.retention, config.retention) || now?.cleanup !== config.cleanup) return;
         await this.#trimFlushed(streamId, offset);
         trimmed.push(stream);
       };
@@ -148,7 +149,8 @@ export class Trimming {
     const due = await coordinator.dueStreams('runs');
     if (due.length === 0) return;
     const byAge = await this.#canJudgeAge();
-    if (byAge && this.#truncating.size === 0 && !hasTruncations()) return this.#enforce(undefined);
+    const isPlain = byAge && coordinator.canSpareTables && this.#truncating.size === 0 && !hasTruncations();
+    if (isPlain) return this.#enforce(undefined);
     const slicer = new Slicer();
     for (let from = 0; from < due.length; from += DESCRIBED_MAX) {
       const described = await describeStreams(coordinator, due.slice(from, from + DESCRIBED_MAX));
@@ -165,8 +167,11 @@ export class Trimming {
   async #enforceOne({ streamId, config }: StreamDescription, byAge: boolean): Promise<void> {
     const { maxAge, maxBytes } = config.retention;
     if (this.#isTruncated(streamId)) return;
+    const isTable = config.cleanup === 'compact' && maxBytes !== undefined;
+    // `Expiry` applies both limits of a table too.
+    if (isTable && !this.#host.coordinator.canSpareTables) return;
     if (byAge || maxAge === undefined) await this.#enforce(streamId);
-    else if (maxBytes !== undefined) await unlessGone(this.#enforceSize(streamId, maxBytes), undefined);
+    else if (maxBytes !== undefined && !isTable) await unlessGone(this.#enforceSize(streamId, maxBytes), undefined);
   }
 
   /** The coordinator would judge the stream's age as well. */
@@ -178,7 +183,7 @@ export class Trimming {
   async #enforce(target: number | undefined): Promise<void> {
     const slicer = new Slicer();
     for (;;) {
-      const enforcement = this.#host.coordinator.enforceRetention(target);
+      const enforcement = this.#host.coordinator.enforceRetention(target, { sparesTables: true });
       const { streams, more } = await unlessGone(enforcement, { streams: [], more: false });
       for (const { streamId, firstOffset } of streams) {
         await this.#host.trimmed(streamId, firstOffset, true);

@@ -34,7 +34,7 @@ export class Upkeep {
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
     this.janitor = new Janitor(parts);
-    this.#expiry = new Expiry(parts, parts.trimming, parts.background);
+    this.#expiry = new Expiry(parts, parts.trimming, parts.background, parts.compaction.overfull);
     this.#space = parts.background.task('space');
   }
 

@@ -1,10 +1,13 @@
 /** Tells a reader of a feed what it has missed: one range for all that was lost between two of its records. */
+import { sideBySide } from '../../base/side-by-side.ts';
+import { markStart, readExpiries } from '../../coordinator/complete/expiry-markers.ts';
 import { termsOf } from '../../errors/feed-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
-import { EarlierLosses, type KnownFeed } from './earlier-losses.ts';
+import { EarlierLosses, type KnownFeed, STREAMS_MAX } from './earlier-losses.ts';
 import type { FeedReadOptions } from './read-options.ts';
+import type { Strand } from './strand.ts';
 import type { WindowLosses } from './window-losses.ts';
 
 /** The further gaps of a window share one event. */
@@ -17,12 +20,16 @@ export class MissedRecords {
   readonly #skipped: FeedReadOptions['skipped'];
   readonly #isStrict: boolean;
   readonly #hasNamedStart: boolean;
+  /** By stream id, as in a start marker. */
+  readonly #starts = new Map<number, number>();
   #hasDelivered = false;
   #earlier: EarlierLosses | undefined;
   #window: WindowLosses | undefined;
   /** The gap behind the last record, as far as it is known. There is none while `#to` is 0. */
   #from = Infinity;
   #to = 0;
+  /** The same without expired tombstones, which fail no reading. */
+  #removed: { from: number; to: number } | undefined;
   #events = 0;
   #unannounced: { readonly from: number; to: number } | undefined;
   #failure: { readonly error: unknown } | undefined;
@@ -53,8 +60,25 @@ export class MissedRecords {
       if (!this.#hasDelivered && !isLast()) await this.#earlier.survey();
       await window.leaveOut(this.#earlier, this.#hasDelivered);
     } else this.#earlier = undefined;
+    const reference = this.#reference;
+    if (reference !== undefined) await sideBySide(window.thinned, (strand) => this.#findExpired(strand, reference));
     this.#window = window;
     this.#events = 0;
+  }
+
+  /** A new consumer has not missed the tombstones that had expired when it first met their stream. */
+  async #findExpired(strand: Strand, reference: string): Promise<void> {
+    const { coordinator } = this.#context;
+    const { streamId } = strand;
+    const consumer = `${indexNameOf(this.#feed)}\n${reference}`;
+    const { offsets, startedAfter } = await readExpiries(coordinator, streamId, consumer);
+    if (this.#earlier !== undefined && !this.#starts.has(streamId) && this.#starts.size < STREAMS_MAX) {
+      const last = offsets.at(-1) ?? -1;
+      if (last > startedAfter) await markStart(coordinator, streamId, consumer, last);
+      this.#starts.set(streamId, last);
+    }
+    const start = Math.max(startedAfter, this.#starts.get(streamId) ?? -1);
+    strand.expired = offsets.filter((offset) => offset > start);
   }
 
   /** Reports the gap in front of the record at `slot`. False if that ends the reading: `check` then throws. */
@@ -83,10 +107,12 @@ export class MissedRecords {
   /** The gap behind the last record ends here. Returns whether there is one. */
   report(): boolean {
     if (this.#to === 0) return false;
-    const [from, to] = [this.#from, this.#to];
+    const [from, to, gone] = [this.#from, this.#to, this.#removed];
+    this.#removed = undefined;
     this.#from = Infinity;
     this.#to = 0;
-    if (this.#isStrict && (this.#hasNamedStart || this.#hasDelivered)) throw removed(this.#feed, from, to);
+    if (gone && this.#isStrict && (this.#hasNamedStart || this.#hasDelivered))
+      throw removed(this.#feed, gone.from, gone.to);
     (this.#unannounced ??= { from, to }).to = to;
     if (this.#window === undefined || this.#events++ < WINDOW_EVENTS_MAX) this.announce();
     this.#skipped?.(from, to);
@@ -101,11 +127,15 @@ export class MissedRecords {
     this.#context.announcer.tell('overtaken', () => ({ stream: indexNameOf(feed), feed, reference, ...gap }));
   }
 
-  readonly #lose = (start: number, to: number): void => {
+  readonly #lose = (start: number, to: number, isExpiry = false): void => {
     const from = this.#hasDelivered ? start : Math.max(start, this.#earlier?.end ?? 0);
     if (from >= to) return;
     this.#from = Math.min(this.#from, from);
     this.#to = Math.max(this.#to, to);
+    if (isExpiry) return;
+    const gone = (this.#removed ??= { from, to });
+    gone.from = Math.min(gone.from, from);
+    gone.to = Math.max(gone.to, to);
   };
 }
 

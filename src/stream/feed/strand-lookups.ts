@@ -69,6 +69,7 @@ function note(strand: Strand, answer: RunsAnswer): void {
   strand.isCut ||= answer.epoch !== strand.storedEpoch;
   strand.logStart = Math.max(strand.logStart, answer.firstOffset);
   strand.storedEnd = answer.nextOffset;
+  strand.hasGaps ||= answer.runs.some((run) => run.records < run.nextOffset - run.firstOffset);
 }
 
 function lacks({ nextOffset, epoch }: FoundRuns, strand: Strand): boolean {

@@ -2,6 +2,7 @@
 import { numberAt } from '../../record/run-columns.ts';
 
 const FIELDS = 3;
+const NONE: readonly number[] = [];
 
 export class Strand {
   /** Among those of its window. */
@@ -17,6 +18,10 @@ export class Strand {
   storedEpoch: number = -1;
   /** Its high watermark in the last one. */
   storedEnd: number = 0;
+  /** Whether a run of it lacks records, as after key compaction. */
+  hasGaps: boolean = false;
+  /** The offsets of its stream's expiry markers, if the reader is to be told of them. */
+  expired: readonly number[] = NONE;
   /** Another process has truncated the stream since the first. */
   isCut: boolean = false;
   /** `logStart` is no older than this moment of `Removals.trims`, and this look at other processes. */

@@ -3,8 +3,8 @@ import type { EarlierLosses } from './earlier-losses.ts';
 import type { SlotEntries, Strand } from './strand.ts';
 import type { WindowPlan } from './window-plan.ts';
 
-/** Told of the lost positions [`from`, `to`), which may be none. */
-export type Lose = (from: number, to: number) => void;
+/** Told of the lost positions [`from`, `to`), which may be none. One that `isExpiry` held a tombstone. */
+export type Lose = (from: number, to: number, isExpiry?: boolean) => void;
 
 export class WindowLosses {
   readonly #plan: WindowPlan;
@@ -18,6 +18,11 @@ export class WindowLosses {
   constructor(plan: WindowPlan, entries: SlotEntries) {
     this.#plan = plan;
     this.#entries = entries;
+  }
+
+  /** The strands in which a tombstone may have expired. */
+  get thinned(): Strand[] {
+    return this.#plan.strands.filter(({ hasGaps }) => hasGaps);
   }
 
   /** For a window that was just loaded. */
@@ -40,12 +45,16 @@ export class WindowLosses {
 
   #passEntry(endSlot: number, lose: Lose): void {
     const { strand, offset, count } = this.#entries.from(this.#slot);
-    const { logStart } = this.#plan.strands[strand] as Strand;
+    const { logStart, expired } = this.#plan.strands[strand] as Strand;
     const { end, logStarts } = this.#earlier;
     const passed = Math.min(count, endSlot - this.#slot);
     const position = this.#plan.positionOf(this.#slot);
     const lostEarlier = Math.max(0, Math.min((logStarts[strand] ?? 0) - offset, end - position));
     lose(position + lostEarlier, position + Math.min(passed, logStart - offset));
+    for (const marked of expired) {
+      const at = marked - offset;
+      if (at >= 0 && at < passed && marked >= logStart) lose(position + at, position + at + 1, true);
+    }
     this.#slot += passed;
   }
 }

@@ -1,0 +1,61 @@
+/** Warns of timestamps in the future, in front of which `keyCompaction.minLag` ends key compaction. */
+import { inSlices, type Sliced } from '../base/slices.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import { pagesOfStreams } from '../coordinator/select-streams.ts';
+import { warn } from '../errors/warnings.ts';
+import { isCompacted } from './common/generation.ts';
+import type { StreamParts } from './view/stream-parts.ts';
+import type { CompactionView } from './view/view.ts';
+
+/** Clocks that differ by less cost only that much of a delay. */
+const LEAD_MAX = 3_600_000;
+
+/** By stream id, how far its latest timestamp is ahead. */
+type Leads = Map<number, number>;
+
+export class HoldUps {
+  readonly #coordinator: Coordinator;
+  /** By the parts of an object, which the view keeps until they change: each is searched once. */
+  readonly #known = new WeakMap<StreamParts, Leads>();
+  #warned = new Set<number>();
+
+  constructor(coordinator: Coordinator) {
+    this.#coordinator = coordinator;
+  }
+
+  /** Warns once for each stream, for as long as it is held up. */
+  async look(view: CompactionView): Promise<void> {
+    const leads = await inSlices(this.#find(view));
+    const added = [...leads.keys()].filter((streamId) => !this.#warned.has(streamId));
+    for await (const page of pagesOfStreams(this.#coordinator, added)) {
+      for (const { streamId, name } of page) {
+        warn(
+          'MILLRACE_COMPACTION_HELD_UP',
+          `stream ${name} has a record whose timestamp is ${Math.round((leads.get(streamId) ?? 0) / LEAD_MAX)} h ` +
+            'in the future, so keyCompaction.minLag keeps all later records from being compacted: ' +
+            'clear minLag, compact the stream with force, and set minLag again',
+        );
+      }
+    }
+    this.#warned = new Set(leads.keys());
+  }
+
+  *#find({ objects, now }: CompactionView): Sliced<Leads> {
+    const all: Leads = new Map();
+    for (const object of objects) {
+      if (object.lastTimestamp <= now + LEAD_MAX || isCompacted(object)) continue;
+      const { keyedParts } = object;
+      const known = this.#known.get(keyedParts);
+      const leads = known ?? new Map<number, number>();
+      for (let index = 0; known === undefined && index < keyedParts.length; index += 1) {
+        const { streamId, times } = keyedParts.at(index);
+        const lead = times?.minLag === undefined ? 0 : times.allRipeAt - times.minLag - now;
+        if (lead > LEAD_MAX) leads.set(streamId, lead);
+        yield 0.5;
+      }
+      this.#known.set(keyedParts, leads);
+      for (const [streamId, lead] of leads) all.set(streamId, lead);
+    }
+    return all;
+  }
+}

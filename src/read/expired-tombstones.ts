@@ -1,0 +1,61 @@
+/** Tells a named consumer of a stream that it passes the place of an expired tombstone. */
+import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import { markStart, readExpiries } from '../coordinator/complete/expiry-markers.ts';
+import type { FoundRuns } from '../coordinator/coordinator.ts';
+import { RecordBatch } from '../record/record-batch.ts';
+
+export class ExpiredTombstones {
+  readonly #coordinator: CompleteCoordinator;
+  readonly #streamId: number;
+  readonly #reference: string;
+  readonly #skipped: (from: number, to: number) => void;
+  #startedAfter = -1;
+  #offsets: readonly number[] = [];
+
+  constructor(
+    coordinator: CompleteCoordinator,
+    streamId: number,
+    reference: string,
+    skipped: (from: number, to: number) => void,
+  ) {
+    this.#coordinator = coordinator;
+    this.#streamId = streamId;
+    this.#reference = reference;
+    this.#skipped = skipped;
+  }
+
+  /** After each lookup. Runs without gaps cost nothing. A consumer that `isNew` has no offset and has had no record. */
+  async look({ runs, nextOffset }: FoundRuns, isNew: boolean): Promise<void> {
+    const hasGaps = runs.some((run) => run.records < run.nextOffset - run.firstOffset);
+    if (!hasGaps && !(isNew && (runs.at(-1)?.endOffset ?? nextOffset) < nextOffset)) return;
+    const { offsets, startedAfter } = await readExpiries(this.#coordinator, this.#streamId, this.#reference);
+    const last = offsets.at(-1) ?? -1;
+    if (isNew && last > startedAfter) await markStart(this.#coordinator, this.#streamId, this.#reference, last);
+    this.#startedAfter = Math.max(this.#startedAfter, isNew ? last : startedAfter);
+    this.#offsets = offsets.filter((offset) => offset > this.#startedAfter);
+  }
+
+  /** Whether the reader, which is at `from`, would pass one with this batch. */
+  isIn(batch: RecordBatch, from: number): boolean {
+    return this.#offsets.some((offset) => offset >= from && offset < batch.nextOffset);
+  }
+
+  /** The batch in pieces, between which the gaps are reported. One that `isFiltered` does not show how wide they are. */
+  *around(batch: RecordBatch, start: number, endOffset: number, isFiltered: boolean): Generator<RecordBatch> {
+    let [rest, at] = [batch, start];
+    for (const offset of this.#offsets) {
+      if (offset < at || offset >= Math.min(batch.nextOffset, endOffset)) continue;
+      const count = rest.countBefore(offset);
+      const next = rest.rest(count).firstOffset;
+      if (next === offset) continue;
+      const from = isFiltered ? offset : count > 0 ? rest.offset(count - 1) + 1 : at;
+      if (from > at) yield rest.before(from);
+      // A reader that holds records back gives them out at an empty step.
+      yield RecordBatch.empty(from);
+      at = isFiltered ? offset + 1 : next;
+      this.#skipped(from, Math.min(at, endOffset));
+      rest = rest.rest(count);
+    }
+    yield rest;
+  }
+}

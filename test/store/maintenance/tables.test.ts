@@ -1,0 +1,183 @@
+/** Tables lose no live key to `retention.maxBytes`, and no deletion or compaction in silence. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import type { Store, Stream } from '../../../src/index.ts';
+import { SegmentAccess } from '../../../src/read/segment-access.ts';
+import { LiveBytes } from '../../../src/store/maintenance/live-bytes.ts';
+import { noise, SimulatedHost } from '../../support/simulated-host.ts';
+import { collect, numbered } from '../../support/test-store.ts';
+
+const [MINUTE, HOUR] = [60_000, 3_600_000];
+const LIMITED = { cleanup: 'compact', retention: { maxBytes: 20_000 } } as const;
+const rows = (keys: string[]) => keys.map((key) => ({ key, value: noise(100) }));
+const hot = () => rows(Array.from({ length: 50 }, () => 'hot'));
+const keysOf = async (table: Stream) => new Set((await collect(table.read())).map(({ key }) => String(key)));
+
+function warningsOf(t: TestContext, code: string): () => string[] {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+  return () =>
+    mock.calls.flatMap(({ arguments: given }) => (JSON.stringify(given).includes(code) ? [String(given[0])] : []));
+}
+
+async function feed(host: SimulatedHost, store: Store, table: Stream, next: (turn: number) => ReturnType<typeof rows>) {
+  for (let turn = 0; turn < 20; turn += 1) {
+    await table.appendMany(next(turn));
+    await store.flush();
+    await host.pass(20_000, 2);
+  }
+}
+
+for (const isPaused of [false, true]) {
+  test(`hot keys push no cold key out with compaction ${isPaused ? 'paused' : 'on'}`, async (t) => {
+    const warnings = warningsOf(t, 'MILLRACE_TABLE_OVER_LIMIT');
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    if (isPaused) store.pauseCompaction();
+    const table = await store.stream('table', LIMITED);
+    await table.appendMany(rows(numbered(50, 'k')));
+    await feed(host, store, table, hot);
+    assert.equal((await table.info()).userBytes > 40_000, isPaused);
+    const reads = t.mock.method(SegmentAccess.prototype, 'chunks');
+    await host.pass(HOUR);
+    if (isPaused) assert.equal(reads.mock.callCount(), 0);
+    assert.equal(warnings().length, Number(isPaused));
+    await store.compact();
+    assert.equal((await keysOf(table)).size, 51);
+    assert.ok((await table.info()).userBytes <= 25_000);
+  });
+}
+
+test('without compaction, the limit takes the oldest of too many live keys, and leading replaced values', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  store.pauseCompaction();
+  const [growing, changing] = [await store.stream('growing', LIMITED), await store.stream('changing', LIMITED)];
+  await feed(host, store, growing, (turn) => rows(numbered(50, `${turn}/`)));
+  await feed(host, store, changing, hot);
+  for (const table of [growing, changing]) {
+    const { records } = await table.info();
+    assert.ok(records >= 190 && records <= 350, `${records} records`);
+  }
+});
+
+test('with more keys than fit in memory, only compacted records count towards the limit', async (t) => {
+  const table = await (await new SimulatedHost(t).open()).stream('table');
+  await table.appendMany(rows(['a', 'b', 'e', 'c', 'd', 'e']));
+  const [batch] = await collect(table.readBatches());
+  const counted = [1_000, 100].map((room) => {
+    const live = new LiveBytes(room);
+    for (let index = 5; index >= 0; index -= 1) live.add(batch!, index, index < 3);
+    return [live.bytes, live.needsCompaction];
+  });
+  assert.deepEqual(counted, [
+    [505, false],
+    [202, true],
+  ]);
+});
+
+/** Offsets 0 to 3 are values, 4 and 5 tombstones that have expired, and 6 and 7 values of one key. */
+async function expire(host: SimulatedHost, store: Store): Promise<Stream> {
+  store.pauseCompaction();
+  const table = await store.stream('users', { cleanup: 'compact' });
+  await table.appendMany(rows(['a', 'b', 'c', 'd']));
+  for (const key of ['c', 'd']) await table.append(null, { key });
+  await table.appendMany(rows(['e', 'e']));
+  await table.storeOffset('away', 3);
+  await table.storeOffset('current', 5);
+  await store.flush();
+  for (let turn = 0; turn < 3; turn += 1) {
+    await store.compact({ force: true });
+    await host.pass(25 * HOUR);
+  }
+  return table;
+}
+
+async function steps(table: Stream, reference: string, limit = 100): Promise<(number | string)[]> {
+  const seen: (number | string)[] = [];
+  const skipped = (from: number, to: number): void => void seen.push(`${from}-${to}`);
+  for await (const { offset } of table.read({ from: { reference }, onTrimmed: 'error', skipped, limit })) {
+    seen.push(offset);
+  }
+  return seen;
+}
+
+test('a consumer is told where tombstones expired ahead of it, also in later processes', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const table = await expire(host, store);
+  const events: unknown[] = [];
+  store.on('overtaken', ({ stream, reference, from, to }) => events.push({ stream, reference, from, to }));
+  assert.deepEqual([await steps(table, 'away'), await steps(table, 'current')], [['4-7', 7], [7]]);
+  await host.pass(MINUTE, 1);
+  assert.deepEqual(events, [{ stream: 'users', reference: 'away', from: 4, to: 7 }]);
+  assert.deepEqual(
+    (await table.offsets()).map(({ reference }) => reference),
+    ['away', 'current'],
+  );
+  await table.storeOffset('early', 0);
+  await store.close();
+  for (const readOnly of [true, false]) {
+    const later = await host.open({ readOnly });
+    assert.deepEqual(await steps(await later.stream('users'), 'early'), [1, '2-7', 7]);
+    assert.deepEqual(await steps(await later.stream('users'), 'new'), [0, 1, 7]);
+    await later.close();
+  }
+});
+
+test('a consumer that began after the expiry is not told when it resumes', async (t) => {
+  const host = new SimulatedHost(t);
+  const table = await expire(host, await host.open());
+  assert.deepEqual(await steps(table, 'new', 1), [0]);
+  await table.storeOffset('new', 0);
+  assert.deepEqual(await steps(table, 'new'), [1, 7]);
+});
+
+test('a consumer of a feed is told too, after its index was pruned, and its read does not fail', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const all = await store.feed('all', { prefix: '' });
+  await expire(host, store);
+  const read = async (reference: string, stored?: number): Promise<unknown[]> => {
+    if (stored !== undefined) await all.storeOffset(reference, stored);
+    const seen: unknown[] = [];
+    const skipped = (from: number, to: number): void => void seen.push(`${from}-${to}`);
+    for await (const { position } of all.read({ from: { reference }, onTrimmed: 'error', skipped })) {
+      seen.push(position);
+    }
+    return seen;
+  };
+  assert.deepEqual(await read('away', 0), [1, '5-6', 7]);
+  assert.deepEqual(await read('current', 5), [7]);
+  assert.deepEqual(await read('new'), [0, 1, 7]);
+  assert.deepEqual(await read('new', 0), [1, 7]);
+});
+
+test('a timestamp in the future that holds up compaction gets one warning, whose advice works', async (t) => {
+  const warnings = warningsOf(t, 'MILLRACE_COMPACTION_HELD_UP');
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const tables: Stream[] = [];
+  for (const [name, timestamp, minLag] of [
+    ['future', host.time.now() + 9_000 * HOUR, HOUR],
+    ['past', 1, HOUR],
+    ['lagless', host.time.now() + 9_000 * HOUR, 0],
+  ] as const) {
+    const table = await store.stream(name, { cleanup: 'compact', keyCompaction: { minLag } });
+    await table.appendMany([{ key: 'stray', value: null, timestamp }, ...hot()]);
+    tables.push(table);
+  }
+  await store.flush();
+  for (let turn = 0; turn < 4; turn += 1) {
+    await host.pass(25 * HOUR);
+    await store.compact();
+  }
+  const counts = () => Promise.all(tables.map(async (table) => (await table.info()).records));
+  assert.deepEqual(await counts(), [51, 1, 1]);
+  assert.deepEqual(
+    warnings().map((message) => message.split(' ')[1]),
+    ['future'],
+  );
+  await tables[0]!.configure({ keyCompaction: null });
+  await store.compact({ force: true });
+  assert.deepEqual(await counts(), [2, 1, 1]);
+});
