@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
+import { readExpiries } from '../../src/coordinator/complete/expiry-markers.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { DAY, HOUR, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';
@@ -231,13 +232,13 @@ class Replays {
   readonly truth: Table = new Map();
   #stopped: { readonly startedAt: number; readonly seen: readonly SeenRecord[] }[] = [];
 
-  /** Ends each replay that began within the tombstones' retention, and begins new ones. */
-  check(records: readonly SeenRecord[], now: number): void {
-    this.#stopped = this.#stopped.filter(({ startedAt }) => now < startedAt + DAY);
+  /** Ends each replay, and begins new ones. One that began before the tombstones' retention may be told of a gap. */
+  check(records: readonly SeenRecord[], now: number, expired: readonly number[]): void {
     this.#stopped.push({ startedAt: now, seen: records });
     assert.deepEqual(apply(new Map(), records), this.truth);
-    for (const { seen } of this.#stopped) {
+    for (const { seen, startedAt } of this.#stopped) {
       for (const [index, last] of seen.entries()) {
+        if (now >= startedAt + DAY && expired.some((offset) => offset > last.offset)) continue;
         const rest = records.filter(({ offset }) => offset > last.offset);
         assert.deepEqual(apply(new Map(), [...seen.slice(0, index + 1), ...rest]), this.truth);
       }
@@ -263,7 +264,10 @@ suite('replays beside compaction end with the true table, and tombstones go in t
           streams.set(await world.stream(`s${streams.size}`, { cleanup: 'compact', ...config }), new Replays());
         }
         const check = async (): Promise<void> => {
-          for (const [id, replays] of streams) replays.check(await world.read(id), world.clock.now());
+          for (const [id, replays] of streams) {
+            const records = await world.read(id);
+            replays.check(records, world.clock.now(), (await readExpiries(world.coordinator, id)).offsets);
+          }
         };
         world.threads = (job) => check().then(() => world.rewrite(job));
         const compactAfter = async (time: number, compaction: string): Promise<void> => {
