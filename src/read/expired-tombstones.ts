@@ -40,7 +40,7 @@ export class ExpiredTombstones {
     return this.#offsets.some((offset) => offset >= from && offset < batch.nextOffset);
   }
 
-  /** The batch in pieces, between which the gaps are reported. One that `isFiltered` does not show how wide they are. */
+  /** The batch in pieces, with the gaps reported between them. One that `isFiltered` does not show their width. */
   *around(batch: RecordBatch, start: number, endOffset: number, isFiltered: boolean): Generator<RecordBatch> {
     let [rest, at] = [batch, start];
     for (const offset of this.#offsets) {
