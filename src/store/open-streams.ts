@@ -293,7 +293,7 @@ export class OpenStreams {
     await finishesWithin(ended, DELETION_PATIENCE, context.timers, { keepAlive: true });
   }
 
-  /** Other processes configure streams that are open here, too. Where very many are, each call takes the next page. */
+  /** Other processes configure and delete streams that are open here. Of very many, each call takes the next page. */
   async takeOverConfigs(): Promise<void> {
     const streamIds = this.#streams.nextIds(CONFIGS_AT_ONCE);
     if (streamIds.length === 0) return;
@@ -304,12 +304,28 @@ export class OpenStreams {
     const opened = streamIds.flatMap((streamId) => this.#streams.find(streamId) ?? []);
     const doubted = opened.filter((open) => configs.get(open) !== open.handle.config);
     if (doubted.length === 0) return;
-    const filter = { streamIds: doubted.map(({ streamId }) => streamId) };
-    for (const description of await selectStreams(this.#parts.coordinator, filter)) {
+    const unlisted = new Map(doubted.map((open) => [open.streamId, { open, asked: open.handle.config }]));
+    for (const description of await selectStreams(this.#parts.coordinator, { streamIds: [...unlisted.keys()] })) {
+      const { open, asked } = required(unlisted.get(description.streamId), 'only named streams are listed');
+      unlisted.delete(open.streamId);
       this.#displace(description);
-      this.#streams.find(description.streamId)?.handle.reconfigured(description);
+      // What the handle has learnt meanwhile, as from its own `configure`, may be newer than this answer.
+      if (open.handle.config !== asked || open.handle.isDeleted) continue;
+      open.handle.reconfigured(description);
+      configs.set(open, open.handle.config);
     }
-    for (const open of doubted) configs.set(open, open.handle.config);
+    await this.#invalidateGone(Array.from(unlisted.values(), ({ open }) => open));
+    for (const { open, asked } of unlisted.values()) configs.set(open, asked);
+  }
+
+  /** A writer answers some calls from memory, and would go on accepting buffered offsets for a deleted stream. */
+  async #invalidateGone(unlisted: readonly OpenStream[]): Promise<void> {
+    const { coordinator, writer } = this.#parts;
+    if (writer === undefined || unlisted.length === 0) return;
+    // A listing does not tell a deleted stream from one that a standby has yet to replay.
+    const questions = unlisted.map(({ streamId }) => ({ streamId, fromOffset: 0 }));
+    const answers = await coordinator.findManyRuns(questions, ONE_RUN);
+    for (const [at, open] of unlisted.entries()) if (answers[at] === 'gone') this.#invalidate(open);
   }
 
   /** Changes when any stream is configured or deleted; `undefined` if the coordinator cannot tell. */

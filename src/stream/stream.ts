@@ -55,6 +55,7 @@ import { checkReference } from '../tracking/reference.ts';
 import { sharedOffset } from './shared-offset.ts';
 import { streamInfo, type StreamInfo } from '../read/stream-info.ts';
 import { checkOptionSupport, configOf, copyOptions, type StreamOptions } from './stream-options.ts';
+import { sharedEnd } from './shared-end.ts';
 import { readStream } from './stream-reader.ts';
 import { ReadStream, type StartWatch } from './read-target.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
@@ -183,6 +184,9 @@ export class Stream {
 
   #appendMany(records: readonly RecordInput[], expectedOffset?: number, signal?: AbortSignal): Promise<number> {
     const { maxRecordBytes } = this.#lane();
+    if (this.#context.shared && expectedOffset === undefined && Array.isArray(records) && records.length === 0) {
+      return this.#appendCopies([], undefined, signal).then((known) => sharedEnd(this.#context, this.streamId, known));
+    }
     if (expectedOffset !== undefined || this.#context.order.isHeld(this.#state)) {
       return this.#appendCopies(copyRecords(records), expectedOffset, signal);
     }

@@ -3,6 +3,7 @@ import { Slicer } from '../../base/slices.ts';
 import { type Api, defineApi } from '../api.ts';
 import { CODES, failureOf } from '../errors.ts';
 import { headIdOf } from '../topics/directory.ts';
+import type { Topic } from '../topics/topic.ts';
 import { array, between, bigInt64, bool, int16, int32, since, string, struct, type ValueOf } from '../wire/schema.ts';
 import type { OffsetParts } from './commits.ts';
 import type { Commit } from './format.ts';
@@ -38,6 +39,8 @@ const RESPONSE = struct({
 });
 
 type Wanted = ValueOf<typeof WANTED>;
+/** The groups of one request share their lookups. */
+type Found = Map<string, Topic | undefined>;
 type Partition = ValueOf<typeof PARTITION>;
 
 export const OFFSET_FETCH: Api<OffsetParts> = defineApi({
@@ -49,7 +52,7 @@ export const OFFSET_FETCH: Api<OffsetParts> = defineApi({
   response: RESPONSE,
   async handle(request, { version }, parts: OffsetParts) {
     if (version >= 8) return { groups: await answerGroups(parts, request.groups) };
-    const answer = await answerGroup(parts, request.groupId, [request.topics]);
+    const answer = await answerGroup(parts, request.groupId, [request.topics], new Map());
     const { errorCode } = answer;
     if (version >= 2 || errorCode === CODES.NONE) return answer;
     const topics = request.topics?.map(({ name, partitionIndexes }) => ({
@@ -67,10 +70,11 @@ async function answerGroups(
   const lists = new Map<string, Set<Wanted>>();
   for (const { groupId, topics } of groups) lists.set(groupId, (lists.get(groupId) ?? new Set<Wanted>()).add(topics));
   const answers: ValueOf<typeof GROUP>[] = [];
+  const found: Found = new Map();
   const slicer = new Slicer();
   for (const [groupId, wanted] of lists) {
     await slicer.spend(ENTRY_WORK);
-    answers.push(await answerGroup(parts, groupId, [...wanted]));
+    answers.push(await answerGroup(parts, groupId, [...wanted], found));
   }
   return answers;
 }
@@ -79,19 +83,25 @@ async function answerGroup(
   parts: OffsetParts,
   groupId: string,
   lists: readonly Wanted[],
+  found: Found,
 ): Promise<ValueOf<typeof GROUP>> {
   try {
-    return { groupId, topics: await topicsOf(parts, groupId, lists), errorCode: CODES.NONE };
+    return { groupId, topics: await topicsOf(parts, groupId, lists, found), errorCode: CODES.NONE };
   } catch (error) {
     return { groupId, topics: [], errorCode: failureOf(error, parts.context).errorCode };
   }
 }
 
-async function topicsOf(parts: OffsetParts, group: string, lists: readonly Wanted[]): Promise<ValueOf<typeof TOPICS>> {
+async function topicsOf(
+  parts: OffsetParts,
+  group: string,
+  lists: readonly Wanted[],
+  found: Found,
+): Promise<ValueOf<typeof TOPICS>> {
   const table = parts.commits.table();
   const all = lists.includes(null) ? [...table.commits(group)] : [];
   const named = lists.flatMap((list) => list ?? []);
-  const found = await findTopics(parts, [...all.map(({ topic }) => topic), ...named.map(({ name }) => name)]);
+  await findTopics(parts, [...all.map(({ topic }) => topic), ...named.map(({ name }) => name)], found);
   const topics = new Map<string, Map<number, Partition>>();
   const add = (name: string, index: number, commit: Commit | undefined): void => {
     topics.set(name, (topics.get(name) ?? new Map<number, Partition>()).set(index, partitionOf(index, commit)));

@@ -8,17 +8,20 @@ import type { Topic, TopicLookup } from '../topics/topic.ts';
 import type { CommitKey } from './format.ts';
 import { ENTRY_WORK } from './recovery.ts';
 
-/** A failed lookup must not look like a topic without commits, and needs a code that consumers retry. */
+/**
+ * Adds those that `found` lacks, as they are now: a commit for an earlier topic of the name would skip records.
+ * A failed lookup must not look like a topic without commits, and needs a code that consumers retry.
+ */
 export async function findTopics(
   { topics, context }: { readonly topics: TopicLookup; readonly context: BrokerContext },
   names: Iterable<string>,
+  found: Map<string, Topic | undefined> = new Map(),
 ): Promise<ReadonlyMap<string, Topic | undefined>> {
-  const found = new Map<string, Topic | undefined>();
   const slicer = new Slicer();
   try {
     for (const name of new Set(names)) {
       await slicer.spend(ENTRY_WORK);
-      found.set(name, await topics.find(name));
+      if (!found.has(name)) found.set(name, await topics.current(name));
     }
   } catch (error) {
     const code = isMillraceError(error, 'ERR_MILLRACE_CLOSED') ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE';

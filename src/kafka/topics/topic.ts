@@ -16,6 +16,8 @@ export interface Topic {
 export interface TopicLookup {
   /** Never creates one. `undefined` also for an illegal name. */
   find(name: string): Promise<Topic | undefined>;
+  /** As `find`, but never from a cache. */
+  current(name: string): Promise<Topic | undefined>;
   findById(id: string): Promise<Topic | undefined>;
   /** Rejects with `UNKNOWN_TOPIC_OR_PARTITION`. */
   partition(topic: Topic, index: number): Promise<Stream>;
