@@ -14,10 +14,14 @@ export function warnIgnored(option: string, advice: string): void {
 }
 
 /** Warns if `surplus`, an argument that `subject` does not take, is an options object. `map` passes other things. */
-export function warnOfSurplus(subject: string, surplus: unknown): void {
+export function warnOfSurplus(
+  subject: string,
+  surplus: unknown,
+  advice: string = 'the call takes no options there',
+): void {
   if (typeof surplus !== 'object' || surplus === null || Object.getPrototypeOf(surplus) !== Object.prototype) return;
   for (const [name, value] of Object.entries(surplus)) {
-    if (value !== undefined) warnIgnored(`option ${name} of ${subject}()`, 'the call takes no options there');
+    if (value !== undefined) warnIgnored(`option ${name} of ${subject}()`, advice);
   }
 }
 

@@ -102,6 +102,8 @@ function givenHeader(
   }
   if (options.headerLine === undefined && first.cells.some((cell) => cell !== cell.trim()))
     options.warn(`line ${first.line}: spaces around values are stored`);
+  if (columns.length === 1 && given === undefined && SEPARATORS.some((each) => columns[0]?.includes(each)))
+    options.warn(`--columns names one column, ${quote(columns.join())}: separate several names by commas`);
   const names = columns.map((name) => name.trim() || undefined);
   // The header's line may be among the empty ones that were skipped.
   if (first.line !== options.headerLine) return { separator, names, end: start, nextLine: line };
@@ -152,7 +154,12 @@ function suggestion(text: Buffer, options: HeaderOptions & { readonly headerLine
     const isReordered = reorderedTest(header.names.map((name) => name ?? ''));
     if (options.singleHeader !== true && rows.some(({ cells }) => isReordered(cells))) return undefined;
     // More text may close a quote.
-    const misfits = rows.filter(({ cells, fault }) => fault !== 'open' && cells.length !== header.names.length);
+    const needed = [options.keyField, options.timestampField].flatMap((field) =>
+      field === undefined ? [] : header.names.indexOf(field),
+    );
+    const fits = ({ cells, text: row }: CsvRow): boolean =>
+      cells.length === header.names.length && isUtf8(row) && needed.every((index) => cells[index] !== '');
+    const misfits = rows.filter((row) => row.fault !== 'open' && !fits(row));
     const [misfit] = misfits;
     const option = `--header-line ${options.headerLine}`;
     if (misfit === undefined) return option;
@@ -202,7 +209,7 @@ function refuseTitle(header: CsvRow, { separator, table }: Sample, suggest: Sugg
   const remedies = [
     ...(below === undefined ? [] : [`add ${below} if the header is there`]),
     ...(here === undefined ? [] : [`add ${here} if this is the header`]),
-    `name the ${first.cells.length} columns with --columns a,b,c if there is no header`,
+    `name the ${first.cells.length} columns with --columns a,b,c, and give --header-line the last line above the data`,
   ];
   throw refuse(
     header.line,

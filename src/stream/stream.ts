@@ -186,7 +186,9 @@ export class Stream {
   #appendMany(records: readonly RecordInput[], expectedOffset?: number, signal?: AbortSignal): Promise<number> {
     const { maxRecordBytes } = this.#lane();
     if (this.#context.shared && expectedOffset === undefined && Array.isArray(records) && records.length === 0) {
-      return this.#appendCopies([], undefined, signal).then((known) => sharedEnd(this.#context, this.streamId, known));
+      return this.#appendCopies([], undefined, signal).then((known) =>
+        sharedEnd(this.#context, this.streamId, known, signal),
+      );
     }
     if (expectedOffset !== undefined || this.#context.order.isHeld(this.#state)) {
       return this.#appendCopies(copyRecords(records), expectedOffset, signal);

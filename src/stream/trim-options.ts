@@ -14,7 +14,11 @@ export interface TrimOptions {
 /** Anything else is ignored with a warning, because programs pass it to versions that take no options here. */
 export function waitsForAppends(options: TrimOptions | undefined): boolean {
   const wait = options?.wait;
-  warnOfSurplus('stream.trim', typeof wait === 'boolean' ? { ...options, wait: undefined } : options);
+  warnOfSurplus(
+    'stream.trim',
+    typeof wait === 'boolean' ? { ...options, wait: undefined } : options,
+    'its only option is wait, a boolean',
+  );
   return wait !== false;
 }
 

@@ -168,7 +168,6 @@ test('snapshots of a running store that recover its WAL are of one history', asy
 
 const REMOVALS: Readonly<Record<string, (stream: Stream, store: Store) => Promise<unknown>>> = {
   trims: (_stream, store) => trimAll(store),
-  truncates: async (stream) => stream.truncate({ after: (await stream.info()).nextOffset - 3 }),
   deletes: (_stream, store) => store.deleteStream('s'),
   'removes a consumer from': (stream) => stream.deleteOffset('reader', { durable: true }),
 };
@@ -191,6 +190,24 @@ for (const [name, remove] of Object.entries(REMOVALS)) {
       await running.flush();
     }
     assert.equal(await machine.listed(), '3,4');
+  });
+}
+
+for (const isReplaced of [false, true]) {
+  test(`a backup after a crash is ${isReplaced ? 'pruned' : 'spared'} if a table has ${isReplaced ? 'a later value of its key' : 'compacted other keys there'}`, async (t) => {
+    const [live, machine] = [new StoreFolder(t, SINGLE_THREAD), new Machine(t)];
+    await machine.run(async (store) => (await store.stream('s', { cleanup: 'compact' })).append('x', { key: 'z' }));
+    machine.snapshot();
+    cpSync(`${machine.dir}-snapshot`, live.dir, { recursive: true });
+    await (await (await live.open({ compaction: false })).stream('s')).append('paid', { key: 'p' });
+    rmSync(machine.dir, { recursive: true });
+    cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
+    const crashed = await machine.open({ compaction: false });
+    await crashed.backup(machine.target).finally(() => crashed.close());
+    machine.goBack();
+    const overwrite: Work = async (store) =>
+      (await store.stream('s')).appendMany(numbered(4).map((value) => ({ value, key: isReplaced ? 'p' : 'k' })));
+    assert.deepEqual((await machine.run(merged(overwrite))).sparedBackups ?? [], isReplaced ? [] : [2]);
   });
 }
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInThisContext } from 'node:vm';
-import type { Stream } from '../../src/index.ts';
+import type { Store } from '../../src/index.ts';
 import { served } from '../server/server-fixture.ts';
 import { numbered, openStore, texts } from '../support/test-store.ts';
 import { pageAt } from './snippets.ts';
 
 const code = pageAt('docs/guides/forwarding.md').snippets[0]?.code;
-const forward = runInThisContext(`(${code})`) as (source: Stream, url: URL) => Promise<void>;
+const forward = runInThisContext(`(${code})`) as (store: Store, name: string, url: URL) => Promise<void>;
 
 test('records arrive once and whole, from a compacted stream and from a wiped device', async (t) => {
   const hub = await served(t);
@@ -16,15 +16,17 @@ test('records arrive once and whole, from a compacted stream and from a wiped de
   const url = new URL('/v1/streams/copy', hub.server.url);
   const device = await openStore(t);
   const source = await device.stream('s', { cleanup: 'compact' });
-  await forward(source, url);
+  await forward(device, 's', url);
   await source.appendMany(['a', 'b', 'a', 'c', 'c'].map((key, index) => ({ key, value: `${key}${index}` })));
   await device.flush();
   await device.compact({ force: true });
-  await forward(source, url);
-  await forward(source, url);
+  await forward(device, 's', url);
+  await source.configure({ metadata: { serial: 'x' } });
+  await forward(device, 's', url);
   assert.deepEqual(await texts(copy.read()), ['b1', 'a2', 'c4']);
 
-  const wiped = await (await openStore(t)).stream('s');
+  const blank = await openStore(t);
+  const wiped = await blank.stream('s');
   const bytes = Buffer.from([0xff, 0]);
   await wiped.append(null, {
     key: bytes,
@@ -34,20 +36,25 @@ test('records arrive once and whole, from a compacted stream and from a wiped de
       ['n', null],
     ],
   });
-  await forward(wiped, url);
+  await forward(blank, 's', url);
   const [sent, arrived] = [await wiped.get(0), await copy.get(3)];
   for (const field of ['key', 'value', 'timestamp', 'headers'] as const)
     assert.deepEqual(arrived?.[field], sent?.[field]);
 
   await source.truncate({ after: 2 });
-  await assert.rejects(forward(source, url), /rolled back/);
+  await assert.rejects(forward(device, 's', url), /rolled back/);
+  await device.deleteStream('s');
+  await (await device.stream('s')).append('again');
+  await forward(device, 's', url);
+  assert.equal(String((await copy.get(4))?.value), 'again');
 });
 
 test('a lost answer causes no duplicate', async (t) => {
   const hub = await served(t);
   const copy = await hub.store.stream('copy');
   const url = new URL('/v1/streams/copy', hub.server.url);
-  const source = await (await openStore(t)).stream('s');
+  const device = await openStore(t);
+  const source = await device.stream('s');
   const values = numbered(200, 'x'.repeat(10_000));
   await source.appendMany(values);
   const { fetch } = globalThis;
@@ -57,8 +64,8 @@ test('a lost answer causes no duplicate', async (t) => {
     await response.text();
     throw new Error('lost');
   });
-  await assert.rejects(forward(source, url), /lost/);
+  await assert.rejects(forward(device, 's', url), /lost/);
   losing.mock.restore();
-  await forward(source, url);
+  await forward(device, 's', url);
   assert.deepEqual(await texts(copy.read()), values);
 });

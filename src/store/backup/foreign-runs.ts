@@ -8,7 +8,7 @@ import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { SnapshotRow } from '../../coordinator/manifest/snapshot-rows.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
-import type { RecordBatch } from '../../record/record-batch.ts';
+import type { RecordBatch, StreamRecord } from '../../record/record-batch.ts';
 import { isEvictionMarker } from '../../record/tracking-eviction.ts';
 import { TrackingState } from '../../record/tracking-state.ts';
 import { entriesOf } from '../../tracking/tracking-loader.ts';
@@ -31,7 +31,7 @@ interface StreamRuns {
 interface Keys {
   /** Those that the store never committed. */
   readonly foreign: ReadonlySet<string>;
-  /** Those that a recovery made. The store may since have removed their content, so only a contradiction counts. */
+  /** Those that a recovery made. The store may since have discarded their records, or replaced them by key. */
   readonly recovered: ReadonlySet<string>;
 }
 
@@ -52,11 +52,12 @@ export async function holdsForeignRuns(
     const own = await runsOf(store, ids);
     await sideBySide([...(await runsOf(backup, ids))], async ([id, { firstOffset, runs }]) => {
       if (!holds) return;
-      const ours = own.get(id)?.runs ?? [];
+      const kept = own.get(id) ?? { firstOffset: Infinity, runs: [] };
+      const ours = kept.runs;
       const theirs = runs.filter(({ objectKey }) => foreign.has(objectKey));
       const tracking = theirs.filter(hasTracking);
       const isRecovered = tracking.every(({ objectKey }) => recovered.has(objectKey));
-      if (!(await hasRecords(segments, ours, theirs, firstOffset, recovered))) holds = false;
+      if (!(await hasRecords(segments, kept, theirs, firstOffset, recovered))) holds = false;
       else if (tracking.length > 0 && !(await hasOffsets(segments, ours, runs, isRecovered))) holds = false;
     });
   }
@@ -77,13 +78,14 @@ async function runsOf(image: Image, ids: ReadonlySet<number>): Promise<Map<numbe
 /** The last record vouches for earlier ones that the store has trimmed or compacted away. */
 async function hasRecords(
   segments: SegmentAccess,
-  ours: readonly FoundRun[],
+  ours: StreamRuns,
   theirs: readonly FoundRun[],
   firstOffset: number,
   recovered: ReadonlySet<string>,
 ): Promise<boolean> {
   const from = Math.max(firstOffset, theirs[0]?.firstOffset ?? 0);
-  const own = batchesOf(segments, ours, from);
+  const own = batchesOf(segments, ours.runs, from);
+  let last: StreamRecord | undefined;
   let held: RecordBatch | undefined;
   let hasLast = true;
   try {
@@ -91,21 +93,31 @@ async function hasRecords(
       const isRecovered = recovered.has(run.objectKey);
       for await (const batch of batchesOf(segments, [run], from)) {
         for (const record of batch) {
+          if (isRecovered && record.offset < ours.firstOffset) continue;
+          last = isRecovered ? record : undefined;
           while (held === undefined || held.nextOffset <= record.offset) {
             held = (await own.next()).value;
-            if (held === undefined) return isRecovered && hasLast;
+            if (held === undefined) return false;
           }
           const found = held.find(record.offset);
-          if (isRecovered && (found === undefined || found.epoch > record.epoch)) continue;
           hasLast = found !== undefined;
           if (hasLast && !isDeepStrictEqual(found, record)) return false;
         }
       }
     }
-    return hasLast;
+    return hasLast || (last !== undefined && (await isReplaced(segments, ours.runs, last)));
   } finally {
     await own.return(undefined);
   }
+}
+
+async function isReplaced(segments: SegmentAccess, runs: readonly FoundRun[], record: StreamRecord): Promise<boolean> {
+  const { key, offset } = record;
+  if (key === null) return false;
+  for await (const batch of batchesOf(segments, runs, offset + 1)) {
+    for (let index = 0; index < batch.length; index += 1) if (isDeepStrictEqual(batch.key(index), key)) return true;
+  }
+  return false;
 }
 
 async function* batchesOf(
