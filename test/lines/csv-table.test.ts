@@ -183,6 +183,13 @@ test('columns name the cells of a file without a header, or replace its header',
   await assert.rejects(read('1;2,5\n', { columns }), /set --separator/);
 });
 
+test('advice allows for names that are not separated, a title above the data, and rows that cannot be read', async () => {
+  assert.match((await read('a;b\n', { columns: ['x;y'] })).notes.join(), /separate several names by commas/);
+  await assert.rejects(read('Title\n1,1\n3,4\n'), /give --header-line the last line above the data/);
+  assert.equal((await read('Title\n1,1\n3,4\n', { columns: ['a', 'b'], headerLine: 1 })).values.length, 2);
+  await assert.rejects(read('Title\na,b\n3,4\n,6\n7,8\n', { keyField: 'a' }), /--header-line 2 --rejects/);
+});
+
 test('what a file without a header causes names --columns', async () => {
   assert.match((await read('1,2\n3,4\n')).notes.join(), /--columns/);
   for (const input of ['1,1\n2,3\n', '1,,2\n3,4,5\n', 'Report\n1,1\n2,3\n'])
