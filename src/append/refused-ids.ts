@@ -177,8 +177,8 @@ export class RefusedIds {
   /** Refuses ids that would pass the `missing` one. */
   block(missing: number, ids: readonly number[]): MillraceError {
     const cause = required(this.state.cause, 'an awaited id has a cause');
-    this.#await(ids);
     if (cause.code === 'ERR_MILLRACE_CONFLICT') this.conflicted([ids[0] as number, ids.at(-1) as number], -1);
+    this.#await(ids);
     return new MillraceError(
       cause.code,
       `publisher ${this.#reference} must resend refused id ${missing} before higher ids (${cause.message})`,
