@@ -345,7 +345,10 @@ export interface Coordinator extends SteppedJobs {
    * Optional: without it, the store refuses that option with `ERR_MILLRACE_UNSUPPORTED`.
    */
   readonly storesKeyCompaction?: boolean;
-  /** Says that `enforceRetention` honours `sparesTables`. Optional: without it, it is called for each stream. */
+  /**
+   * Says that `enforceRetention` and `dueStreams` honour `sparesTables`, and that `oversizedStreams` names a stream with
+   * `cleanup: 'compact'` whoever wrote its oldest run. Optional: without it, each due stream costs calls of its own.
+   */
   readonly canSpareTables?: boolean;
 
   /**
@@ -461,7 +464,7 @@ export interface Coordinator extends SteppedJobs {
    * The ids of the streams of which `enforceRetention` may trim `runs`, or whose oldest `records` may be past
    * `retention.maxAge`. Optional, like `streamRules`: without them, timers list the configured streams.
    */
-  dueStreams?(unit: 'runs' | 'records'): Promise<number[]>;
+  dueStreams?(unit: 'runs' | 'records', limits?: RetentionLimits): Promise<number[]>;
   /**
    * The streams that may hold over 1.25 times their `retention.maxBytes`, and whose oldest run compaction wrote, by
    * ascending id. Optional: without it, a timer asks for the totals of each stream with that limit.

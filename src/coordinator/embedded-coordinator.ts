@@ -337,9 +337,11 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
     return this.#ledger.change((state) => enforceRetentionSliced(state, streamId, limits));
   }
 
-  dueStreams(unit: 'runs' | 'records'): Promise<number[]> {
+  dueStreams(unit: 'runs' | 'records', limits: RetentionLimits = {}): Promise<number[]> {
     return this.#ledger.scan(function* (state, now) {
-      const due = yield* (unit === 'runs' ? streamsWithExcessRuns : streamsWithExpiredRecords)(state, now);
+      const due = yield* unit === 'runs'
+        ? streamsWithExcessRuns(state, now, limits)
+        : streamsWithExpiredRecords(state, now);
       return yield* mapped(due, 0.2, (streamId) => streamId);
     });
   }

@@ -119,6 +119,8 @@ const NOTHING_FLUSHED: Readonly<FlushCounters> = {
 };
 
 export class FlushScheduler {
+  /** The ids of the streams that it has committed records of. Each pass of retention empties it. */
+  readonly grown: Set<number> = new Set();
   readonly counters: FlushCounters = { ...NOTHING_FLUSHED };
   /** Deleted streams whose records the jobs to come leave out. */
   readonly omitted: Set<number> = new Set();
@@ -345,6 +347,7 @@ export class FlushScheduler {
     const answer = await this.#persist(committing);
     this.counters.segments += 1;
     const taken = runs.filter((_, index) => answer.runs[index]?.refused !== true);
+    for (const run of taken) if (run.records > 0) this.grown.add(run.streamId);
     this.counters.refusedRuns += runs.length - taken.length;
     this.counters.storedBytes += bytes;
     const records = taken.reduce((sum, run) => sum + run.records, 0) - (segment.pages ?? 0);

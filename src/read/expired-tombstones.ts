@@ -9,6 +9,7 @@ export class ExpiredTombstones {
   readonly #streamId: number;
   readonly #reference: string;
   readonly #skipped: (from: number, to: number) => void;
+  #epoch = -1;
   #startedAfter = -1;
   #offsets: readonly number[] = [];
 
@@ -25,11 +26,13 @@ export class ExpiredTombstones {
   }
 
   /** After each lookup. Runs without gaps cost nothing. A consumer that `isNew` has no offset and has had no record. */
-  async look({ runs, nextOffset }: FoundRuns, isNew: boolean): Promise<void> {
+  async look({ runs, nextOffset, epoch }: FoundRuns, isNew: boolean): Promise<void> {
+    // A truncation gives the offsets to other records.
+    if (epoch !== this.#epoch) [this.#epoch, this.#startedAfter, this.#offsets] = [epoch, -1, []];
     const hasGaps = runs.some((run) => run.records < run.nextOffset - run.firstOffset);
     if (!hasGaps && !(isNew && (runs.at(-1)?.endOffset ?? nextOffset) < nextOffset)) return;
-    const { offsets, startedAfter } = await readExpiries(this.#coordinator, this.#streamId, this.#reference);
-    const last = offsets.at(-1) ?? -1;
+    const { offsets, start } = await readExpiries(this.#coordinator, this.#streamId, { consumer: this.#reference });
+    const [last, startedAfter] = [offsets.at(-1) ?? -1, start?.offset ?? -1];
     if (isNew && last > startedAfter) await markStart(this.#coordinator, this.#streamId, this.#reference, last);
     this.#startedAfter = Math.max(this.#startedAfter, isNew ? last : startedAfter);
     this.#offsets = offsets.filter((offset) => offset > this.#startedAfter);

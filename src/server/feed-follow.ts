@@ -36,7 +36,8 @@ export async function followFeed(exchange: Exchange): Promise<void> {
     // The reader has to know a consumer, and that one who begins at the oldest record has missed nothing.
     const isStillAtOldest = position === '-1' && range.from !== 'next' && typeof range.from !== 'number';
     const start = asked === 'next' ? from : isStillAtOldest ? 'first' : asked;
-    await send(exchange, feed, { ...range, from: start, limit }, opening, plain);
+    const consumer = typeof range.from === 'object' ? range.from.reference : undefined;
+    await send(exchange, feed, { ...range, from: start, limit }, opening, plain, consumer);
   } catch (error) {
     // The client would take a 200 for being subscribed, and miss what is appended until it comes again.
     if (id === '' && asked === 'next') throw error;
@@ -53,6 +54,7 @@ async function send(
   range: FeedReadOptions,
   opening: () => string,
   token: string,
+  consumer: string | undefined,
 ): Promise<void> {
   const gaps: Gap[] = [];
   const skipped = (from: number, to: number): void => void gaps.push({ from, to });
@@ -65,7 +67,7 @@ async function send(
   };
   const texts = async function* (): AsyncGenerator<string, undefined> {
     const options = { ...range, skipped, onCaughtUp, follow: true, signal: exchange.leaving };
-    for await (const group of groupsOf(feed.readBatches(options))) yield eventsOf(group, gaps, token);
+    for await (const group of groupsOf(feed.readBatchesFor(consumer, options))) yield eventsOf(group, gaps, token);
     if (gaps.length > 0) yield gapEvents(gaps, Infinity);
   };
   const batches = texts();

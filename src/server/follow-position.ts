@@ -19,6 +19,8 @@ const ID = /^(?:(?<offset>-1|\+?\d{1,16})(?::(?<token>.+))?|@(?<time>\d{1,16}))$
 export class FollowPosition {
   /** Where the request starts: behind the last id that the client has seen, wherever it began. */
   readonly from: ReadFrom;
+  /** The consumer in the query, also where an id gives the offset. */
+  readonly consumer: string | undefined;
   /** Set when an earlier request could not be told its offset. */
   readonly begunAt: number | undefined;
   /** Whether the client comes back with a start that the server chose, and has had no record. */
@@ -48,6 +50,7 @@ export class FollowPosition {
     }
     const { offset, time, token = given } = id ?? {};
     this.token = token;
+    this.consumer = typeof asked === 'object' && 'reference' in asked ? asked.reference : undefined;
     this.#isChosen = typeof asked !== 'number' && !/^\d/.test(lastId);
     // `first` is found again, wherever it is by now.
     const resumes = offset !== undefined && !(this.#isChosen && asked === 'first');

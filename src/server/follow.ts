@@ -137,6 +137,7 @@ function startReading(
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
     begunAt: position.begunAt,
+    consumer: position.consumer,
     started: (start) => {
       position.history?.checkStart(start);
       position.start(start);

@@ -1,4 +1,5 @@
 /** Calls that name an offset of their stream, which earlier calls may be yet to append or to cut. */
+import { forgetStart, unlessCoded } from '../coordinator/complete/expiry-markers.ts';
 import { visibleOffset } from '../tracking/consumers.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { AffectsOffset } from './call-order.ts';
@@ -59,5 +60,7 @@ export async function deleteConsumer(
       position.then((at) => admit(at) || durable),
     );
   else if (admit(position)) await references.store(reference, undefined, durable);
-  return visibleOffset(await position) !== undefined;
+  const wasVisible = visibleOffset(await position) !== undefined;
+  await forgetStart(context.coordinator, streamId, reference).catch(unlessCoded);
+  return wasVisible;
 }

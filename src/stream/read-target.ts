@@ -8,6 +8,8 @@ import type { StreamState, StreamTail } from './tail.ts';
 export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
   /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
   readonly begunAt?: number | undefined;
+  /** For whom a reading from an offset goes on. It is told of expired tombstones. */
+  readonly consumer?: string | undefined;
   /** Told where the reading starts, before anything is read or skipped. */
   readonly started?: ((start: CursorStart) => void) | undefined;
 }

@@ -3,7 +3,7 @@ import { onAbort } from '../base/abort-listeners.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { stepsBefore } from '../read/backward-cursor.ts';
-import { countTruncations, type CursorStart, readAborted, stepsFrom } from '../read/batch-cursor.ts';
+import { countTruncations, type CursorStart, type CursorTarget, readAborted, stepsFrom } from '../read/batch-cursor.ts';
 import { ExpiredTombstones } from '../read/expired-tombstones.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
@@ -77,9 +77,30 @@ function cursorAt(
   const batches =
     typeof from === 'object' && 'reference' in from
       ? resume(context, stream, from.reference, start, options, halt)
-      : (options.reverse === true ? stepsBefore : stepsFrom)(context, stream, start, options, halt);
+      : (options.reverse === true ? stepsBefore : stepsFrom)(
+          context,
+          targetOf(context, stream, options),
+          start,
+          options,
+          halt,
+        );
   const warns = stream.watch === undefined && reliesOnOrder(options);
   return warns ? warningOfLateRecords(context, stream, start, options, batches) : batches;
+}
+
+function targetOf(context: StreamContext, stream: ReadStream, options: BatchReadOptions): CursorTarget {
+  const { streamId, name, givesUp, watch } = stream;
+  if (watch?.consumer === undefined) return stream;
+  const skipped = telling(context, stream, watch.consumer, options);
+  const expired = new ExpiredTombstones(context.coordinator, streamId, watch.consumer, skipped);
+  return { streamId, name, reached: (nextOffset) => stream.reached(nextOffset), givesUp, expired };
+}
+
+function telling(context: StreamContext, stream: ReadStream, reference: string, options: BatchReadOptions) {
+  return (from: number, to: number): void => {
+    context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
+    options.skipped?.(from, to);
+  };
 }
 
 /** Until its first record, a consumer skips what was removed whatever `onTrimmed` says. It is told of every gap. */
@@ -92,10 +113,7 @@ function resume(
   halt: Halt,
 ): Steps<RecordBatch> {
   const { since, until, signal, limit, follow, reuse, onCaughtUp, onTrimmed } = options;
-  const skipped = (from: number, to: number): void => {
-    context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
-    options.skipped?.(from, to);
-  };
+  const skipped = telling(context, stream, reference, options);
   const resuming = {
     since,
     until,

@@ -69,6 +69,25 @@ suite('ranges', () => {
     assert.deepEqual(offsetsOf(await client.read(`${RECORDS}?consumer=slow`)), [1, 3]);
   });
 
+  test('name them too for a consumer that follows a stream or a feed again with its last id', async (t) => {
+    const client = await served(t);
+    await client.store.feed('all', { prefix: '' });
+    const orders = await client.store.stream('orders', {
+      cleanup: 'compact',
+      keyCompaction: { tombstoneRetention: 0 },
+    });
+    await orders.appendMany(['a', 'b', 'a', 'c'].map((key, at) => ({ key, value: at === 2 ? null : key })));
+    await client.store.flush();
+    await client.store.compact({ force: true });
+    for (const source of [STREAM, '/v1/feeds/all']) {
+      const isTold = async (query: string): Promise<boolean> => {
+        const { text } = await client.get(`${source}/follow?limit=1${query}`, { 'last-event-id': '1' });
+        return text.includes('event: skipped\ndata: {"from":2,"to":3}');
+      };
+      assert.deepEqual([await isTold('&consumer=slow'), await isTold('')], [true, false], source);
+    }
+  });
+
   test('hold a thousand records unless more are asked for, whatever the batches are', async (t) => {
     const client = await served(t);
     await (await client.store.stream('orders')).appendMany(numbered(5_000));

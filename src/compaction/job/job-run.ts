@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
 import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { markExpiry, settleExpiry, unlessCoded } from '../../coordinator/complete/expiry-markers.ts';
+import { markExpiry, unlessCoded } from '../../coordinator/complete/expiry-markers.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
@@ -108,10 +108,13 @@ class JobRun {
       await this.#slicer.spend(inputRuns);
       const { range } = this.#plan;
       const { coordinator } = this.#environment;
-      const expired = [...(result.expired ?? [])];
-      await sideBySide(expired, (marker) => markExpiry(coordinator, ...marker));
+      const inputKeys = new Set(this.#job.inputs.map(({ key }) => key));
+      const marked: Awaited<ReturnType<typeof markExpiry>>[] = [];
+      await sideBySide([...(result.expired ?? [])], async (marker) => {
+        marked.push(await markExpiry(coordinator, ...marker, inputKeys));
+      });
       await this.#commit({ jobId, token, outputs, dropped, ...(range && { range }) });
-      await sideBySide(expired, (marker) => settleExpiry(coordinator, ...marker)).catch(unlessCoded);
+      await sideBySide(marked, async (settle) => settle?.()).catch(unlessCoded);
       return {
         plan: this.#plan,
         inputs: this.#job.inputs.length,

@@ -24,7 +24,7 @@ export function* enforceRetentionSliced(
 ): Sliced<Decision<RetentionResult>> {
   const { maxRuns = RETENTION_RUNS_DEFAULT } = limits;
   checkInteger(maxRuns, 'maxRuns', 1);
-  const targets = streamId === undefined ? yield* streamsWithExcessRuns(state, state.now) : [streamId];
+  const targets = streamId === undefined ? yield* streamsWithExcessRuns(state, state.now, limits) : [streamId];
   const events: StateEvent[] = [];
   const streams: (Trimmed & { readonly streamId: number })[] = [];
   let budget = maxRuns;
@@ -47,12 +47,21 @@ export function* enforceRetentionSliced(
 }
 
 /** Streams of which retention lets a run go, by ascending id. */
-export function* streamsWithExcessRuns(state: State, now: number): Sliced<Iterable<number>> {
-  return (yield* buildIndex(state, firstExcess, state.configured)).below(now);
+export function* streamsWithExcessRuns(
+  state: State,
+  now: number,
+  limits: RetentionLimits = {},
+): Sliced<Iterable<number>> {
+  const keyOf = limits.sparesTables === true ? firstExcessSparingTables : firstExcess;
+  return (yield* buildIndex(state, keyOf, state.configured)).below(now);
 }
 
-function firstExcess(state: State, stream: StreamRow): number {
-  if (!expiredRuns(state, stream, 0).done) return -Infinity;
+function firstExcessSparingTables(state: State, stream: StreamRow): number {
+  return firstExcess(state, stream, true);
+}
+
+function firstExcess(state: State, stream: StreamRow, sparesTables = false): number {
+  if (!expiredRuns(state, stream, 0, sparesTables).done) return -Infinity;
   const { maxAge } = stream.config.retention;
   if (maxAge === undefined) return Infinity;
   for (let index = stream.heldRuns; index < stream.runs.length; index += 1) {

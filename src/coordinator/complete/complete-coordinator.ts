@@ -146,7 +146,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),
     hasRoomForDates: () => inner.hasRoomForDates?.() ?? Promise.resolve(false),
     cutBlocks: () => cutBlocks(inner),
-    dueStreams: async (unit) => (await inner.dueStreams?.(unit)) ?? streamsWithRetention(inner, unit),
+    dueStreams: async (unit, limits) => (await inner.dueStreams?.(unit, limits)) ?? streamsWithRetention(inner, unit),
     oversizedStreams: () => inner.oversizedStreams?.() ?? findOversized(inner),
     async expiringStreams(clock) {
       const due = await inner.dueStreams?.('records');

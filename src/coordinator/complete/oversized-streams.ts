@@ -11,7 +11,10 @@ export async function findOversized(coordinator: Coordinator): Promise<Oversized
   for (const { streamId, config } of await selectStreams(coordinator, { configured: true })) {
     const { maxBytes } = config.retention;
     if (maxBytes === undefined) continue;
-    const stream = await unlessGone(oversized(coordinator, streamId, maxBytes), undefined);
+    const stream = await unlessGone(
+      oversized(coordinator, streamId, maxBytes, config.cleanup === 'compact'),
+      undefined,
+    );
     if (stream !== undefined) found.push(stream);
     await slicer.spend(4);
   }
@@ -22,6 +25,7 @@ async function oversized(
   coordinator: Coordinator,
   streamId: number,
   maxBytes: number,
+  isTable: boolean,
 ): Promise<OversizedStream | undefined> {
   const { userBytes, firstOffset } = await coordinator.streamTotals(streamId);
   if (userBytes <= CUT_ABOVE * maxBytes) return undefined;
@@ -31,6 +35,7 @@ async function oversized(
   const { objectKey } = oldest;
   const found = { streamId, maxBytes, userBytes, firstOffset, objectKey };
   if (!isOversized(found, oldest)) return undefined;
+  if (isTable) return found;
   const [object] = await coordinator.listObjects({ after: objectKey.slice(0, -1), limit: 1 });
   return object?.key === objectKey && object.generation > 0 ? found : undefined;
 }

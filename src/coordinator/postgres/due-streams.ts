@@ -1,5 +1,5 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
-import type { OversizedStream } from '../coordinator.ts';
+import type { OversizedStream, RetentionLimits } from '../coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../oversized.ts';
 import { BLOCK, blockOf } from './change-notes.ts';
 import type { Database } from './database.ts';
@@ -9,6 +9,7 @@ import { usesRetention } from './read-configs.ts';
 
 const MAX_AGE = `(config #>> '{retention,maxAge}')::bigint`;
 const MAX_BYTES = `(config #>> '{retention,maxBytes}')::bigint`;
+const IS_TABLE = `config ->> 'cleanup' = 'compact'`;
 const IS_READABLE = 'run.stream_id = stream.stream_id AND end_offset > stream.first_offset';
 
 /**
@@ -19,9 +20,10 @@ const RULES = {
   runs: {
     candidates: 'end_offset > run.first_offset',
     // The newest run goes by age only.
-    dueAfter: (): string => `CASE
+    dueAfter: (_runs: string, maxBytes: string): string => `CASE
       WHEN oldest.end_offset < stream.next_offset
-        AND (oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${MAX_BYTES}) THEN 0
+        AND coalesce(${maxBytes}, ${MAX_AGE}) IS NOT NULL
+        AND (oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${maxBytes}) THEN 0
       WHEN oldest.records > 0 THEN last_timestamp + ${MAX_AGE} END`,
   },
   records: {
@@ -46,14 +48,19 @@ interface DueBlock extends BlockRow {
 }
 
 /** By ascending id. */
-export function dueStreams(database: Database, unit: 'runs' | 'records'): Promise<number[]> {
+export function dueStreams(
+  database: Database,
+  unit: 'runs' | 'records',
+  { sparesTables = false }: RetentionLimits = {},
+): Promise<number[]> {
+  const maxBytes = sparesTables ? `CASE WHEN ${IS_TABLE} THEN NULL ELSE ${MAX_BYTES} END` : MAX_BYTES;
   const { streams, runs } = database.tables;
   const { candidates, dueAfter } = RULES[unit];
   const text = (within: Within): string => `
     SELECT stream_id / ${BLOCK} AS block, json_agg(stream_id ORDER BY stream_id) FILTER (WHERE due_after < $1) AS ids,
       $1::bigint AS first, least(min(due_after) FILTER (WHERE due_after >= $1), ${FAR}) AS last
     FROM (
-      SELECT stream_id, ${dueAfter(runs)} AS due_after FROM ${streams} AS stream CROSS JOIN LATERAL (
+      SELECT stream_id, ${dueAfter(runs, maxBytes)} AS due_after FROM ${streams} AS stream CROSS JOIN LATERAL (
         SELECT run.records, run.user_bytes, end_offset, first_timestamp, last_timestamp FROM ${runs} AS run
         WHERE ${IS_READABLE} AND ${candidates} ORDER BY end_offset, position LIMIT 1
       ) AS oldest WHERE config ->> 'retention' <> '{}' AND ${within('stream_id')} OFFSET 0
@@ -61,7 +68,7 @@ export function dueStreams(database: Database, unit: 'runs' | 'records'): Promis
   return database.poll(async (poll) => {
     if (!(await usesRetention(poll, 'maxAge', 'maxBytes'))) return [];
     const blocks = await poll.blocks(
-      `due ${unit}`,
+      `due ${unit}${sparesTables ? ' sparing tables' : ''}`,
       ['streams'],
       (within) => poll.session.list(text(within), [poll.moment.now], (row: DueBlock) => row),
       ({ first, last }) => poll.moment.now < first || poll.moment.now > last,
@@ -83,7 +90,8 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       WHERE run.stream_id = stream.stream_id AND end_offset > stream.first_offset AND run.records > 0
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
-    WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES} AND generation > 0
+    WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES}
+      AND (generation > 0 OR ${IS_TABLE})
       AND stream.user_bytes > oldest.user_bytes AND ${within('stream_id')}
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
         > ${CUT_ABOVE} * ${MAX_BYTES}

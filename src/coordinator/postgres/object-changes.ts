@@ -112,6 +112,7 @@ async function loadForCommit(
     cuts.set(streamId, Math.min(nextOffset, cuts.get(streamId) ?? Infinity));
   }
   for (const [streamId, nextOffset] of cuts) await loadTail(loader, streamId, nextOffset);
+  if (cuts.size > 0) await loader.loadConsumers(cuts.keys());
   const withSnapshot = new Set(runs.filter((run) => run.trackingSnapshot === true).map(({ streamId }) => streamId));
   const holding = [...withSnapshot].filter((id) => lockedStreams.has(id) && (heldElsewhere.get(id) ?? 0) > 0);
   await loader.loadLists(holding.map((id) => ({ stream_id: id, first: FAR, last: FAR })));

@@ -326,8 +326,8 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
     return keepRetention(this.#database, streamId, limits);
   }
 
-  dueStreams(unit: 'runs' | 'records'): Promise<number[]> {
-    return dueStreams(this.#database, unit);
+  dueStreams(unit: 'runs' | 'records', limits?: RetentionLimits): Promise<number[]> {
+    return dueStreams(this.#database, unit, limits);
   }
 
   oversizedStreams(): Promise<OversizedStream[]> {

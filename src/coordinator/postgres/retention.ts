@@ -34,7 +34,7 @@ export async function keepRetention(
   checkInteger(maxRuns, 'maxRuns', 1);
   const trimmed = new Map<number, TrimmedStream>();
   let budget = maxRuns;
-  for await (const group of streamId === undefined ? dueGroups(database) : [[streamId]]) {
+  for await (const group of streamId === undefined ? dueGroups(database, limits) : [[streamId]]) {
     let step: Step;
     do {
       step = await takeStep(database, group, budget, streamId, limits);
@@ -50,11 +50,11 @@ export async function keepRetention(
 }
 
 /** The due streams by ascending id. A group is one stream, or has no more runs than a step. */
-async function* dueGroups(database: Database): AsyncGenerator<number[]> {
+async function* dueGroups(database: Database, limits: RetentionLimits): AsyncGenerator<number[]> {
   const text = `SELECT stream_id, (
       SELECT count(*) FROM (${coveringRuns(database.tables, '1', 'ASC')} LIMIT ${STEP_RUNS}) AS front
     ) AS runs FROM ${namedStreams(database.tables)} ORDER BY stream_id`;
-  const due = await dueStreams(database, 'runs');
+  const due = await dueStreams(database, 'runs', limits);
   for (let from = 0; from < due.length; from += STEP_STREAMS) {
     const values = [due.slice(from, from + STEP_STREAMS)];
     const sizes = await database.read((session) => session.rows<{ stream_id: number; runs: number }>(text, values));

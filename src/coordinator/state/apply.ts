@@ -10,7 +10,7 @@ import { addPendingTrim, applyPendingTrims } from './pending-trims.ts';
 import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
-import { markPublishers, storeOffsets } from './references.ts';
+import { dropTruncatedDates, markPublishers, storeOffsets } from './references.ts';
 import { noteReconfigured } from './reconfigured.ts';
 import { reindex } from './stream-index.ts';
 import { appendRun, dropRuns, trimRuns, truncateRuns, wantObjectRewrite } from './stream-runs.ts';
@@ -166,6 +166,7 @@ function truncateStream(state: State, { streamId, nextOffset, epoch }: Truncatio
   const stream = state.stream(streamId);
   assert(epoch > stream.epoch, 'a truncation raises the epoch');
   truncateRuns(state, stream, nextOffset);
+  dropTruncatedDates(state, stream);
   stream.epoch = epoch;
 }
 

@@ -30,6 +30,13 @@ export function markPublishers(stream: StreamRow, { marks, forgotten }: Publishe
   assert(stream.publisherCount <= PUBLISHERS_MAX, 'the number of publishers was judged before');
 }
 
+/** The offsets go to other records, of which the markers say nothing. */
+export function dropTruncatedDates(state: State, stream: StreamRow): void {
+  for (const [reference, offset] of stream.consumers) {
+    if (offset >= stream.nextOffset && isDateMarker(reference)) state.setConsumer(stream, reference, undefined);
+  }
+}
+
 /** A stream may never store an offset again, and its useless markers would keep the room from other streams. */
 export function dropTrimmedDates(state: State, stream: StreamRow): void {
   if (state.dateMarkers === 0) return;

@@ -37,6 +37,8 @@ export class Expiry {
   /** What has failed in this pass. An outage or a bad segment is one failure, however many streams meet it. */
   readonly #causes = new Set<unknown>();
   readonly #configChanges: () => Promise<ConfigChanges>;
+  /** Since the pass before this one. */
+  #reconfigured: ConfigChanges['changed'] = 'all';
 
   /** `overfull` is as in `TableCuts`. */
   constructor(source: RecordSource, trimming: Trimming, background: Background, overfull: Set<number> = new Set()) {
@@ -49,22 +51,37 @@ export class Expiry {
     this.task = background.task('expiry');
   }
 
-  /** Trims the streams whose turn it is, or `all`. */
-  async pass(all: boolean): Promise<unknown> {
+  /** Trims the streams whose turn it is, or `all`. With `onlyTables`, it reads no other table for its size. */
+  async pass(all: boolean, onlyTables?: ReadonlySet<number>): Promise<unknown> {
     this.#causes.clear();
-    return this.#byAge(all).finally(() => this.#bySize());
+    return this.#byAge(all).finally(() => this.#bySize(onlyTables));
   }
 
-  async #bySize(): Promise<void> {
+  async #bySize(onlyTables: ReadonlySet<number> | undefined): Promise<void> {
     const due = new Map((await this.#sizeCuts.due()).map((stream) => [stream.streamId, stream]));
-    const streamIds = new Set([...due.keys(), ...(await this.#source.coordinator.dueStreams('runs'))]);
+    const { coordinator } = this.#source;
+    const streamIds = new Set([
+      ...due.keys(),
+      ...(coordinator.canSpareTables ? [] : await coordinator.dueStreams('runs')),
+    ]);
     this.#tableCuts.keepOnly(streamIds);
+    const changed = this.#reconfigured;
+    await inSlices(
+      visit(due, 0.5, ([streamId, size]) => {
+        if (changed !== 'all' && !changed.has(streamId) && this.#tableCuts.rests(streamId, size))
+          streamIds.delete(streamId);
+      }),
+    );
     await this.#inGroups([...streamIds], async (streams) => {
       const others = streams.filter(({ streamId, config }) => config.cleanup !== 'compact' && due.has(streamId));
+      for (const { streamId } of others) this.#tableCuts.forget(streamId);
       await this.#trim(others, ({ streamId, config }, trimTo) =>
         this.#sizeCuts.find(required(due.get(streamId), 'it is due'), config).then(trimTo),
       );
-      const tables = streams.filter(({ config }) => config.cleanup === 'compact' && 'maxBytes' in config.retention);
+      const tables = streams.filter(
+        ({ streamId, config }) =>
+          config.cleanup === 'compact' && 'maxBytes' in config.retention && onlyTables?.has(streamId) !== false,
+      );
       await this.#trim(tables, (table, trimTo) =>
         this.#tableTurns.take(() => this.#tableCuts.find(table)).then(trimTo),
       );
@@ -105,6 +122,7 @@ export class Expiry {
   /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */
   async #endRests(expiring: readonly number[], monotonic: number): Promise<void> {
     const { changed } = await this.#configChanges();
+    this.#reconfigured = changed;
     const kept = new Set<number>();
     if (changed !== 'all')
       await inSlices(visit(expiring, 0.5, (streamId) => changed.has(streamId) || kept.add(streamId)));

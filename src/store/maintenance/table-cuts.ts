@@ -5,7 +5,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
 import { isCompacted } from '../../compaction/common/generation.ts';
-import type { FoundRun } from '../../coordinator/coordinator.ts';
+import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
@@ -18,12 +18,15 @@ import { excessEnd, type RecordSource, type RetainedFrom, runsOf } from './retai
 /** How long replaced values may keep a table above its limit before the store warns. */
 const PATIENCE: number = 30 * 60_000;
 
+type Size = Pick<OversizedStream, 'maxBytes' | 'userBytes' | 'firstOffset'>;
+
 interface Look {
-  /** The table is not read again while these stay, and its bytes lie between `userBytes` and `restsUpTo`. */
+  readonly name: string;
+  /** The table is not read again while this stays, and its bytes lie between `userBytes` and `restsUpTo`. */
   readonly maxBytes: number;
-  readonly firstOffset: number;
-  readonly userBytes: number;
-  readonly restsUpTo: number;
+  firstOffset: number;
+  userBytes: number;
+  restsUpTo: number;
   /** Monotonic time; `Infinity` if it needs no key compaction, or has had its warning. */
   warnsAt: number;
 }
@@ -46,7 +49,28 @@ export class TableCuts {
 
   /** Forgets the other streams. */
   keepOnly(due: ReadonlySet<number>): void {
-    for (const streamId of this.#looks.keys()) if (!due.has(streamId)) this.#forget(streamId);
+    for (const streamId of this.#looks.keys()) if (!due.has(streamId)) this.forget(streamId);
+  }
+
+  /** Whether the last look at the table still holds. Warns if it has waited too long for key compaction. */
+  rests(streamId: number, { maxBytes, userBytes, firstOffset }: Size): boolean {
+    const last = this.#looks.get(streamId);
+    if (last === undefined) return false;
+    if (firstOffset > last.firstOffset) {
+      // A trim takes only the oldest records, and changes nothing about the others.
+      last.firstOffset = firstOffset;
+      last.userBytes = Math.min(last.userBytes, userBytes);
+      last.restsUpTo = Math.min(last.restsUpTo, userBytes + (CUT_ABOVE - 1) * Math.max(maxBytes, userBytes));
+    }
+    if (maxBytes !== last.maxBytes || userBytes < last.userBytes) {
+      this.forget(streamId);
+      return false;
+    }
+    if (this.#clock.monotonic() >= last.warnsAt) {
+      last.warnsAt = Infinity;
+      warnOfSize(last.name, userBytes, maxBytes);
+    }
+    return firstOffset === last.firstOffset && userBytes <= last.restsUpTo;
   }
 
   /** Where the table is to start; `undefined` if it stays as it is. */
@@ -54,21 +78,16 @@ export class TableCuts {
     const { streamId, name, config } = stream;
     const { maxBytes = Infinity } = config.retention;
     const { userBytes, firstOffset } = await this.#source.coordinator.streamTotals(streamId);
-    const last = this.#looks.get(streamId);
-    const hasGrown = last?.maxBytes === maxBytes && userBytes >= last.userBytes;
-    if (hasGrown && this.#clock.monotonic() >= last.warnsAt) {
-      last.warnsAt = Infinity;
-      warnOfSize(name, userBytes, maxBytes);
-    }
-    if (hasGrown && firstOffset === last.firstOffset && userBytes <= last.restsUpTo) return undefined;
-    const waited = hasGrown && this.#waiting.has(streamId) ? last.warnsAt : this.#clock.monotonic() + PATIENCE;
-    this.#forget(streamId);
+    if (this.rests(streamId, { maxBytes, userBytes, firstOffset })) return undefined;
+    const last = this.#waiting.has(streamId) ? this.#looks.get(streamId) : undefined;
+    const waited = last?.warnsAt ?? this.#clock.monotonic() + PATIENCE;
+    this.forget(streamId);
     if (userBytes <= CUT_ABOVE * maxBytes) return undefined;
     const live = new LiveBytes();
     const remember = (start: number): void => {
       const restsUpTo = userBytes + (CUT_ABOVE - 1) * Math.max(maxBytes, live.readBytes);
       const warnsAt = live.needsCompaction ? waited : Infinity;
-      this.#looks.set(streamId, { maxBytes, firstOffset: start, userBytes, restsUpTo, warnsAt });
+      this.#looks.set(streamId, { name, maxBytes, firstOffset: start, userBytes, restsUpTo, warnsAt });
     };
     const cut = await this.#cut(streamId, maxBytes, live).catch((error: unknown) => {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) remember(firstOffset);
@@ -81,7 +100,7 @@ export class TableCuts {
     return cut;
   }
 
-  #forget(streamId: number): void {
+  forget(streamId: number): void {
     this.#looks.delete(streamId);
     this.#waiting.delete(streamId);
     this.#overfull.delete(streamId);

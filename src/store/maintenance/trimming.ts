@@ -146,7 +146,7 @@ export class Trimming {
     const { coordinator, hasTruncations } = this.#host;
     // Also when nothing is due: a jump counts from the look that notices it.
     this.clockTrust.check();
-    const due = await coordinator.dueStreams('runs');
+    const due = await coordinator.dueStreams('runs', { sparesTables: true });
     if (due.length === 0) return;
     const byAge = await this.#canJudgeAge();
     const isPlain = byAge && coordinator.canSpareTables && this.#truncating.size === 0 && !hasTruncations();

@@ -5,6 +5,7 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
+import type { StoreWriter } from '../writer/store-writer.ts';
 import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
 import { Expiry } from './expiry.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
@@ -19,6 +20,7 @@ const GIVE_UP_TIME = 1_000;
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
+  readonly writer?: Pick<StoreWriter, 'flush'> | undefined;
   readonly room: Room;
   readonly compaction: CompactionAgent;
   readonly journals?: JournalMoves | undefined;
@@ -50,8 +52,12 @@ export class Upkeep {
     if (compactInBackground) compaction.start();
   }
 
-  #expire(all: boolean, signal?: AbortSignal): Promise<unknown> {
-    return this.#expiry.pass(all).finally(() => deleteEmptiedStreams(this.#parts, signal));
+  #expire(all: boolean, signal?: AbortSignal, isLast = false): Promise<unknown> {
+    const grown = this.#parts.writer?.flush.grown;
+    // A short process must not read the tables that others have filled.
+    const onlyTables = isLast ? new Set(grown) : undefined;
+    grown?.clear();
+    return this.#expiry.pass(all, onlyTables).finally(() => deleteEmptiedStreams(this.#parts, signal));
   }
 
   /** Does all that is due. */
@@ -84,7 +90,7 @@ export class Upkeep {
     const lastPasses = async (late: AbortSignal): Promise<void> => {
       if (isClosed || isDiskFull(writerEnd)) await compaction.reclaim(room, late).catch(this.#space.failed);
       if (!isClosed || !compaction.isEnabled) return;
-      await this.#expiry.task.attempt(() => trimming.enforce().then(() => this.#expire(false, late)));
+      await this.#expiry.task.attempt(() => trimming.enforce().then(() => this.#expire(false, late, true)));
       await compaction.catchUp(late);
     };
     await background.finish(lastPasses, CATCH_UP_TIME, GIVE_UP_TIME);

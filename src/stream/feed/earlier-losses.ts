@@ -9,7 +9,7 @@ import type { StreamContext } from '../context.ts';
 import type { Strand } from './strand.ts';
 
 /** Of further streams, every removed record counts as missed. */
-export const STREAMS_MAX: number = 2 ** 18;
+const STREAMS_MAX: number = 2 ** 18;
 
 export interface KnownFeed {
   readonly prefix: string;

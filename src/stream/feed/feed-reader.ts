@@ -12,11 +12,10 @@ import { type Steps, stepsOf } from '../../read/steps.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
 import { interruptAtEnd } from '../stream-reader.ts';
-import type { KnownFeed } from './earlier-losses.ts';
 import type { FeedIndex, IndexWatch } from './feed-index.ts';
 import { FeedWindow } from './feed-window.ts';
 import { HeldRecords } from './held-records.ts';
-import { MissedRecords } from './missed-records.ts';
+import { MissedRecords, type ToldFeed } from './missed-records.ts';
 import type { FeedReadOptions } from './read-options.ts';
 import { WindowLosses } from './window-losses.ts';
 import { WindowPlan } from './window-plan.ts';
@@ -25,8 +24,7 @@ import { WindowSize } from './window-size.ts';
 /** What handing out a record costs besides its bytes, as `READ_COST`. */
 const RECORD_COST = 128;
 
-export interface ReadFeed extends KnownFeed {
-  readonly name: string;
+export interface ReadFeed extends ToldFeed {
   readonly index: FeedIndex;
   /** Throws once the store is closed or the feed deleted. */
   check(): void;
@@ -40,7 +38,7 @@ export interface ReadFeed extends KnownFeed {
 /** Each window that it yields is a batch, which the reader must take before it asks for the next. */
 export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
   const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
-  const missed = MissedRecords.of(context, feed.name, options);
+  const missed = MissedRecords.of(context, feed, options);
   const read = (halt: Halt): Steps<FeedWindow> =>
     stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, onCaughtUp, signal }, halt, missed).batches());
   // The cursor applies the limit, because a batch may end early.

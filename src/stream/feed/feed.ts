@@ -68,9 +68,15 @@ export class Feed {
     return new JsonFeed<T>(this, (options = {}, wanted) => new FeedBatches(this.#iterate(options), wanted));
   }
 
-  #iterate(options: FeedReadOptions): ReturnType<typeof readFeed> {
+  /** @internal As `readBatches`, for a consumer that brings its own position. */
+  readBatchesFor(consumer: string | undefined, options: FeedReadOptions): AsyncGenerator<FeedBatch, undefined> {
+    return new FeedBatches(this.#iterate(options, consumer));
+  }
+
+  #iterate(options: FeedReadOptions, consumer?: string): ReturnType<typeof readFeed> {
     checkFeedReadOptions(options);
     const feed = {
+      consumer,
       name: this.name,
       prefix: this.prefix,
       index: this.#index,

@@ -5,13 +5,19 @@ import { termsOf } from '../../errors/feed-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
-import { EarlierLosses, type KnownFeed, STREAMS_MAX } from './earlier-losses.ts';
+import { EarlierLosses, type KnownFeed } from './earlier-losses.ts';
 import type { FeedReadOptions } from './read-options.ts';
 import type { Strand } from './strand.ts';
 import type { WindowLosses } from './window-losses.ts';
 
 /** The further gaps of a window share one event. */
 const WINDOW_EVENTS_MAX = 100;
+
+export interface ToldFeed extends KnownFeed {
+  readonly name: string;
+  /** For whom a reading goes on that does not start by a reference. */
+  readonly consumer?: string | undefined;
+}
 
 export class MissedRecords {
   readonly #context: StreamContext;
@@ -20,8 +26,9 @@ export class MissedRecords {
   readonly #skipped: FeedReadOptions['skipped'];
   readonly #isStrict: boolean;
   readonly #hasNamedStart: boolean;
-  /** By stream id, as in a start marker. */
-  readonly #starts = new Map<number, number>();
+  readonly #indexId: number;
+  /** The time of the consumer's start marker. */
+  #startedAt: number | undefined;
   #hasDelivered = false;
   #earlier: EarlierLosses | undefined;
   #window: WindowLosses | undefined;
@@ -34,24 +41,28 @@ export class MissedRecords {
   #unannounced: { readonly from: number; to: number } | undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  private constructor(context: StreamContext, feed: string, { from, skipped, onTrimmed }: FeedReadOptions) {
+  private constructor(context: StreamContext, feed: ToldFeed, { from, skipped, onTrimmed }: FeedReadOptions) {
     this.#context = context;
-    this.#feed = feed;
-    this.#reference = typeof from === 'object' ? from.reference : undefined;
+    this.#feed = feed.name;
+    this.#indexId = feed.indexId;
+    this.#reference = typeof from === 'object' ? from.reference : feed.consumer;
     this.#skipped = skipped;
     this.#isStrict = onTrimmed === 'error';
     this.#hasNamedStart = typeof from === 'number';
   }
 
   /** `undefined` if there is nobody to tell. */
-  static of(context: StreamContext, feed: string, options: FeedReadOptions): MissedRecords | undefined {
+  static of(context: StreamContext, feed: ToldFeed, options: FeedReadOptions): MissedRecords | undefined {
     const isTold = typeof options.from === 'object' || options.skipped !== undefined || options.onTrimmed === 'error';
     return isTold ? new MissedRecords(context, feed, options) : undefined;
   }
 
   /** The reader begins at the oldest record of a feed that ends at `end`. */
   async beginAtOldest(feed: KnownFeed, end: number): Promise<void> {
-    if (end > 0) this.#earlier = await EarlierLosses.asOfNow(this.#context, feed, end);
+    if (end === 0) return;
+    this.#earlier = await EarlierLosses.asOfNow(this.#context, feed, end);
+    if (this.#reference === undefined) return;
+    this.#startedAt = await markStart(this.#context.coordinator, this.#indexId, this.#reference, 0);
   }
 
   /** The reader has loaded a window that begins at `position`. `isLast` tells whether that has all it still wants. */
@@ -60,25 +71,20 @@ export class MissedRecords {
       if (!this.#hasDelivered && !isLast()) await this.#earlier.survey();
       await window.leaveOut(this.#earlier, this.#hasDelivered);
     } else this.#earlier = undefined;
-    const reference = this.#reference;
-    if (reference !== undefined) await sideBySide(window.thinned, (strand) => this.#findExpired(strand, reference));
+    const strands = this.#reference === undefined ? [] : window.thinned;
+    if (this.#reference !== undefined && strands.length > 0) await this.#findExpired(strands, this.#reference);
     this.#window = window;
     this.#events = 0;
   }
 
-  /** A new consumer has not missed the tombstones that had expired when it first met their stream. */
-  async #findExpired(strand: Strand, reference: string): Promise<void> {
+  /** A consumer has not missed the tombstones that had expired when it began. */
+  async #findExpired(strands: readonly Strand[], consumer: string): Promise<void> {
     const { coordinator } = this.#context;
-    const { streamId } = strand;
-    const consumer = `${indexNameOf(this.#feed)}\n${reference}`;
-    const { offsets, startedAfter } = await readExpiries(coordinator, streamId, consumer);
-    if (this.#earlier !== undefined && !this.#starts.has(streamId) && this.#starts.size < STREAMS_MAX) {
-      const last = offsets.at(-1) ?? -1;
-      if (last > startedAfter) await markStart(coordinator, streamId, consumer, last);
-      this.#starts.set(streamId, last);
-    }
-    const start = Math.max(startedAfter, this.#starts.get(streamId) ?? -1);
-    strand.expired = offsets.filter((offset) => offset > start);
+    this.#startedAt ??= (await readExpiries(coordinator, this.#indexId, { consumer })).start?.time ?? -Infinity;
+    const after = this.#startedAt;
+    await sideBySide(strands, async (strand) => {
+      strand.expired = (await readExpiries(coordinator, strand.streamId, { after })).offsets;
+    });
   }
 
   /** Reports the gap in front of the record at `slot`. False if that ends the reading: `check` then throws. */

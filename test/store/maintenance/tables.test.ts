@@ -1,6 +1,8 @@
 /** Tables lose no live key to `retention.maxBytes`, and no deletion or compaction in silence. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
+import { markExpiry, markStart } from '../../../src/coordinator/complete/expiry-markers.ts';
+import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import type { Store, Stream } from '../../../src/index.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { LiveBytes } from '../../../src/store/maintenance/live-bytes.ts';
@@ -84,12 +86,16 @@ async function expire(host: SimulatedHost, store: Store): Promise<Stream> {
   await table.appendMany(rows(['e', 'e']));
   await table.storeOffset('away', 3);
   await table.storeOffset('current', 5);
+  await outliveTombstones(host, store);
+  return table;
+}
+
+async function outliveTombstones(host: SimulatedHost, store: Store): Promise<void> {
   await store.flush();
   for (let turn = 0; turn < 3; turn += 1) {
     await store.compact({ force: true });
     await host.pass(25 * HOUR);
   }
-  return table;
 }
 
 async function steps(table: Stream, reference: string, limit = 100): Promise<(number | string)[]> {
@@ -150,6 +156,121 @@ test('a consumer of a feed is told too, after its index was pruned, and its read
   assert.deepEqual(await read('current', 5), [7]);
   assert.deepEqual(await read('new'), [0, 1, 7]);
   assert.deepEqual(await read('new', 0), [1, 7]);
+});
+
+test('a new consumer of a feed that reads in pages is told only of later expiries', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const all = await store.feed('all', { prefix: '' });
+  await (await store.stream('other')).appendMany(numbered(3_000));
+  const table = await expire(host, store);
+  const gaps: number[] = [];
+  const page = async (): Promise<boolean> => {
+    const options = { from: { reference: 'new' }, limit: 500, skipped: (from: number) => void gaps.push(from) };
+    const last = (await collect(all.read(options))).at(-1);
+    if (last !== undefined) await all.storeOffset('new', last.position);
+    return last !== undefined;
+  };
+  while (await page());
+  assert.deepEqual(gaps, []);
+  await table.append(null, { key: 'a' });
+  await table.appendMany(rows(['f']));
+  await outliveTombstones(host, store);
+  while (await page());
+  assert.deepEqual(gaps, [3_008]);
+  await all.deleteOffset('new');
+  while (await page());
+  assert.deepEqual(gaps, [3_008]);
+});
+
+test('a truncation takes the markers of the offsets that it frees', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const table = await expire(host, store);
+  await steps(table, 'new');
+  await table.storeOffset('new', 0);
+  await table.truncate({ after: 1 });
+  await table.appendMany(rows(['q', 'q', 'q', 'q', 'q', 'q']));
+  await outliveTombstones(host, store);
+  await table.storeOffset('away', 0);
+  assert.deepEqual(await steps(table, 'away'), [1, 7]);
+  // A job that was claimed before the truncation.
+  await markExpiry(table.readParts().context.coordinator, table.streamId, 5, new Set(['gone']));
+  assert.deepEqual(await steps(table, 'away'), [1, 7]);
+  await table.truncate({ after: 1 });
+  await table.appendMany([{ key: 'b', value: null }, ...rows(['r'])]);
+  await outliveTombstones(host, store);
+  assert.deepEqual(await steps(table, 'new'), ['1-3', 3]);
+});
+
+test('start markers go with their offsets and are bounded, and markers are replaced without room', async (t) => {
+  const room = t.mock.method(EmbeddedCoordinator.prototype, 'hasRoomForDates');
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const table = await expire(host, store);
+  const { coordinator } = table.readParts().context;
+  const markers = async () => [...(await coordinator.trackedOffsets(table.streamId)).offsets.values()];
+  await steps(table, 'new');
+  await table.deleteOffset('new');
+  await table.storeOffset('new', 3);
+  assert.deepEqual(await steps(table, 'new'), ['4-7', 7]);
+  for (const name of numbered(1_010)) await markStart(coordinator, table.streamId, name, 5);
+  assert.equal((await markers()).length, 1_001);
+  room.mock.mockImplementation(() => Promise.resolve(false));
+  await table.appendMany([{ key: 'a', value: null }, ...rows(['f'])]);
+  await outliveTombstones(host, store);
+  assert.deepEqual(await markers(), [8]);
+});
+
+test('a table that minLag holds above its limit is not read again for trims, or by an idle process', async (t) => {
+  const warnings = warningsOf(t, 'MILLRACE_TABLE_OVER_LIMIT');
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const config = { keyCompaction: { minLag: 99 * HOUR }, retention: { maxBytes: 20_000, maxAge: HOUR } };
+  const table = await store.stream('table', { ...LIMITED, ...config });
+  store.pauseCompaction();
+  for (let turn = 0; turn < 40; turn += 1) {
+    const timestamp = host.time.now() - HOUR + (turn + 1) * MINUTE;
+    await table.appendMany([...rows([`cold${turn}`]), ...hot()].map((row) => ({ ...row, timestamp })));
+    await store.flush();
+  }
+  await host.pass(20_000, 2);
+  const { mock } = t.mock.method(LiveBytes.prototype, 'add');
+  await host.pass(32 * MINUTE, 64);
+  assert.ok((await table.info()).firstOffset > 1_000);
+  assert.deepEqual([mock.callCount(), warnings().length], [0, 1]);
+  await store.close();
+  await (await host.open()).close();
+  assert.equal(mock.callCount(), 0);
+  const writing = await host.open();
+  await (await writing.stream('table')).appendMany(hot());
+  await writing.close();
+  assert.ok(mock.callCount() > 0);
+});
+
+test('idle tables above their limit cost no request each', async (t) => {
+  const host = new SimulatedHost(t);
+  const spies = (['streamTotals', 'enforceRetention'] as const).map((name) =>
+    t.mock.method(EmbeddedCoordinator.prototype, name),
+  );
+  const store = await host.open();
+  store.pauseCompaction();
+  for (const [name, later] of [
+    ['near', rows(numbered(200, 'b'))],
+    ['far', Array.from({ length: 8 }, hot).flat()],
+  ] as const) {
+    const table = await store.stream(name, LIMITED);
+    for (const records of [rows(numbered(10, 'a')), later]) {
+      await table.appendMany(records);
+      await store.flush();
+    }
+  }
+  await host.pass(MINUTE, 6);
+  const counts = () => spies.map(({ mock }) => mock.callCount());
+  const before = counts();
+  assert.notEqual(before[0], 0);
+  await host.pass(2 * MINUTE, 12);
+  assert.deepEqual(counts(), before);
 });
 
 test('a timestamp in the future that holds up compaction gets one warning, whose advice works', async (t) => {
