@@ -346,8 +346,8 @@ export interface Coordinator extends SteppedJobs {
    */
   readonly storesKeyCompaction?: boolean;
   /**
-   * Says that `enforceRetention` and `dueStreams` honour `sparesTables`, and that `oversizedStreams` names a stream with
-   * `cleanup: 'compact'` whoever wrote its oldest run. Optional: without it, each due stream costs calls of its own.
+   * Says that `enforceRetention` and `dueStreams` honour `sparesTables`, and that `oversizedStreams` names a stream
+   * with `cleanup: 'compact'` whoever wrote its oldest run. Optional: without it, each due stream costs calls.
    */
   readonly canSpareTables?: boolean;
 

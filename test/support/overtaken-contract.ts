@@ -89,6 +89,30 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
     assert.equal(Object.keys(await kept()).length, REFERENCES_MAX);
   });
 
+  test(`${name}: a truncation removes the date markers of the offsets that it frees`, async (t) => {
+    const { streamId, coordinator, store } = await subjectOf(t, open);
+    await store({ ...markerAt(4), ...markerAt(5) });
+    const truncations = [{ streamId, nextOffset: 5, epoch: 1 }];
+    await commitRuns(coordinator(), [sampleRun(streamId, 5, 5, { epoch: 1 })], { truncations });
+    assert.deepEqual(Object.fromEntries((await coordinator().trackedOffsets(streamId)).offsets), markerAt(4));
+  });
+
+  test(`${name}: a spared table is never due by its size, but oversized whoever wrote it`, async (t) => {
+    const coordinator = (await subjectOf(t, open)).coordinator();
+    const ids: number[] = [];
+    for (const cleanup of ['delete', 'compact'] as const) {
+      const streamId = await makeStream(coordinator, cleanup, { cleanup, retention: { maxBytes: 100 } });
+      for (const offset of [0, 10]) await commitRuns(coordinator, [sampleRun(streamId, offset, 10)]);
+      ids.push(streamId);
+    }
+    assert.deepEqual(await coordinator.dueStreams?.('runs'), ids);
+    assert.deepEqual(await coordinator.dueStreams?.('runs', { sparesTables: true }), [ids[0]]);
+    assert.deepEqual(
+      (await coordinator.oversizedStreams?.())?.map(({ streamId }) => streamId),
+      [ids[1]],
+    );
+  });
+
   test(`${name}: storing a date marker does not age overtaken consumers`, async (t) => {
     const { clock, streamId, coordinator, store, kept } = await subjectOf(t, open);
     await coordinator().trim(streamId, 5);

@@ -5,7 +5,6 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
-import type { StoreWriter } from '../writer/store-writer.ts';
 import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
 import { Expiry } from './expiry.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
@@ -20,7 +19,7 @@ const GIVE_UP_TIME = 1_000;
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
-  readonly writer?: Pick<StoreWriter, 'flush'> | undefined;
+  readonly writer?: { readonly flush: { readonly grown: Set<number> } } | undefined;
   readonly room: Room;
   readonly compaction: CompactionAgent;
   readonly journals?: JournalMoves | undefined;
