@@ -47,7 +47,7 @@ export interface PublisherReferences {
   confirm?(reference: string): Promise<void>;
   /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
   published(reference: string, publishingId: number, offset: number, records?: number): void;
-  /** Present from a conflict with another process until `forget`: the ids that it passed over or gave to other records. */
+  /** Present from a conflict with another process until `forget`: the ids that it used or passed there. */
   conflict?(reference: string): readonly IdRange[] | undefined;
   /** What is known of a publisher may be wrong: `ready` is to look again. */
   forget(reference: string): void;

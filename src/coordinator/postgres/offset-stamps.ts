@@ -1,16 +1,12 @@
 /**
  * Orders the offsets that several processes store for one consumer by their calls, and not by their writes. Each write
- * leaves a stamp: the time of its call on the server's clock. The table is no migration, because earlier releases would
- * refuse a new version.
+ * leaves a stamp: the time of its call on the server's clock.
  */
 import { randomInt } from 'node:crypto';
 import { required } from '../../base/assert.ts';
 import { systemClock } from '../../base/clock.ts';
 import { lru } from '../../base/lru.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { OffsetCalls } from '../coordinator.ts';
-import type { Database } from './database.ts';
-import { grantLike } from './migrations.ts';
 import type { Session } from './session.ts';
 import type { Tables } from './tables.ts';
 
@@ -99,42 +95,4 @@ export class OffsetStamps {
     const old = `called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX})`;
     await session.queue(`DELETE FROM ${this.#table} WHERE stream_id = ANY ($1::bigint[]) AND ${old}`, [due]);
   }
-}
-
-/** Waits neither for other transactions nor for a standby. What fails is left to the next open. */
-export async function ensureStampsTable(database: Database, migrate: boolean): Promise<void> {
-  const { tables, stamps } = database;
-  const look = async (session: Session): Promise<boolean> => {
-    const [row] = await session.rows<{ usable: boolean | null }>(`SELECT ${mayUseStamps(tables)} AS usable`);
-    return (stamps.isUsable = row?.usable === true);
-  };
-  try {
-    await database.read(async (session) => {
-      if (!(await look(session)) && migrate && (await addStampsTable(session, tables))) await look(session);
-    });
-  } catch (error) {
-    if (!isMillraceError(error)) throw error;
-  }
-}
-
-/** A publication may take in a new table by itself, which would stop its subscribers. It leaves out an unlogged one. */
-async function addStampsTable(session: Session, { consumer_stamps, streams }: Tables): Promise<boolean> {
-  const needed = `SELECT relowner::regrole::text AS owner, EXISTS (SELECT FROM pg_catalog.pg_publication_tables
-      WHERE schemaname = (SELECT nspname FROM pg_catalog.pg_namespace WHERE oid = relnamespace)) AS published
-    FROM pg_catalog.pg_class WHERE oid = to_regclass($1) AND to_regclass($2) IS NULL
-    AND pg_has_role(relowner, 'USAGE') AND has_schema_privilege(relnamespace, 'CREATE')
-    AND current_setting('transaction_read_only') = 'off'`;
-  const [found] = await session.rows<{ owner: string; published: boolean }>(needed, [streams, consumer_stamps]);
-  if (found === undefined) return false;
-  await session.script(`SET LOCAL lock_timeout = 100; SET LOCAL synchronous_commit = local;
-    CREATE ${found.published ? 'UNLOGGED' : ''} TABLE ${consumer_stamps} (
-      stream_id bigint NOT NULL REFERENCES ${streams} ON DELETE CASCADE,
-      reference text COLLATE "C" NOT NULL,
-      called_at float8 NOT NULL,
-      writer bigint NOT NULL,
-      PRIMARY KEY (stream_id, reference)
-    ) WITH (fillfactor = 70);
-    ALTER TABLE ${consumer_stamps} OWNER TO ${found.owner};
-    ${grantLike(streams, consumer_stamps)}`);
-  return true;
 }

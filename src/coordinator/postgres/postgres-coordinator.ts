@@ -74,7 +74,6 @@ import {
   objectsToDelete,
   runsOfObject,
 } from './object-queries.ts';
-import { ensureStampsTable } from './offset-stamps.ts';
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
 import { PostgresImport } from './postgres-import.ts';
 import { readConfigs } from './read-configs.ts';
@@ -83,6 +82,7 @@ import { ensureReplicaIdentity } from './replica-identity.ts';
 import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
+import { ensureStampsTable } from './stamps-table.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
 import { configure, removeEmptied, removeStream, truncate } from './stream-changes.ts';
 import {
