@@ -230,7 +230,7 @@ function apply(table: Table, records: readonly WrittenRecord[]): Table {
 /** A keyed stream, and a replay of it that has stopped after each record that was ever readable. */
 class Replays {
   readonly truth: Table = new Map();
-  #stopped: { readonly startedAt: number; readonly seen: readonly SeenRecord[] }[] = [];
+  readonly #stopped: { readonly startedAt: number; readonly seen: readonly SeenRecord[] }[] = [];
 
   /** Ends each replay, and begins new ones. One that began before the tombstones' retention may be told of a gap. */
   check(records: readonly SeenRecord[], now: number, expired: readonly number[]): void {

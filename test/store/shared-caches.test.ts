@@ -9,7 +9,7 @@ import { serve } from '../../src/server.ts';
 import { recordsIn } from '../kafka/fetch/decode.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
-import { type Fields, type RawClient, simulatedKafka } from '../support/kafka.ts';
+import { type RawClient, simulatedKafka } from '../support/kafka.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -297,7 +297,7 @@ suite('an HTTP server of a shared store', { skip }, () => {
   test('answers each request from the present state', async (t) => {
     const { here, there, theirs } = await knownStream(t);
     await using served = await serve(here, { port: 0 });
-    const ask = async (path: string, init?: RequestInit): Promise<Fields> => {
+    const ask = async (path: string, init?: RequestInit): Promise<Record<string, unknown>> => {
       const response = await fetch(new URL(`/v1/${path}`, served.url), init);
       return { ...((await response.json()) as object), status: response.status };
     };
@@ -321,22 +321,35 @@ suite('an HTTP server of a shared store', { skip }, () => {
   });
 });
 
+interface Partition {
+  readonly errorCode: number;
+  readonly committedOffset: bigint;
+  readonly records: Buffer;
+}
+type Topic = { readonly errorCode: number; readonly topicId: string; readonly partitions: [Partition] };
+
+/** The only topic in the response. */
+async function topicIn(response: Promise<unknown>): Promise<Topic> {
+  const { topics, responses } = (await response) as Partial<Record<'topics' | 'responses', [Topic]>>;
+  return (topics ?? responses)![0];
+}
+
 async function commit(client: RawClient, committedOffset: bigint): Promise<void> {
   const topics = [{ name: 's', partitions: [{ committedOffset }] }];
   const request = { groupId: 'g', generationIdOrMemberEpoch: -1, retentionTimeMs: -1, topics };
-  assert.equal((await client.call('OffsetCommit', 2, request)).topics[0].partitions[0].errorCode, CODES.NONE);
+  assert.equal((await topicIn(client.call('OffsetCommit', 2, request))).partitions[0].errorCode, CODES.NONE);
 }
 
 async function committed(client: RawClient): Promise<bigint> {
   const topics = [{ name: 's', partitionIndexes: [0] }];
-  return (await client.call('OffsetFetch', 2, { groupId: 'g', topics })).topics[0].partitions[0].committedOffset;
+  return (await topicIn(client.call('OffsetFetch', 2, { groupId: 'g', topics }))).partitions[0].committedOffset;
 }
 
 /** The values, or the error code. */
 async function fetched(client: RawClient, fetchOffset: number): Promise<string | number> {
   const topics = [{ topic: 's', partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000_000 }] }];
-  const response = await client.call('Fetch', 4, { replicaId: -1, maxBytes: 1_000_000, topics });
-  const { errorCode, records } = response.responses[0].partitions[0];
+  const response = client.call('Fetch', 4, { replicaId: -1, maxBytes: 1_000_000, topics });
+  const { errorCode, records } = (await topicIn(response)).partitions[0];
   if (errorCode !== CODES.NONE) return errorCode;
   return (await recordsIn([records].flat())).map(({ value }) => String(value)).join(' ');
 }
@@ -346,8 +359,8 @@ suite('a Kafka listener of a shared store', { skip }, () => {
   test('fetches nothing that was removed, and Metadata shows the present topic', async (t) => {
     const { here, there, theirs } = await knownStream(t);
     const client = await (await simulatedKafka(t, here)).connect();
-    const topic = async (): Promise<Fields> =>
-      (await client.call('Metadata', 12, { topics: [{ name: 's' }], allowAutoTopicCreation: false })).topics[0];
+    const topic = (): Promise<Topic> =>
+      topicIn(client.call('Metadata', 12, { topics: [{ name: 's' }], allowAutoTopicCreation: false }));
     const { topicId } = await topic();
     assert.equal(await fetched(client, 0), 'a0 b1 a2 b3');
     await theirs.trim(1);

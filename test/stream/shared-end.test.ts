@@ -11,6 +11,6 @@ test('an empty append does not wait for a coordinator that hangs, or beyond its 
   const [patient, hasty] = [sharedEnd(context, 1, 7), sharedEnd(context, 1, 8, caller.signal)];
   caller.abort();
   assert.equal(await hasty, 8);
-  await timers.advance(2_000);
+  timers.advance(2_000);
   assert.equal(await patient, 7);
 });

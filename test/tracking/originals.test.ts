@@ -93,9 +93,11 @@ test('duplicates wait once for a coordinator that hangs', async () => {
   const publisherMark = (_: number, reference: string) => new Promise<undefined>(() => asked.push(reference));
   const lookups = new MarkLookups(1, { coordinator: { publisherMark }, clock: time, later: time.after.bind(time) });
   const warned = once(process, 'warning');
-  await Promise.all([lookups.confirm('first'), time.advance(2_000), warned]);
+  const first = lookups.confirm('first');
+  time.advance(2_000);
+  await Promise.all([first, warned]);
   await lookups.confirm('second');
-  await time.advance(5_000);
+  time.advance(5_000);
   void lookups.confirm('third');
   assert.deepEqual(asked, ['first', 'third']);
 });

@@ -58,11 +58,7 @@ export class SizeCuts {
       else if (run.endOffset === run.nextOffset) laterBytes += run.userBytes;
     }
     if (oldest?.run.objectKey !== objectKey || oldest.run.userBytes === countedBytes) return undefined;
-    const { offset = firstOffset, behindBytes = maxBytes } = await this.#suffix(
-      oldest.run,
-      oldest.from,
-      maxBytes - laterBytes,
-    );
+    const { offset = firstOffset, behindBytes } = await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
     const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
     this.#cuts.set(streamId, cut);
     return offset > firstOffset ? cut : undefined;

@@ -61,8 +61,10 @@ it('forgets many expired producers in steps', { skip }, async (t) => {
     }));
     const runs = [sampleRun(streamId, 0, publishers.length, { publishers })];
     await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
-    const [{ name }] = (await admin.query(`SELECT schemaname AS name FROM pg_tables WHERE tablename = 'streams'`)).rows;
-    counts.push((await admin.query(`SELECT FROM ${name}.publisher_marks`)).rowCount);
+    const { rows } = await admin.query<{ name: string }>(
+      `SELECT schemaname AS name FROM pg_tables WHERE tablename = 'streams'`,
+    );
+    counts.push((await admin.query(`SELECT FROM ${rows[0]?.name}.publisher_marks`)).rowCount);
     clock.advance(counts.length <= 2 ? PRODUCER_AGE / 2 : 1);
   }
   assert.deepEqual(counts, [old.length + 1, old.length + 2, 14, 5, 6]);
