@@ -305,7 +305,7 @@ suite('an HTTP server of a shared store', { skip }, () => {
     await theirs.configure({ compression: 'none' });
     await theirs.trim(1);
     const { records, config } = await ask('streams/s');
-    assert.deepEqual([records, config.compression], [3, 'none']);
+    assert.deepEqual([records, (config as StreamOptions).compression], [3, 'none']);
     await replace(there, 's', 'x0');
     const headers = { 'content-type': 'application/json' };
     assert.equal((await ask('streams/s/consumers/c')).status, 404);
