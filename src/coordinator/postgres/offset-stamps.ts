@@ -74,14 +74,13 @@ export class OffsetStamps {
 
   /** The streams are locked, and no consumer is named twice. */
   async write(session: Session, stamps: readonly Stamp[]): Promise<void> {
-    if (stamps.length === 0) return;
-    const given = 'json_to_recordset($1::json) AS given (id bigint, name text, time float8)';
-    const values = [JSON.stringify(stamps), this.#writer];
-    await session.queue(
-      `INSERT INTO ${this.#table} SELECT id, name, coalesce(time, ${NOW}), $2::bigint FROM ${given}
-        ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, writer = excluded.writer`,
-      values,
-    );
+    const text = `INSERT INTO ${this.#table} SELECT id, name, coalesce(time, ${NOW}), $2::bigint
+      FROM json_to_recordset($1::json) AS given (id bigint, name text, time float8)
+      ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, writer = excluded.writer`;
+    const { rowsAtOnce } = session.limits;
+    for (let from = 0; from < stamps.length; from += rowsAtOnce) {
+      await session.queue(text, [JSON.stringify(stamps.slice(from, from + rowsAtOnce)), this.#writer]);
+    }
     await this.#sweep(session, stamps);
   }
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { atEnd } from '../../support/at-end.ts';
-import { newSchema } from '../../support/postgres-coordinators.ts';
+import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { collect, numbered, StoreFolder } from '../../support/test-store.ts';
 
@@ -96,6 +96,28 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     for (const [reference, offset] of model) await other.stream.storeOffset(reference, offset + 1);
     for (const { store } of [other, one]) await store.flush();
     for (const [reference, offset] of model) assert.equal(await one.stream.queryOffset(reference), offset + 1);
+  });
+
+  test('many are stored, changed and removed in tables that a vacuum has found empty', async (t) => {
+    const { one, other, admin, stamps } = await twoProcesses(t);
+    for (const table of [stamps, stamps.replace('stamps', 'offsets')]) {
+      await admin.query(`ALTER TABLE ${table} SET (autovacuum_enabled = false); DELETE FROM ${table}`);
+      await admin.query(`VACUUM (ANALYZE, TRUNCATE false) ${table}`);
+    }
+    const references = numbered(20_000, 'c');
+    for (const [{ store, stream }, offset] of [
+      [one, 4],
+      [other, 5],
+    ] as const) {
+      await sleep(1_000);
+      for (const reference of references) await stream.storeOffset(reference, offset);
+      await store.flush();
+    }
+    assert.deepEqual(new Set((await one.stream.offsets()).map(({ offset }) => offset)), new Set([5]));
+    const coordinator = await openOn(server, { schema: stamps.split('.')[0]! });
+    atEnd(t, () => coordinator.close());
+    await coordinator.storeOffsets(one.stream.streamId, new Map(references.map((name) => [name, undefined])));
+    assert.deepEqual(await one.stream.offsets(), []);
   });
 
   test('a call that overlaps a write of its own process follows it', async (t) => {
