@@ -1,7 +1,8 @@
 /** A store's part of the memory of the process: its shares of the budget, and its rings until they are used again. */
 import { inSlices } from '../../base/slices.ts';
-import { MIB } from '../../limits/limits.ts';
+import { MIB, SLOTS_DEFAULT } from '../../limits/limits.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
+import { geometryProblem, type RingGeometry } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import { touchedBytes } from '../../ring/spare-rings.ts';
 import type { LaneRing } from '../../wal/growing-file.ts';
@@ -10,6 +11,9 @@ import type { Settings } from './options.ts';
 
 /** However many lanes there are: a slot takes one whole block. */
 const SLOT_BYTES_LEAST: number = MIB;
+
+/** The slot whose flush meets an outage is short, so a ring that the budget cuts takes one more to keep its room. */
+const SLOTS_WITH_SPARE: number = SLOTS_DEFAULT + 1;
 
 /** Is told among how many a part of the budget is divided. */
 type Sharer = (count: number) => void;
@@ -35,16 +39,24 @@ export class StoreMemory {
     return this.#rings.reduce((sum, { ring, geometry }) => sum + touchedBytes(ring, geometry), 0);
   }
 
+  /** With a spare slot where the budget would cut a further ring of that shape, and otherwise `geometry` itself. */
+  withSpareSlot(geometry: RingGeometry): RingGeometry {
+    const { isSlotSizeGiven, geometry: given } = this.#settings;
+    if (!this.#needsSpareSlot || isSlotSizeGiven || given.slots !== undefined) return geometry;
+    const larger = { ...geometry, slots: SLOTS_WITH_SPARE };
+    const isCut = this.#ringShare(lanes.size + 1) < geometry.slots * geometry.slotBytes;
+    return isCut && geometry.slots === SLOTS_DEFAULT && geometryProblem(larger) === undefined ? larger : geometry;
+  }
+
   /** `isSlotSizeGiven`: by an option, which wins over the budget. */
   addLane({ ring, geometry }: LaneRing, isSlotSizeGiven: boolean): void {
     this.#rings.push({ ring, geometry });
     if (isSlotSizeGiven) return;
     const words = new LaneWords(ring);
-    const { memory, replica, diskless } = this.#settings;
-    // A replica copies the unflushed records for each point.
-    const copies = replica !== undefined && diskless === undefined ? 2 : 1;
+    const hasSpareSlot = geometry.slots === SLOTS_WITH_SPARE && this.#settings.geometry.slots === undefined;
     this.#share(lanes, (count) => {
-      const bytes = memory.ringBytes / copies / count / geometry.slots;
+      if (this.#needsSpareSlot && !hasSpareSlot) return;
+      const bytes = this.#ringShare(count) / geometry.slots;
       words.publishBudgetLimit(Math.min(geometry.slotBytes, Math.max(SLOT_BYTES_LEAST, bytes)));
     });
   }
@@ -73,6 +85,18 @@ export class StoreMemory {
   async close(unused: readonly LaneRing[] = []): Promise<void> {
     for (const end of this.#atClose.splice(0)) end();
     if (this.#borrowers === 0) for (const lane of unused) await this.giveBack(lane);
+  }
+
+  /** Whether the WAL acknowledges appends through outages of an object store. */
+  get #needsSpareSlot(): boolean {
+    return this.#settings.objects !== undefined && this.#settings.diskless === undefined;
+  }
+
+  #ringShare(count: number): number {
+    const { memory, replica, diskless } = this.#settings;
+    // A replica copies the unflushed records for each point.
+    const copies = replica !== undefined && diskless === undefined ? 2 : 1;
+    return memory.ringBytes / copies / count;
   }
 
   #share(sharers: Set<Sharer>, sharer: Sharer): void {

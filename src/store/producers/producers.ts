@@ -32,7 +32,8 @@ export interface ProducersHost {
   readonly own: () => Lane;
   readonly flush: FlushScheduler;
   readonly doorbell: SharedArrayBuffer;
-  readonly geometry: RingGeometry;
+  /** Of a new lane, by default. */
+  readonly geometry: () => RingGeometry;
   readonly limits: Pick<LaneHandover, 'maxQueuedBytes' | 'flushInterval'>;
   readonly isSlotSizeGiven: boolean;
   readonly storeId: Uint8Array;
@@ -230,7 +231,7 @@ export class Producers {
   async #create(options: ProducerOptions): Promise<ProducerHandle> {
     this.#check();
     checkOptionNames(options, OPTION_NAMES, 'store.producer');
-    const own = this.#host.geometry;
+    const own = this.#host.geometry();
     const slots = optional('slots', options.slots, SLOTS_MIN, SLOTS_MAX) ?? own.slots;
     const slotBytes = optional('slotBytes', options.slotBytes, SLOT_BYTES_MIN, SLOT_BYTES_MAX) ?? own.slotBytes;
     const geometry = { slots, slotBytes };

@@ -57,7 +57,8 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
   const { settings, paths, storeId } = base;
   const { fileSystem } = base.environment;
   const existing = born ? existingGeometry(fileSystem, paths.wal, LANE) : undefined;
-  const geometry = chooseGeometry(settings, existing);
+  const chosen = chooseGeometry(settings, existing);
+  const geometry = born ? chosen : base.memory.withSpareSlot(chosen);
   recordBytesMax(settings, geometry);
   if (existing === undefined && (!born || settings.salvage)) {
     const place = { fileSystem, directory: paths.wal, storeId, lane: LANE };
@@ -67,8 +68,25 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
   const wal = { ...settings.wal, preallocate: false };
   const log = await recoverLog({ ...base, settings: { ...settings, wal } }, LANE, existing);
   await flushRecovered(base, LANE, log);
+  return replaceLog(base, log, geometry);
+}
+
+/** Adds the slot that a memory budget needs, unless that could fail or wait: for a flush, or for room on the disk. */
+export async function addSpareSlot(base: OpenedBase, log: OpenedLog): Promise<OpenedLog> {
+  const geometry = base.memory.withSpareSlot(log.geometry);
+  if (geometry === log.geometry || log.recovered.fillings.length > 0 || log.failure !== undefined) return log;
+  const freeBytes = base.environment.freeBytes?.(base.paths.wal) ?? Infinity;
+  if (freeBytes < 2 * geometry.slots * geometry.slotBytes) return log;
+  await base.memory.giveBack(log);
+  return replaceLog(base, log, geometry);
+}
+
+/** All of `log` is in segments. */
+async function replaceLog(base: OpenedBase, log: OpenedLog, geometry: RingGeometry): Promise<OpenedLog> {
+  const { settings, paths, storeId, environment } = base;
   const isFixed = !settings.wal.preallocate && makesFixedFiles(base, paths.wal, geometry);
-  await replaceWalFolder(fileSystem, paths, storeId, LANE, geometry, isFixed ? geometry.slotBytes : undefined);
+  const fileBytes = isFixed ? geometry.slotBytes : undefined;
+  await replaceWalFolder(environment.fileSystem, paths, storeId, LANE, geometry, fileBytes);
   return { ...(await recoverLog(base, LANE, geometry)), report: log.report, replaced: true };
 }
 

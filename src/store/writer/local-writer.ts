@@ -406,7 +406,7 @@ export class LocalWriter implements WalStoreWriter {
       own: () => this.lane,
       flush: this.flush,
       doorbell: this.#wal.bell,
-      geometry,
+      geometry: () => this.#options.memory.withSpareSlot(geometry),
       limits: { maxQueuedBytes, flushInterval },
       isSlotSizeGiven: settings.isSlotSizeGiven,
       storeId,

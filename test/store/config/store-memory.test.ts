@@ -119,9 +119,9 @@ describe('under a memory budget', () => {
       const [stream, producer] = [await store.stream('a'), await attachProducer(await store.producer())];
       const other = await producer.stream('b');
       writeFileSync(outage, '');
-      // Three whole slots: a WAL without a budget has no more when an outage begins at the end of a slot.
+      // Four whole slots, as without a budget.
       const burst = (to: Pick<typeof other, 'append'>): Promise<number[]> =>
-        Promise.all(Array.from({ length: 48 }, () => to.append(Buffer.alloc(250 * KIB))));
+        Promise.all(Array.from({ length: 64 }, () => to.append(Buffer.alloc(250 * KIB))));
       const reopen = (): Promise<Store> => (rmSync(outage), folder.open({ objects, wal: {} }));
       return { store, stream, other, burst, reopen };
     }
@@ -135,7 +135,7 @@ describe('under a memory budget', () => {
       assert.ok(response.ok, await response.text());
       assert.deepEqual(
         (await bursts).map((offsets) => offsets.at(-1)),
-        [47, 47],
+        [63, 63],
       );
       await server.close();
       await store.close();
@@ -144,8 +144,31 @@ describe('under a memory budget', () => {
     test('at once when the store closes', async (t) => {
       const { store, stream, burst, reopen } = await inOutage(t);
       const [offsets] = await Promise.all([burst(stream), store.close()]);
-      assert.equal(offsets.at(-1), 47);
-      assert.equal((await (await (await reopen()).stream('a')).info()).records, 48);
+      assert.equal(offsets.at(-1), 63);
+      assert.equal((await (await (await reopen()).stream('a')).info()).records, 64);
+    });
+
+    test('a ring that cannot get a spare slot keeps whole ones', async (t) => {
+      const folder = new StoreFolder(t, withBudget(16 * MIB));
+      const outage = join(folder.parent, 'outage');
+      const objects = behindOutages({ root: join(folder.parent, 'objects'), outage });
+      const first = await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } });
+      await (await first.stream('a')).append('unflushed');
+      writeFileSync(outage, '');
+      await first.close();
+      rmSync(outage);
+      for (const [wal, slots, isCut] of [
+        [{}, 4, false],
+        [{ slots: 4 }, 4, false],
+        [{}, 5, true],
+        [{}, 5, true],
+      ] as const) {
+        const store = await folder.open({ objects, wal });
+        assert.equal(store.stats().ring?.slots, slots);
+        assert.equal((await fill(store, 16 * MIB)) < 6, isCut);
+        assert.deepEqual(await texts((await store.stream('a')).read()), ['unflushed']);
+        await store.close();
+      }
     });
   });
 
