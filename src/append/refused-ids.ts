@@ -195,12 +195,7 @@ export class RefusedIds {
       return;
     }
     this.#isShedding = false;
-    throw new MillraceError(
-      'ERR_MILLRACE_INVALID_ARGUMENT',
-      `id ${publishingId} of publisher ${this.#reference} is not stored: it was refused, and the publisher ` +
-        'went on without its record. Send the record under a new id',
-      { details: { reference: this.#reference, skippedPublishingId: publishingId } },
-    );
+    throw notStored(this.#reference, publishingId);
   }
 
   #warnOfUnknown(): void {
@@ -292,6 +287,15 @@ export class RefusedIds {
     const { dropped } = this.state;
     this.state.dropped = [Math.min(dropped[0], from), Math.max(dropped[1], to)];
   }
+}
+
+export function notStored(reference: string, publishingId: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_INVALID_ARGUMENT',
+    `id ${publishingId} of publisher ${reference} is not stored: it was refused, and the publisher ` +
+      'went on without its record. Send the record under a new id',
+    { details: { reference, skippedPublishingId: publishingId } },
+  );
 }
 
 export function addGap(gaps: IdRange[], gap: IdRange): void {

@@ -68,7 +68,15 @@ export function keyRoom(key: KeyField): number {
   return ArrayBuffer.isView(key) ? key.length : key.size;
 }
 
-/** The same by its key word. */
+/** The key in a key field, without the headers. */
+export function keyIn(field: KeyField): Uint8Array | null {
+  if (!(field instanceof EncodedKey)) return field;
+  if (headerCount(field.word) === 0) return field.bytes;
+  const bytes = innerKeyBytes(new DataView(field.page.buffer), field.at);
+  return bytes < 0 ? null : field.bytes.subarray(KEY_PREFIX_BYTES, KEY_PREFIX_BYTES + bytes);
+}
+
+/** The bytes that a key field takes, by its key word. */
 export function keyFieldBytes(word: number): number {
   return word === ABSENT ? 0 : word & KEY_FIELD_MASK;
 }

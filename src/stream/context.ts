@@ -25,7 +25,7 @@ export interface StreamContext extends BatchSource, InfoSource {
   readonly pagesAhead: PagesAhead;
   readonly order: CallOrder;
   /** Absent in a read-only store. */
-  readonly trackers: Pick<Trackers, 'of'> | undefined;
+  readonly trackers: Pick<Trackers, 'of' | 'committedEnd'> | undefined;
   /** How many records the compaction jobs of this process have left out. */
   compactedRecords(): number;
   /** The writing side; throws a coded error when the store takes no appends. */

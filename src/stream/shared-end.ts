@@ -1,11 +1,6 @@
 /** Where a stream of a shared store ends, whichever process has appended to it. */
 import { onAbort } from '../base/abort-listeners.ts';
-import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
 import type { StreamContext } from './context.ts';
-
-/** Milliseconds. */
-const PATIENCE = 2_000;
 
 /**
  * The answer to an append without records, which has no commit to learn the end from. `known` counts only this
@@ -18,17 +13,9 @@ export function sharedEnd(
   signal?: AbortSignal,
 ): Promise<number> {
   return new Promise((resolve, reject) => {
-    const standIn = (): void => resolve(known);
-    const cancel = context.timers.after(PATIENCE, standIn);
-    const forget = signal && onAbort(signal, standIn);
-    const failed = (error: unknown): void =>
-      isMillraceError(error) && error.code !== 'ERR_MILLRACE_STREAM_NOT_FOUND' ? standIn() : reject(error);
-    void context.coordinator
-      .findRuns(streamId, 0, ONE_RUN)
-      .then(({ nextOffset }) => resolve(Math.max(known, nextOffset)), failed)
-      .finally(() => {
-        cancel();
-        forget?.();
-      });
+    const forget = signal && onAbort(signal, () => resolve(known));
+    void Promise.resolve(context.trackers?.committedEnd?.(streamId))
+      .then((end = 0) => resolve(Math.max(known, end)), reject)
+      .finally(forget);
   });
 }

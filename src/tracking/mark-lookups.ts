@@ -1,27 +1,30 @@
 /** Asks the coordinator for the publishers of a shared stream. In an outage, callers go by what they remember. */
-import type { Clock } from '../base/clock.ts';
+import { notStored } from '../append/refused-ids.ts';
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
-import type { Coordinator, PublisherMark } from '../coordinator/coordinator.ts';
+import type { NotedMark } from '../coordinator/runs.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
+import { OriginalsSearch, type OriginalsSource, type Resent } from './originals.ts';
+import type { Patience } from './patience.ts';
 
-/** Milliseconds that a duplicate waits for the coordinator, and for which later ones do not after a failure. */
-const PATIENCE = 2_000;
-const REST = 5_000;
+export interface MarkLookupsHost extends OriginalsSource {
+  readonly lookups: SharedLookups;
+  readonly patience: Patience;
+}
 
-export interface MarkLookupsHost {
-  readonly coordinator: Pick<Coordinator, 'publisherMark'>;
-  readonly lookups?: SharedLookups;
-  readonly clock: Clock;
-  /** Calls back after some milliseconds, unless cancelled. */
-  readonly later: (milliseconds: number, callback: () => void) => () => void;
+/** A record whose id a conflict has refused, for this record or for another. */
+interface Doubted extends Resent {
+  isRefuted: boolean;
 }
 
 export class MarkLookups {
   readonly #streamId: number;
   readonly #host: MarkLookupsHost;
-  /** When the last lookup failed, unless one has succeeded since. */
-  #failedAt: number | undefined;
+  /** By publisher, the records that wait for the next search. */
+  readonly #doubted = new Map<string, Doubted[]>();
+  /** Until a lookup succeeds. */
+  #hasWarnedOfMark = false;
+  #hasWarnedOfOriginals = false;
 
   constructor(streamId: number, host: MarkLookupsHost) {
     this.#streamId = streamId;
@@ -29,13 +32,9 @@ export class MarkLookups {
   }
 
   /** Rejects only if the stream was deleted. */
-  async ask(reference: string): Promise<PublisherMark | undefined> {
-    const { coordinator, lookups } = this.#host;
-    const look = (): Promise<PublisherMark | undefined> => coordinator.publisherMark(this.#streamId, reference);
+  async ask(reference: string): Promise<NotedMark | undefined> {
     try {
-      const mark = await (lookups?.share(`${this.#streamId} ${reference}`, look) ?? look());
-      this.#failedAt = undefined;
-      return mark;
+      return await this.#look(reference);
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
       if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) this.#failed(reference, String(error));
@@ -43,24 +42,73 @@ export class MarkLookups {
     }
   }
 
-  /** As `ask`, with a limit on the wait. */
-  confirm(reference: string): Promise<void> {
-    const { clock, later } = this.#host;
-    if (clock.monotonic() - (this.#failedAt ?? -Infinity) < REST) return Promise.resolve();
-    return new Promise((resolve, reject) => {
-      const cancel = later(PATIENCE, () => {
-        this.#failed(reference, `the coordinator did not answer within ${PATIENCE} ms`);
-        resolve();
-      });
-      this.ask(reference)
-        .finally(cancel)
-        .then(() => resolve(), reject);
+  /** See `PublisherReferences.confirm`. */
+  async confirm(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> {
+    const { refusedIds } = (await this.#askBriefly(reference)) ?? {};
+    if (refusedIds === undefined) return;
+    const doubted = duplicates
+      .filter(({ publishingId: id }) => refusedIds.some(([from, to]) => id >= from && id <= to))
+      .map((record) => ({ ...record, isRefuted: false }));
+    if (doubted.length === 0) return;
+    await earlier;
+    const waiting = this.#doubted.get(reference) ?? [];
+    for (const record of doubted) waiting.push(record);
+    this.#doubted.set(reference, waiting);
+    await this.#host.lookups.share(`originals ${this.#streamId} ${reference}`, () => this.#search(reference));
+    const refuted = doubted.find(({ isRefuted }) => isRefuted);
+    if (refuted !== undefined) throw notStored(reference, refuted.publishingId);
+  }
+
+  async #search(reference: string): Promise<void> {
+    const waiting = this.#doubted.get(reference) ?? [];
+    this.#doubted.delete(reference);
+    const mark = await this.#askBriefly(reference);
+    if (mark === undefined) return;
+    const parts = ascendingParts(waiting.filter(({ publishingId }) => publishingId <= mark.publishingId));
+    const searches = parts.map((part) => new OriginalsSearch(this.#streamId, reference, mark, part));
+    await OriginalsSearch.runAll(this.#host, searches);
+    for (const [index, { refuted, unknown }] of searches.entries()) {
+      const ids = new Set(refuted);
+      for (const record of parts[index] ?? []) record.isRefuted = ids.has(record.publishingId);
+      if (unknown[0] > unknown[1] || this.#hasWarnedOfOriginals) continue;
+      this.#hasWarnedOfOriginals = true;
+      const which = `ids ${unknown.join(' to ')} of publisher ${JSON.stringify(reference)}`;
+      const problem = 'a conflict has refused them before, and their records could not be looked up';
+      warn('MILLRACE_UNCONFIRMED_ID', `${which} count as duplicates: ${problem}`);
+    }
+  }
+
+  #askBriefly(reference: string): Promise<NotedMark | undefined> {
+    return this.#host.patience.ask(
+      () => this.#look(reference),
+      (cause) => this.#failed(reference, cause),
+    );
+  }
+
+  #look(reference: string): Promise<NotedMark | undefined> {
+    const { coordinator, lookups } = this.#host;
+    return lookups.share(`${this.#streamId} ${reference}`, async () => {
+      const mark = await coordinator.publisherMark(this.#streamId, reference);
+      this.#hasWarnedOfMark = false;
+      return mark;
     });
   }
 
   #failed(reference: string, cause: string): void {
     const message = `the last id of publisher ${JSON.stringify(reference)} may be out of date: ${cause}`;
-    if (this.#failedAt === undefined) warn('MILLRACE_UNCONFIRMED_ID', message);
-    this.#failedAt = this.#host.clock.monotonic();
+    if (!this.#hasWarnedOfMark) warn('MILLRACE_UNCONFIRMED_ID', message);
+    this.#hasWarnedOfMark = true;
   }
+}
+
+/** As few lists as possible in which the ids ascend. Several calls may have sent the same id. */
+function ascendingParts(records: readonly Doubted[]): Doubted[][] {
+  const parts: Doubted[][] = [];
+  let [index, previous] = [0, -1];
+  for (const record of records.toSorted((left, right) => left.publishingId - right.publishingId)) {
+    index = record.publishingId === previous ? index + 1 : 0;
+    previous = record.publishingId;
+    (parts[index] ??= []).push(record);
+  }
+  return parts;
 }

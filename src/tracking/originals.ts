@@ -15,6 +15,7 @@ import { RunsBefore } from '../read/runs-before.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { IdBound } from '../record/published-position.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import { isBytes } from '../record/record-input.ts';
 
 /** Back from the publisher's latest record. */
 const SEARCH_BYTES: number = 64 * MIB;
@@ -23,8 +24,9 @@ const SEARCH_TIME = 5_000;
 
 type Content = Pick<StreamRecord, 'key' | 'value'>;
 
-export interface Resent extends Content {
+export interface Resent {
   readonly publishingId: number;
+  readonly matches: (stored: Content) => boolean;
 }
 
 export interface OriginalsSource {
@@ -38,7 +40,7 @@ export class OriginalsSearch {
   readonly streamId: number;
   readonly reference: string;
   /** The ids that the publisher has passed over or given to other records, descending. */
-  readonly #refuted: number[] = [];
+  readonly refuted: number[] = [];
   /** Those that are not accounted for yet. */
   readonly #left: Resent[];
   readonly #hasLastId: boolean;
@@ -59,14 +61,14 @@ export class OriginalsSearch {
 
   /** Where originals cannot be read, the mark vouches only for a resend that includes its id. */
   get isConfirmed(): boolean {
-    return this.#refuted.length === 0 && (this.#left.length === 0 || this.#hasLastId);
+    return this.refuted.length === 0 && (this.#left.length === 0 || this.#hasLastId);
   }
 
   /** The ids whose records are not stored, ascending. Those behind a second sender's record are taken to be its own. */
   get missing(): number[] {
     return [
       ...(this.#differs ? this.#left : []).map(({ publishingId }) => publishingId),
-      ...this.#refuted.toReversed(),
+      ...this.refuted.toReversed(),
     ];
   }
 
@@ -119,18 +121,24 @@ export class OriginalsSearch {
     this.#skipAbove(atMost);
     const record = this.#left.at(-1);
     if (record === undefined) return;
-    const isSame = isEqual(record.key, stored.key) && isEqual(record.value, stored.value);
+    const isSame = record.matches(stored);
     if (record.publishingId < atMost && (isExact || !isSame)) return;
     this.#differs ||= !isSame;
-    if (!isSame) this.#refuted.push(record.publishingId);
+    if (!isSame) this.refuted.push(record.publishingId);
     this.#left.pop();
   }
 
   #skipAbove(id: number): void {
-    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.#refuted.push((this.#left.pop() as Resent).publishingId);
+    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.refuted.push((this.#left.pop() as Resent).publishingId);
   }
 }
 
-function isEqual(left: Buffer | null, right: Buffer | null): boolean {
-  return left === null || right === null ? left === right : left.equals(right);
+/** Compares with a record that the caller does not change any more. */
+export function resent(publishingId: number, key: Uint8Array | null, value: Uint8Array | string | null): Resent {
+  return { publishingId, matches: (stored) => isEqual(stored.key, key) && isEqual(stored.value, value) };
+}
+
+function isEqual(stored: Buffer | null, sent: Uint8Array | string | null): boolean {
+  if (stored === null) return sent === null;
+  return typeof sent === 'string' ? stored.equals(Buffer.from(sent)) : isBytes(sent) && stored.equals(sent);
 }

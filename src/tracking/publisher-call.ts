@@ -1,9 +1,11 @@
 /** One call of a publisher, and the ids that it claims. */
 import type { GroupSplit } from '../append/durability.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { type KeyField, keyIn } from '../record/header-format.ts';
 import { PackedRecords } from '../record/packed-records.ts';
-import type { RecordInput } from '../record/record-input.ts';
+import { isBareValue, type RecordInput } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
+import { type Resent, resent } from './originals.ts';
 
 /** The highest id handed to the lane, and where its record goes. */
 export interface Claim {
@@ -60,6 +62,18 @@ export function freshOf<Answer>(call: Call<Answer>, isFresh: readonly boolean[])
   const ids = call.ids.filter((_, index) => isFresh[index]);
   if (records instanceof PackedRecords) return { ...call, ids, records: records.kept(records.length - ids.length) };
   return { ...call, ids, records: records.filter((_, index) => isFresh[index]) };
+}
+
+/** Copies of the call's records with ids up to `last`. */
+export function duplicatesOf({ ids, records }: Call<unknown>, last: number): Resent[] {
+  const packed = records instanceof PackedRecords ? records.kept() : undefined;
+  return ids.flatMap((publishingId, index): Resent | [] => {
+    if (publishingId > last) return [];
+    if (packed !== undefined) return { publishingId, matches: ({ key, value }) => packed.matches(index, key, value) };
+    const record = copyRecord((records as readonly RecordInput[])[index] as RecordInput);
+    if (isBareValue(record)) return resent(publishingId, null, record);
+    return resent(publishingId, keyIn(record.key as KeyField), record.value);
+  });
 }
 
 export function bytesOf(records: CallRecords): number {

@@ -24,6 +24,7 @@ import {
   checkPublishingId,
   type Claim,
   copyOf,
+  duplicatesOf,
   freshOf,
   invalidPublishingId,
   isPublishingId,
@@ -399,15 +400,14 @@ export class Publisher {
     const splits: GroupSplit[] = [];
     // Kept, because a store that is closing no longer hands them out.
     const references = this.#host.references();
-    // An original that is still in flight may yet be refused, and its duplicate with it. So may the stream be gone.
-    const durable =
+    // An original that is still in flight may yet be refused, and its duplicate with it.
+    const appended =
       freshIds.length > 0
         ? this.#claims.appendCall(lane, references, last, fresh, splits)
-        : Promise.all([
-            lane.barrier(),
-            this.#claim?.offset,
-            ids.length > 0 && references.confirm?.(this.reference),
-          ]).then(() => 0);
+        : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
+    const confirmed =
+      freshIds.length < ids.length ? references.confirm?.(this.reference, duplicatesOf(call, last), appended) : undefined;
+    const durable = confirmed === undefined ? appended : Promise.all([appended, confirmed]).then(([first]) => first);
     const claim = this.#claim;
     const answers = call.answer({
       ids,

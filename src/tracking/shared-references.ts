@@ -5,12 +5,13 @@
  */
 import type { IdRange } from '../append/refused-ids.ts';
 import { required } from '../base/assert.ts';
-import { systemClock } from '../base/clock.ts';
+import { type Clock, systemClock } from '../base/clock.ts';
 import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isOvertaken } from '../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
 import { MarkLookups, type MarkLookupsHost } from './mark-lookups.ts';
+import type { Resent } from './originals.ts';
 import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
@@ -21,10 +22,15 @@ const REFUSALS_REMEMBERED = 1_000;
 
 type Call = NonNullable<ReturnType<OffsetCalls['get']>>;
 
-export interface SharedReferencesHost extends MarkLookupsHost {
+export interface SharedReferencesHost {
   readonly coordinator: Coordinator;
+  readonly clock: Clock;
+  /** Without it, publishers go by what they remember. */
+  readonly marks?: MarkLookupsHost;
   /** Offsets are written this often at most; after a rest of that length, sooner. Milliseconds. */
   readonly maxInterval: number;
+  /** Calls back after some milliseconds, unless cancelled. */
+  readonly later: (milliseconds: number, callback: () => void) => () => void;
   /** A write that nobody waits for has failed, and will be repeated. */
   readonly failed?: (error: unknown) => void;
   /** A publisher's records entered the open filling. `previousId`: the id before them, as far as this process knows. */
@@ -271,16 +277,17 @@ export class SharedReferences implements StreamReferences {
     return this.#publishers.get(reference);
   }
 
-  get #marks(): MarkLookups {
-    return (this.#lookups ??= new MarkLookups(this.#streamId, this.#host));
+  get #marks(): MarkLookups | undefined {
+    const { marks } = this.#host;
+    return (this.#lookups ??= marks && new MarkLookups(this.#streamId, marks));
   }
 
-  committed(reference: string): Promise<PublisherMark | undefined> {
-    return this.#marks.ask(reference);
+  committed(reference: string): Promise<PublisherMark | undefined> | undefined {
+    return this.#marks?.ask(reference);
   }
 
-  confirm(reference: string): Promise<void> {
-    return this.#marks.confirm(reference);
+  confirm(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> | undefined {
+    return this.#marks?.confirm(reference, duplicates, earlier);
   }
 
   published(reference: string, publishingId: number, offset: number, records: number = 1): void {

@@ -3,11 +3,13 @@ import type { Background } from '../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import { type RefusedIds, refusalsOf } from '../append/refused-ids.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
-import type { PublisherMark } from '../coordinator/coordinator.ts';
+import { ONE_RUN, type PublisherMark } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../limits/limits.ts';
+import type { MarkLookupsHost } from './mark-lookups.ts';
+import type { OriginalsSource } from './originals.ts';
+import { Patience } from './patience.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
 import type { SharedFilling } from './shared-filling.ts';
 import { SharedReferences } from './shared-references.ts';
@@ -19,17 +21,18 @@ const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: CompleteCoordinator;
-  readonly #lookups: SharedLookups;
+  readonly #marks: MarkLookupsHost;
   readonly #background: Background;
   readonly #failed: (error: unknown) => void;
   readonly #maxInterval: number;
   readonly #filling: SharedFilling;
 
-  constructor(coordinator: CompleteCoordinator, background: Background, maxInterval: number, filling: SharedFilling) {
+  constructor(source: OriginalsSource, background: Background, maxInterval: number, filling: SharedFilling) {
     super();
+    const { coordinator, timers } = source;
     this.#filling = filling;
     this.#coordinator = coordinator;
-    this.#lookups = coordinator.shareLookups();
+    this.#marks = { ...source, lookups: coordinator.shareLookups(), patience: new Patience(timers) };
     this.#background = background;
     this.#failed = background.task('offsets').failed;
     this.#maxInterval = maxInterval;
@@ -58,7 +61,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { streamId } = stream;
     return new SharedReferences(streamId, {
       coordinator: this.#coordinator,
-      lookups: this.#lookups,
+      marks: this.#marks,
       clock: this.#background.clock,
       failed: this.#failed,
       maxInterval: this.#maxInterval,
@@ -68,6 +71,16 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       },
       changed: () => void this.changed(stream),
     });
+  }
+
+  override async committedEnd(streamId: number): Promise<number | undefined> {
+    const { lookups, patience } = this.#marks;
+    return (await patience.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
+  }
+
+  /** The store is closing. */
+  stop(): void {
+    this.#marks.patience.stop();
   }
 
   /** Asks the coordinator for a publisher's mark, and tells the stream's references. */

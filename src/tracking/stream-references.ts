@@ -1,6 +1,7 @@
 /** A stream's consumers and publishers on the writing side, wherever they are kept. */
 import type { IdRange } from '../append/refused-ids.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
+import type { Resent } from './originals.ts';
 
 export interface ConsumerPosition {
   /** Its stored offset, overtaken or not; `undefined` when there is none. */
@@ -42,9 +43,12 @@ export interface PublisherReferences {
    * Where other processes may publish: the latest record that is committed now, if that can be found out. Rejects if
    * the stream was deleted.
    */
-  committed?(reference: string): Promise<PublisherMark | undefined>;
-  /** As `committed`, before a duplicate is answered from memory. It does not wait long for the coordinator. */
-  confirm?(reference: string): Promise<void>;
+  committed?(reference: string): Promise<PublisherMark | undefined> | undefined;
+  /**
+   * Comes before duplicates are answered, and does not wait long for the coordinator. Rejects if the stream was deleted,
+   * or if a conflict in any process has refused one of them and it is not stored once `earlier` appends are.
+   */
+  confirm?(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> | undefined;
   /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
   published(reference: string, publishingId: number, offset: number, records?: number): void;
   /** Present from a conflict with another process until `forget`: the ids that it used or passed there. */

@@ -82,6 +82,9 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
   /** Who decides a batch. Throws when the store cannot commit one. */
   abstract judge(appends: readonly BatchAppend[], offsets?: BatchOffsets): BatchJudge;
 
+  /** Where other processes may append: the stream's end, if the coordinator tells it soon. */
+  committedEnd?(streamId: number): Promise<number | undefined>;
+
   /** The tracker of a stream in which `load` found nothing. */
   protected abstract make(stream: TrackedStream): Kind;
 

@@ -30,6 +30,8 @@ interface Extensions extends FeedCoordinator, InlineCoordinator {
   emptiedStreams(): Promise<number[]>;
   /** Deletes those of the streams that are still due, in one step with that check. Returns those that are gone. */
   deleteEmptied(streamIds: readonly number[]): Promise<number[]>;
+  /** Keeps the ids that a conflict between processes has refused, for `publisherMark` to return in a `NotedMark`. */
+  noteRefusedIds(streamId: number, reference: string, from: number, to: number): Promise<void>;
 }
 
 /**
@@ -141,6 +143,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     listInline: () => inner.listInline?.() ?? Promise.resolve([]),
     emptiedStreams: () => inner.emptiedStreams?.() ?? Promise.resolve([]),
     deleteEmptied: (streamIds) => inner.deleteEmptied?.(streamIds) ?? refuse('deleteWhenEmpty'),
+    noteRefusedIds: async (...note) => inner.noteRefusedIds?.(...note),
     previewJob: async (plan) => inner.previewJob?.(plan),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),

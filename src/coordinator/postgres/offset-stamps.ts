@@ -1,6 +1,6 @@
 /**
  * Orders the offsets that several processes store for one consumer by their calls, and not by their writes. Each write
- * leaves a stamp: the time of its call on the server's clock.
+ * leaves a stamp: the time of its call on the server's clock. The table also holds the ids that a conflict has refused.
  */
 import { randomInt } from 'node:crypto';
 import { required } from '../../base/assert.ts';
@@ -20,6 +20,13 @@ const STREAMS_REMEMBERED = 10_000;
 const READINGS_MAX = 4;
 /** Milliseconds, against rounding. */
 const READING_ERROR = 0.002;
+/** Of one publisher's refused ids. With one more, the two oldest become one that covers both. */
+export const REFUSED_RANGES_MAX = 32;
+
+/** The reference of a publisher's row. No consumer's has a control character. */
+export function refusalsName(publisher: string): string {
+  return `\u0002${publisher}`;
+}
 
 /** Without a `time`, it is that of the statement. */
 interface Stamp {
@@ -82,6 +89,18 @@ export class OffsetStamps {
       await session.queue(text, [JSON.stringify(stamps.slice(from, from + rowsAtOnce)), this.#writer]);
     }
     await this.#sweep(session, stamps);
+  }
+
+  /** The stream is locked. */
+  async noteRefused(session: Session, id: number, publisher: string, from: number, to: number): Promise<void> {
+    const text = `INSERT INTO ${this.#table} AS note VALUES ($1, $2, ${NOW}, $3, $4)
+      ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, refused_ids = (
+        SELECT CASE WHEN cardinality(ids) < ${2 * REFUSED_RANGES_MAX} THEN ids
+          ELSE ARRAY[least(ids[1], ids[3]), greatest(ids[2], ids[4])] || ids[5:] END
+        FROM (SELECT note.refused_ids AS ids) AS earlier) || excluded.refused_ids`;
+    const name = refusalsName(publisher);
+    await session.queue(text, [id, name, this.#writer, [from, to]]);
+    await this.#sweep(session, [{ id, name }]);
   }
 
   /** Deletes the old stamps of streams that are written, so that consumers which come and go leave none for good. */

@@ -77,7 +77,7 @@ import {
 import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } from './options.ts';
 import { PostgresImport } from './postgres-import.ts';
 import { readConfigs } from './read-configs.ts';
-import { keepOffsets, publisherMark, trackedOffsets } from './references.ts';
+import { keepOffsets, noteRefusedIds, publisherMark, trackedOffsets } from './references.ts';
 import { ensureReplicaIdentity } from './replica-identity.ts';
 import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
@@ -316,6 +316,10 @@ export class PostgresCoordinator implements Coordinator, InlineCoordinator, Feed
 
   publisherMark(streamId: number, reference: string): Promise<PublisherMark | undefined> {
     return publisherMark(this.#database, streamId, reference);
+  }
+
+  noteRefusedIds(streamId: number, reference: string, from: number, to: number): Promise<void> {
+    return noteRefusedIds(this.#database, streamId, reference, from, to);
   }
 
   trim(streamId: number, beforeOffset: number): Promise<Trimmed> {

@@ -1,12 +1,15 @@
 /** Consumers and publishers of stores without a WAL. */
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { isEvictionMarker } from '../../record/tracking-eviction.ts';
 import { decide } from '../commands/decision.ts';
 import { storeOffsets } from '../commands/offset-commands.ts';
-import type { OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator.ts';
+import type { OffsetCalls, TrackedOffsets } from '../coordinator.ts';
+import type { NotedMark } from '../runs.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
 import type { Loader } from './loader.ts';
+import { refusalsName } from './offset-stamps.ts';
 import type { ConsumerRecord, PublisherRecord, StreamRecord } from './records.ts';
 import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { notFound, storableId } from './stream-queries.ts';
@@ -15,7 +18,7 @@ import { notFound, storableId } from './stream-queries.ts';
 type OrNulls<Row> = Row | { readonly [Column in keyof Row]: null };
 
 type StreamEnd = Pick<StreamRecord, 'next_offset' | 'epoch'> & LastCommitRow;
-type MarkOfStream = StreamEnd & OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>>;
+type MarkOfStream = StreamEnd & OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>> & { readonly refused_ids: number[] | null };
 type ConsumerOfStream = StreamEnd &
   Pick<StreamRecord, 'first_offset'> &
   OrNulls<Pick<ConsumerRecord, 'reference' | 'stored_offset'>>;
@@ -72,12 +75,34 @@ async function stampCurrent(
 function warnOfMissingStamps(database: Database): void {
   if (warned.has(database)) return;
   warned.add(database);
-  const problem = `the table ${database.tables.consumer_stamps} is missing or not writable`;
+  const result = 'a buffered offset can replace a later one of another process';
+  warn('MILLRACE_OFFSETS_UNORDERED', withoutStamps(database, result));
+}
+
+function withoutStamps({ tables }: Database, result: string): string {
   const remedy = "open the store once with migrate, as the tables' owner";
-  warn(
-    'MILLRACE_OFFSETS_UNORDERED',
-    `${problem}, so a buffered offset can replace a later one of another process: ${remedy}`,
-  );
+  return `the table ${tables.consumer_stamps} is missing or not writable, so ${result}: ${remedy}`;
+}
+
+export async function noteRefusedIds(
+  database: Database,
+  streamId: number,
+  reference: string,
+  from: number,
+  to: number,
+): Promise<void> {
+  const load = async (loader: Loader): Promise<void> => {
+    const { session, excerpt } = loader;
+    await loader.lockStreamEnds([streamId]);
+    await session.flush();
+    if (!excerpt.state.streams.has(streamId)) return;
+    if (!session.writesStamps) {
+      throw new MillraceError('ERR_MILLRACE_REFUSED', withoutStamps(database, 'the conflict is not noted'));
+    }
+    await database.stamps.noteRefused(session, streamId, reference, from, to);
+    loader.wroteAside = true;
+  };
+  await change(database, load, () => decide(undefined), 'urgent');
 }
 
 export async function trackedOffsets(
@@ -117,13 +142,16 @@ export async function publisherMark(
   database: Database,
   streamId: number,
   reference: string,
-): Promise<PublisherMark | undefined> {
-  const { streams, publisher_marks } = database.tables;
-  const text = `SELECT publishing_id, marked_offset, next_offset, epoch, ${lastCommit(database.tables, '$1')}
+): Promise<NotedMark | undefined> {
+  const { streams, publisher_marks, consumer_stamps } = database.tables;
+  const refused = `(SELECT refused_ids FROM ${consumer_stamps} WHERE stream_id = $1 AND reference = $3)`;
+  const text = `SELECT publishing_id, marked_offset, next_offset, epoch, ${lastCommit(database.tables, '$1')},
+    ${database.stamps.isUsable ? refused : 'NULL'} AS refused_ids
     FROM ${streams} AS stream LEFT JOIN ${publisher_marks} AS mark
     ON mark.stream_id = stream.stream_id AND reference = $2 WHERE stream.stream_id = $1`;
   // No publisher has such a name, and the server would not take it.
-  const values = [storableId(streamId), reference.includes('\0') ? '' : reference];
+  const name = reference.includes('\0') ? '' : reference;
+  const values = [storableId(streamId), name, refusalsName(name)];
   const [row] = await database.readDurably(
     (session) => session.rows<MarkOfStream>(text, values),
     // Records up to the mark are acknowledged as duplicates.
@@ -131,5 +159,8 @@ export async function publisherMark(
   );
   if (row === undefined) throw notFound(database, streamId);
   database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
-  return row.publishing_id === null ? undefined : { publishingId: row.publishing_id, offset: row.marked_offset };
+  if (row.publishing_id === null) return undefined;
+  const mark = { publishingId: row.publishing_id, offset: row.marked_offset };
+  const refusedIds = row.refused_ids?.flatMap((from, at, ids) => (at % 2 === 0 ? [[from, ids[at + 1] ?? from] as const] : []));
+  return refusedIds === undefined ? mark : { ...mark, refusedIds };
 }

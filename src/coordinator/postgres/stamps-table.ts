@@ -37,6 +37,7 @@ async function addStampsTable(session: Session, { consumer_stamps, streams }: Ta
       reference text COLLATE "C" NOT NULL,
       called_at float8 NOT NULL,
       writer bigint NOT NULL,
+      refused_ids bigint[],
       PRIMARY KEY (stream_id, reference)
     ) WITH (fillfactor = 70);
     ALTER TABLE ${consumer_stamps} OWNER TO ${found.owner};

@@ -17,6 +17,7 @@ import type { LaneRing } from '../../wal/growing-file.ts';
 import { CommitDurability, type RunOutcomes } from '../../append/commit-durability.ts';
 import { Lane } from '../../append/lane.ts';
 import { recordBytesMax } from '../config/geometry.ts';
+import type { OriginalsSource } from '../../tracking/originals.ts';
 import { SharedFilling } from '../../tracking/shared-filling.ts';
 import { SharedTrackers } from '../../tracking/shared-trackers.ts';
 import { FillingCommit } from './filling-commit.ts';
@@ -43,6 +44,7 @@ export class DisklessWriter implements StoreWriter {
   readonly #options: DisklessWriterOptions;
   readonly #ring: SharedArrayBuffer;
   readonly #durability: CommitDurability;
+  readonly #source: OriginalsSource;
   readonly #filling: SharedFilling;
   /** Of the fillings that are sealed and not committed, by slot sequence. */
   readonly #notes = new Map<number, FillingCommit>();
@@ -70,7 +72,8 @@ export class DisklessWriter implements StoreWriter {
     options.memory.addLane({ ring: this.#ring, geometry }, settings.isSlotSizeGiven);
     // Feeds and `OrderKeeping` are both what only millrace's own coordinators have.
     this.#filling = new SharedFilling(() => this.lane.seal(), coordinator.supports('feeds'));
-    this.trackers = new SharedTrackers(coordinator, options.background, settings.tracking.maxInterval, this.#filling);
+    this.#source = { coordinator, segments: options.segments, timers: environment.timers };
+    this.trackers = new SharedTrackers(this.#source, options.background, settings.tracking.maxInterval, this.#filling);
     this.flush = this.#makeScheduler();
     const made: { durability?: CommitDurability } = {};
     this.lane = new Lane(
@@ -147,6 +150,7 @@ export class DisklessWriter implements StoreWriter {
 
   async close(): Promise<void> {
     this.flush.limitShortage();
+    this.trackers.stop();
     try {
       if (this.lane.failure === undefined) await this.flushAll();
     } finally {
@@ -179,9 +183,7 @@ export class DisklessWriter implements StoreWriter {
   #sealed(slot: SealedSlot): void {
     this.#age.stop();
     const { geometry, logEnd } = this.lane.producer;
-    const { coordinator, segments, environment } = this.#options;
-    const source = { coordinator, segments, timers: environment.timers };
-    const resends = new FillingResends(source, this.trackers, { ring: this.#ring, geometry, slots: [slot] });
+    const resends = new FillingResends(this.#source, this.trackers, { ring: this.#ring, geometry, slots: [slot] });
     this.#notes.set(slot.slotSequence, new FillingCommit(this.#filling.take(), resends));
     this.#durability.sealed(slot.slotSequence, logEnd);
     this.flush.add({ lane: LANE, ring: this.#ring, geometry }, [slot], Promise.resolve());

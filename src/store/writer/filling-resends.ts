@@ -1,14 +1,16 @@
 /** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
+import type { IdRange } from '../../append/refused-ids.ts';
 import { required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
 import type { PublisherMark } from '../../coordinator/coordinator.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
-import { OriginalsSearch, type OriginalsSource, type Resent } from '../../tracking/originals.ts';
+import { OriginalsSearch, type OriginalsSource, type Resent, resent } from '../../tracking/originals.ts';
 import type { FillingClaim } from '../../tracking/shared-filling.ts';
 import type { SharedTrackers } from '../../tracking/shared-trackers.ts';
 
@@ -41,15 +43,30 @@ export class FillingResends {
     });
     const searches = await inSlices(this.#searchesOf(publishers));
     await OriginalsSearch.runAll(this.#source, searches);
+    const failed = new Set(searches.filter(({ isConfirmed }) => !isConfirmed).map(nameOf));
+    const conflicting = publishers.filter(
+      (publisher) => failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
+    );
+    // Before its sender hears of the conflict, and may turn to another process.
+    await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher));
     for (const { streamId, reference, isConfirmed, missing, unknown } of searches) {
       if (isConfirmed) continue;
       this.#trackers.noteConflict(streamId, reference, missing);
       this.#trackers.refusalsOf(streamId, reference)?.notFound(unknown);
     }
-    for (const { streamId, reference, claims, mark } of publishers) {
-      if (!this.#trackers.hasConflict(streamId, reference)) continue;
-      const ids = [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0] as const;
-      this.#trackers.refusalsOf(streamId, reference)?.conflicted(ids, mark?.publishingId ?? -1);
+    for (const { streamId, reference, claims, mark } of conflicting) {
+      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(claims), mark?.publishingId ?? -1);
+    }
+  }
+
+  /** Rejects only in an outage, since a missing note must not stop the store. */
+  async #tellOthers({ streamId, reference, claims }: RefusedClaims): Promise<void> {
+    try {
+      await this.#source.coordinator.noteRefusedIds(streamId, reference, ...idsOf(claims));
+    } catch (error) {
+      if (!isMillraceError(error) || error.retryable) throw error;
+      const problem = `other processes may call the refused ids of publisher ${JSON.stringify(reference)} duplicates`;
+      warn('MILLRACE_UNCONFIRMED_ID', `${problem}: ${error.message}`);
     }
   }
 
@@ -70,15 +87,15 @@ export class FillingResends {
     const searches: OriginalsSearch[] = [];
     for (const { streamId, reference, claims, mark } of publishers) {
       if (mark === undefined) continue;
-      const resent: Resent[] = [];
+      const reached: Resent[] = [];
       for (const span of claims.flatMap(({ spans }) => spans)) {
         for (let index = 0; index < span.records && span.firstId + index <= mark.publishingId; index += 1) {
           const { key, value } = required(records.get(streamId)?.find(span.offset + index), 'a claim has its records');
-          resent.push({ publishingId: span.firstId + index, key, value });
+          reached.push(resent(span.firstId + index, key, value));
           yield 1;
         }
       }
-      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, resent));
+      if (reached.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, reached));
     }
     return searches;
   }
@@ -97,4 +114,12 @@ export class FillingResends {
     }
     return records;
   }
+}
+
+function idsOf(claims: readonly FillingClaim[]): IdRange {
+  return [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0];
+}
+
+function nameOf({ streamId, reference }: Pick<RefusedClaims, 'streamId' | 'reference'>): string {
+  return `${streamId} ${reference}`;
 }
