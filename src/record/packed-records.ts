@@ -152,9 +152,19 @@ export class PackedRecords {
     return this.#equals(start + KEY_AT, key) && this.#equals(start + VALUE_AT, value);
   }
 
+  /** Views of the record's key and value. */
+  content(index: number): readonly [key: Uint8Array | null, value: Uint8Array | null] {
+    return [this.#part(index * FIELDS + KEY_AT), this.#part(index * FIELDS + VALUE_AT)];
+  }
+
   #equals(field: number, other: Buffer | null): boolean {
+    const own = this.#part(field);
+    return other === null || own === null ? other === own : other.equals(own);
+  }
+
+  #part(field: number): Uint8Array | null {
     const [at, bytes] = [this.#fields[field] as number, this.#fields[field + 1] as number];
-    return other === null ? bytes < 0 : bytes >= 0 && other.equals(this.#bytes.subarray(at, at + bytes));
+    return bytes < 0 ? null : this.#bytes.subarray(at, at + bytes);
   }
 
   /** Writes the key and the headers of the record at `at`, and returns their end. */

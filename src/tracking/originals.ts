@@ -15,7 +15,6 @@ import { RunsBefore } from '../read/runs-before.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { IdBound } from '../record/published-position.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
-import { isBytes } from '../record/record-input.ts';
 
 /** Back from the publisher's latest record. */
 const SEARCH_BYTES: number = 64 * MIB;
@@ -24,9 +23,8 @@ const SEARCH_TIME = 5_000;
 
 type Content = Pick<StreamRecord, 'key' | 'value'>;
 
-export interface Resent {
+export interface Resent extends Content {
   readonly publishingId: number;
-  readonly matches: (stored: Content) => boolean;
 }
 
 export interface OriginalsSource {
@@ -43,6 +41,9 @@ export class OriginalsSearch {
   readonly refuted: number[] = [];
   /** Those that are not accounted for yet. */
   readonly #left: Resent[];
+  /** Ids, descending, that equal records compete for: a frame does not tell which of them it holds. */
+  readonly #ambiguous: number[] = [];
+  #frame = new InexactRecords();
   readonly #hasLastId: boolean;
   #differs = false;
   /** Every record from here to the mark was seen. */
@@ -61,7 +62,7 @@ export class OriginalsSearch {
 
   /** Where originals cannot be read, the mark vouches only for a resend that includes its id. */
   get isConfirmed(): boolean {
-    return this.refuted.length === 0 && (this.#left.length === 0 || this.#hasLastId);
+    return this.refuted.length + this.#ambiguous.length === 0 && (this.#left.length === 0 || this.#hasLastId);
   }
 
   /** The ids whose records are not stored, ascending. Those behind a second sender's record are taken to be its own. */
@@ -74,7 +75,10 @@ export class OriginalsSearch {
 
   /** Covers the ids of which nothing is known. */
   get unknown(): IdRange {
-    return [this.#left[0]?.publishingId ?? Infinity, this.#left.at(-1)?.publishingId ?? -Infinity];
+    return [
+      this.#left[0]?.publishingId ?? this.#ambiguous.at(-1) ?? Infinity,
+      this.#ambiguous[0] ?? this.#left.at(-1)?.publishingId ?? -Infinity,
+    ];
   }
 
   /** Never rejects: what cannot be read stays unconfirmed, which is reported to its sender and stops nobody else. */
@@ -121,24 +125,54 @@ export class OriginalsSearch {
     this.#skipAbove(atMost);
     const record = this.#left.at(-1);
     if (record === undefined) return;
-    const isSame = record.matches(stored);
+    const isSame = isEqual(record.key, stored.key) && isEqual(record.value, stored.value);
+    if (isExact) this.#frame = new InexactRecords();
+    else this.#frame.add(stored, isSame);
     if (record.publishingId < atMost && (isExact || !isSame)) return;
-    this.#differs ||= !isSame;
-    if (!isSame) this.refuted.push(record.publishingId);
     this.#left.pop();
+    if (!isSame && this.#refute(record)) this.#differs = true;
   }
 
   #skipAbove(id: number): void {
-    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.refuted.push((this.#left.pop() as Resent).publishingId);
+    while ((this.#left.at(-1)?.publishingId ?? id) > id) this.#refute(this.#left.pop() as Resent);
+  }
+
+  /** Every place where the record may be has been seen. Returns whether it is certain that it is in none. */
+  #refute(record: Resent): boolean {
+    const free = this.#frame.take(record);
+    if (free === undefined) this.refuted.push(record.publishingId);
+    else if (free <= 0) this.#ambiguous.push(record.publishingId);
+    return free === undefined;
   }
 }
 
-/** Compares with a record that the caller does not change any more. */
-export function resent(publishingId: number, key: Uint8Array | null, value: Uint8Array | string | null): Resent {
-  return { publishingId, matches: (stored) => isEqual(stored.key, key) && isEqual(stored.value, value) };
+/** The records before the last of one frame. Its ids may have gaps, so any of these may have a lower id than it seems. */
+class InexactRecords {
+  readonly #added: (readonly [Content, isTaken: boolean])[] = [];
+  /** By content. It is filled only when a record is not where it was expected. */
+  readonly #free = new Map<string, number>();
+
+  add(stored: Content, isTaken: boolean): void {
+    this.#added.push([stored, isTaken]);
+  }
+
+  /** Returns how many equal records no other id has taken, or `undefined` if none is equal. */
+  take(record: Content): number | undefined {
+    for (const [stored, isTaken] of this.#added.splice(0)) {
+      const text = textOf(stored);
+      this.#free.set(text, (this.#free.get(text) ?? 0) + Number(!isTaken));
+    }
+    const text = textOf(record);
+    const free = this.#free.get(text);
+    if (free !== undefined) this.#free.set(text, Math.max(0, free - 1));
+    return free;
+  }
 }
 
-function isEqual(stored: Buffer | null, sent: Uint8Array | string | null): boolean {
-  if (stored === null) return sent === null;
-  return typeof sent === 'string' ? stored.equals(Buffer.from(sent)) : isBytes(sent) && stored.equals(sent);
+function textOf({ key, value }: Content): string {
+  return `${key?.length} ${value?.length} ${key?.toString('latin1')}${value?.toString('latin1')}`;
+}
+
+function isEqual(left: Buffer | null, right: Buffer | null): boolean {
+  return left === null || right === null ? left === right : left.equals(right);
 }

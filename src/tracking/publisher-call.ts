@@ -3,9 +3,9 @@ import type { GroupSplit } from '../append/durability.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { type KeyField, keyIn } from '../record/header-format.ts';
 import { PackedRecords } from '../record/packed-records.ts';
-import { isBareValue, type RecordInput } from '../record/record-input.ts';
+import { isBareValue, isBytes, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
-import { type Resent, resent } from './originals.ts';
+import type { Resent } from './originals.ts';
 
 /** The highest id handed to the lane, and where its record goes. */
 export interface Claim {
@@ -66,14 +66,21 @@ export function freshOf<Answer>(call: Call<Answer>, isFresh: readonly boolean[])
 
 /** Copies of the call's records with ids up to `last`. */
 export function duplicatesOf({ ids, records }: Call<unknown>, last: number): Resent[] {
-  const packed = records instanceof PackedRecords ? records.kept() : undefined;
-  return ids.flatMap((publishingId, index): Resent | [] => {
+  return ids.flatMap((publishingId, index) => {
     if (publishingId > last) return [];
-    if (packed !== undefined) return { publishingId, matches: ({ key, value }) => packed.matches(index, key, value) };
-    const record = copyRecord((records as readonly RecordInput[])[index] as RecordInput);
-    if (isBareValue(record)) return resent(publishingId, null, record);
-    return resent(publishingId, keyIn(record.key as KeyField), record.value);
+    const [key, value] = records instanceof PackedRecords ? records.content(index) : contentOf(records[index] ?? null);
+    return { publishingId, key: copied(key), value: copied(value) };
   });
+}
+
+function contentOf(snapshot: RecordInput): readonly [key: RecordValue, value: RecordValue] {
+  return isBareValue(snapshot) ? [null, snapshot] : [keyIn(snapshot.key as KeyField), snapshot.value];
+}
+
+/** A duplicate is not checked, so it may hold anything. */
+function copied(content: unknown): Buffer | null {
+  if (typeof content === 'string') return Buffer.from(content);
+  return isBytes(content) ? Buffer.from(content.length > 0 ? content : []) : null;
 }
 
 export function bytesOf(records: CallRecords): number {

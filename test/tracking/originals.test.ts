@@ -5,8 +5,6 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Stream } from '../../src/index.ts';
-import { SimulatedTime } from '../../src/testing/simulated-time.ts';
-import { MarkLookups } from '../../src/tracking/mark-lookups.ts';
 import { withRival } from '../support/rival-writers.ts';
 import { coded, openStore, texts } from '../support/test-store.ts';
 
@@ -88,20 +86,6 @@ test('an id that a conflict held back is looked up too, and one that a higher id
   assert.match(String((await warned)[0]), /ids 3 to 3 of publisher "p" count as duplicates/);
 });
 
-test('duplicates wait once for a coordinator that hangs', async () => {
-  const [time, asked] = [new SimulatedTime(), [] as string[]];
-  const publisherMark = (_: number, reference: string) => new Promise<undefined>(() => asked.push(reference));
-  const lookups = new MarkLookups(1, { coordinator: { publisherMark }, clock: time, later: time.after.bind(time) });
-  const warned = once(process, 'warning');
-  const first = lookups.confirm('first');
-  time.advance(2_000);
-  await Promise.all([first, warned]);
-  await lookups.confirm('second');
-  time.advance(5_000);
-  void lookups.confirm('third');
-  assert.deepEqual(asked, ['first', 'third']);
-});
-
 test('no record is a duplicate in a stream that another process has deleted', async (t) => {
   const { stream, store } = await behind(t, []);
   await send(stream, [0, 1, 2]);
@@ -129,6 +113,23 @@ test('an equal record under another id is no original', async (t) => {
 test('a gap inside a frame is noticed', async (t) => {
   const { stream } = await behind(t, [(rival) => send(rival, [0, 2])]);
   await assert.rejects(send(stream, [1]), CONFLICT);
+});
+
+test('a stored id below a gap inside a frame stays a duplicate', async (t) => {
+  const { stream } = await behind(t, [(rival) => send(rival, [0, 1, 3])]);
+  await assert.rejects(send(stream, [0, 1, 2]), CONFLICT);
+  await assert.rejects(send(stream, [2]), NOT_STORED);
+  assert.ok((await send(stream, [0, 1])).every(({ duplicate }) => duplicate));
+});
+
+test('equal records around a gap inside a frame conflict, and their resend warns', async (t) => {
+  const sendEqual = (to: Stream, ids: number[]) =>
+    to.publisher('p').appendMany(ids.map((publishingId) => ({ publishingId, value: 'same' })));
+  const { stream } = await behind(t, [(rival) => sendEqual(rival, [0, 2])]);
+  await assert.rejects(sendEqual(stream, [0, 1]), CONFLICT);
+  const warned = once(process, 'warning');
+  assert.equal((await sendEqual(stream, [0]))[0]?.duplicate, true);
+  assert.match(String((await warned)[0]), /count as duplicates/);
 });
 
 test('a call fails whose rest is overtaken during its second commit', async (t) => {

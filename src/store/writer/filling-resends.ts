@@ -10,7 +10,7 @@ import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
-import { OriginalsSearch, type OriginalsSource, type Resent, resent } from '../../tracking/originals.ts';
+import { OriginalsSearch, type OriginalsSource, type Resent } from '../../tracking/originals.ts';
 import type { FillingClaim } from '../../tracking/shared-filling.ts';
 import type { SharedTrackers } from '../../tracking/shared-trackers.ts';
 
@@ -87,15 +87,15 @@ export class FillingResends {
     const searches: OriginalsSearch[] = [];
     for (const { streamId, reference, claims, mark } of publishers) {
       if (mark === undefined) continue;
-      const reached: Resent[] = [];
+      const resent: Resent[] = [];
       for (const span of claims.flatMap(({ spans }) => spans)) {
         for (let index = 0; index < span.records && span.firstId + index <= mark.publishingId; index += 1) {
           const { key, value } = required(records.get(streamId)?.find(span.offset + index), 'a claim has its records');
-          reached.push(resent(span.firstId + index, key, value));
+          resent.push({ publishingId: span.firstId + index, key, value });
           yield 1;
         }
       }
-      if (reached.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, reached));
+      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, resent));
     }
     return searches;
   }

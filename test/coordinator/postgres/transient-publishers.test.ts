@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
 import { EXPIRED_AT_ONCE } from '../../../src/coordinator/commands/publisher-marks.ts';
-import { COORDINATOR_TIMES_DEFAULT } from '../../../src/coordinator/coordinator.ts';
+import { type Coordinator, COORDINATOR_TIMES_DEFAULT } from '../../../src/coordinator/coordinator.ts';
 import { PUBLISHERS_MAX } from '../../../src/limits/limits.ts';
 import { PRODUCER_AGE } from '../../../src/record/producer-expiry.ts';
 import { TRANSIENT_PUBLISHER_PREFIX } from '../../../src/record/tracking-eviction.ts';
@@ -15,6 +15,13 @@ import { numbered } from '../../support/test-store.ts';
 const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 
+/** Commits one record of each publisher. */
+async function publish(coordinator: Coordinator, streamId: number, references: readonly string[]): Promise<void> {
+    const publishers = references.map((reference, offset) => ({ reference, previousId: undefined, publishingId: 1, offset }));
+    const runs = [sampleRun(streamId, 0, publishers.length, { publishers })];
+    await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
+}
+
 it("forgets Kafka's producers before older publishers of the application", { skip }, async (t) => {
   if ('missing' in postgres) return;
   const server = await PostgresServer.start(postgres.bin);
@@ -23,16 +30,7 @@ it("forgets Kafka's producers before older publishers of the application", { ski
   atEnd(t, () => coordinator.close());
   const streamId = await makeStream(coordinator, 'written');
   const all = [...numbered(5, 'till '), ...numbered(PUBLISHERS_MAX - 5, TRANSIENT_PUBLISHER_PREFIX)];
-  for (const references of [all, ['one more']]) {
-    const publishers = references.map((reference, offset) => ({
-      reference,
-      previousId: undefined,
-      publishingId: 1,
-      offset,
-    }));
-    const runs = [sampleRun(streamId, 0, publishers.length, { publishers })];
-    await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
-  }
+  for (const references of [all, ['one more']]) await publish(coordinator, streamId, references);
   const marks = await Promise.all(all.slice(0, 7).map(async (name) => coordinator.publisherMark(streamId, name)));
   assert.deepEqual(
     marks.map((mark) => mark?.offset),
@@ -53,14 +51,7 @@ it('forgets many expired producers in steps', { skip }, async (t) => {
   const counts = [];
   const old = ['named', ...numbered(EXPIRED_AT_ONCE + 10, TRANSIENT_PUBLISHER_PREFIX)];
   for (const references of [old, ...['a', 'b', 'c', 'd'].map((id) => [TRANSIENT_PUBLISHER_PREFIX + id])]) {
-    const publishers = references.map((reference, offset) => ({
-      reference,
-      previousId: undefined,
-      publishingId: 1,
-      offset,
-    }));
-    const runs = [sampleRun(streamId, 0, publishers.length, { publishers })];
-    await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
+    await publish(coordinator, streamId, references);
     const { rows } = await admin.query<{ name: string }>(
       `SELECT schemaname AS name FROM pg_tables WHERE tablename = 'streams'`,
     );

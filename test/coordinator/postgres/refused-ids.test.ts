@@ -1,0 +1,140 @@
+/** Every process of a shared store knows of the ids that a conflict has refused in one of them. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, before, describe, test, type TestContext } from 'node:test';
+import { REFUSED_RANGES_MAX } from '../../../src/coordinator/postgres/offset-stamps.ts';
+import type { Stream } from '../../../src/index.ts';
+import { postgres as coordinatorOf } from '../../../src/postgres.ts';
+import { PackedRecords } from '../../../src/record/packed-records.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { newSchema } from '../../support/postgres-coordinators.ts';
+import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { coded, StoreFolder, texts } from '../../support/test-store.ts';
+
+const postgres = findPostgres();
+const skip = 'missing' in postgres ? postgres.missing : false;
+const CONFLICT = coded('ERR_MILLRACE_CONFLICT');
+const notStored = (id: number) => coded('ERR_MILLRACE_INVALID_ARGUMENT', `id ${id} `, 'not stored');
+
+function send(stream: Stream, ...ids: number[]) {
+  return stream.publisher('p').appendMany(ids.map((id) => ({ publishingId: id, value: `p${id}` })));
+}
+
+describe('a resend through another process after a conflict', { skip }, () => {
+  let server: PostgresServer;
+  before(async () => {
+    if (!('missing' in postgres)) server = await PostgresServer.start(postgres.bin);
+  });
+  after(() => server.stop());
+
+  /** Both know the publisher's last id. */
+  async function twoProcesses(t: TestContext) {
+    const [folder, schema, admin] = [new StoreFolder(t), newSchema(), await server.connect()];
+    atEnd(t, () => admin.end());
+    const openOne = (migrate = false) => {
+      const coordinator = coordinatorOf({ ...server.options, schema, migrate });
+      const objects = folder.path('objects');
+      return folder.open({ wal: false, diskless: { interval: 1 }, compaction: false, objects, coordinator });
+    };
+    const join = async () => (await openOne()).stream('s');
+    const store = await openOne(true);
+    const [one, other] = [await store.stream('s'), await join()];
+    await send(other, 0);
+    await one.publisher('p').lastPublishingId();
+    return { store, one, other, join, admin, stamps: `${schema}.consumer_stamps` };
+  }
+
+  test('is refused if its id was overtaken, and a duplicate if it is stored', async (t) => {
+    const { one, other, join } = await twoProcesses(t);
+    await send(other, 1, 3);
+    await assert.rejects(send(one, 1, 2, 3, 4, 5), CONFLICT);
+    await send(other, 4, 6);
+    for (const stream of [other, await join()]) {
+      await Promise.all([
+        ...[2, 5, 2].map((id) => assert.rejects(send(stream, id), notStored(id))),
+        ...[0, 1, 3, 4, 6, 4].map(async (id) => assert.equal((await send(stream, id))[0]?.duplicate, true)),
+      ]);
+    }
+    await assert.rejects(send(other, 4, 5, 6, 7), notStored(5));
+    assert.deepEqual(await texts(one.read()), ['p0', 'p1', 'p3', 'p4', 'p6', 'p7']);
+  });
+
+  test('is judged by its key and value as they were at the call', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    const [theirs, headers] = [other.publisher('p'), [['h', 'v'] as const]];
+    const options = [{ key: 'k' }, { key: 'k', headers }, { headers }, { key: Buffer.from('k') }, {}];
+    for (const [at, given] of options.entries()) await theirs.append(at + 1, 'a', given);
+    await assert.rejects(send(one, 1, 2, 3, 4, 5), CONFLICT);
+    for (const [at, given] of options.entries()) {
+      const value = Buffer.from('a');
+      const answer = theirs.append(at + 1, value, given);
+      value.fill('b');
+      assert.equal((await answer).duplicate, true);
+      await assert.rejects(theirs.append(at + 1, value, given), notStored(at + 1));
+      await assert.rejects(theirs.append(at + 1, 'a', { ...given, key: 'x' }), notStored(at + 1));
+    }
+    const packed = (value: string): PackedRecords => {
+      const records = new PackedRecords(Buffer.from(value));
+      records.add(0, -1, 0, value.length);
+      return records;
+    };
+    assert.equal((await theirs.appendPacked(5, packed('a'))).duplicates, 1);
+    await assert.rejects(theirs.appendPacked(5, packed('p5')), notStored(5));
+  });
+
+  test('waits for an append in flight that stores or passes its id', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await send(other, 2);
+    await assert.rejects(send(one, 1, 2, 3, 4), CONFLICT);
+    const [, [again]] = await Promise.all([
+      send(other, 3, 5),
+      send(other, 3),
+      assert.rejects(send(other, 4), notStored(4)),
+    ]);
+    assert.equal(again?.duplicate, true);
+  });
+
+  test('is a duplicate with a warning if the records are gone', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await send(other, 2);
+    await assert.rejects(send(one, 1), CONFLICT);
+    await other.trim(2);
+    const warned = once(process, 'warning');
+    assert.equal((await send(other, 1))[0]?.duplicate, true);
+    assert.match(String((await warned)[0]), /ids 1 to 1 of publisher "p" count as duplicates/);
+  });
+
+  test('is refused after any number of conflicts, whose notes are bounded, expire and go with the stream', async (t) => {
+    const { store, one, other, join, admin, stamps } = await twoProcesses(t);
+    const notes = async (): Promise<unknown> =>
+      (await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps}`)).rows;
+    const ids = Array.from({ length: REFUSED_RANGES_MAX + 3 }, (_, at) => 2 * at + 1);
+    for (const id of ids) {
+      await one.publisher('p').lastPublishingId();
+      await send(other, id + 1);
+      await assert.rejects(send(one, id), CONFLICT);
+    }
+    assert.deepEqual(await notes(), [{ ranges: REFUSED_RANGES_MAX }]);
+    await Promise.all(ids.map((id) => assert.rejects(send(other, id), notStored(id))));
+    assert.ok((await send(other, ...ids.map((id) => id + 1))).every(({ duplicate }) => duplicate));
+    await admin.query(`UPDATE ${stamps} SET called_at = called_at - 8 * 86400000::float8`);
+    const late = await join();
+    await late.publisher('q').lastPublishingId();
+    await other.publisher('q').append(1, 'q1');
+    await assert.rejects(late.publisher('q').append(0, 'q0'), CONFLICT);
+    assert.deepEqual(await notes(), [{ ranges: 1 }]);
+    await store.deleteStream('s');
+    assert.deepEqual(await notes(), []);
+  });
+
+  test('is a duplicate without the table, of which the conflict warns', async (t) => {
+    const { one, other, admin, stamps } = await twoProcesses(t);
+    await admin.query(`DROP TABLE ${stamps}`);
+    await send(other, 2);
+    const warned = once(process, 'warning');
+    await assert.rejects(send(one, 1), CONFLICT);
+    assert.match(String((await warned)[0]), /refused ids of publisher "p" .* is missing or not writable/);
+    assert.equal((await send(other, 1))[0]?.duplicate, true);
+    assert.equal(await one.append('goes on'), 2);
+  });
+});

@@ -1,0 +1,80 @@
+/** Duplicates and empty batches ask the coordinator of a shared store, and an outage costs them one wait. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { MillraceError } from '../../src/index.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
+import { Patience } from '../../src/tracking/patience.ts';
+import { until } from '../support/child-processes.ts';
+import { sharedStores } from '../support/shared-stores.ts';
+import { openStore, StoreFolder } from '../support/test-store.ts';
+
+const DOWN = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'down');
+
+test('an outage of any length costs one wait, and its end is found in the background', async () => {
+  const time = new SimulatedTime();
+  const patience = new Patience(time);
+  const asked: { resolve: (found: number) => void; reject: (error: Error) => void }[] = [];
+  const look = () => new Promise<number>((resolve, reject) => asked.push({ resolve, reject }));
+  const pass = async (): Promise<void> => {
+    await setImmediate();
+    time.advance(60_000);
+    await setImmediate();
+  };
+  const first = patience.ask(look);
+  time.advance(2_000);
+  assert.equal(await first, undefined);
+  for (let attempts = 1; attempts <= 3; attempts += 1) {
+    assert.deepEqual([await patience.ask(look), asked.length], [undefined, attempts]);
+    asked.at(-1)!.reject(DOWN);
+    await pass();
+  }
+  asked.at(-1)!.resolve(1);
+  await pass();
+  assert.equal(await patience.ask(() => Promise.resolve(2)), 2);
+  const last = patience.ask(look);
+  asked.at(-1)!.reject(DOWN);
+  await last;
+  patience.stop();
+  await pass();
+  assert.equal(asked.length, 5);
+});
+
+test('duplicates and empty batches of all streams wait once for a coordinator that hangs', async (t) => {
+  const { options } = await sharedStores();
+  let [hanging, asked] = [false, 0];
+  const open: NonNullable<typeof options.coordinator>['open'] = async (...args) =>
+    new Proxy(await options.coordinator!.open(...args), {
+      get: (target, name): unknown => {
+        const member = Reflect.get(target, name) as (...values: unknown[]) => unknown;
+        if (name !== 'publisherMark' && name !== 'findManyRuns') return member;
+        return (...values: unknown[]) => (hanging ? new Promise(() => (asked += 1)) : member(...values));
+      },
+    });
+  const store = await openStore(t, { ...options, coordinator: { open } });
+  const streams = [await store.stream('a'), await store.stream('b')];
+  for (const stream of streams) await stream.publisher('p').append(0, 'v');
+  const warn = t.mock.method(process, 'emitWarning', () => undefined);
+  // The store's timers keep no process alive, and this coordinator has no socket that would.
+  const alive = setInterval(() => undefined, 1_000);
+  t.after(() => clearInterval(alive));
+  hanging = true;
+  for (let call = 0; call < 1_000; call += 1) {
+    const stream = streams[call % 2]!;
+    assert.deepEqual([(await stream.publisher('p').append(0, 'v')).duplicate, await stream.appendMany([])], [true, 1]);
+  }
+  await store.close();
+  assert.deepEqual([asked, warn.mock.callCount()], [1, streams.length]);
+});
+
+test('an empty batch gives the known end while the coordinator fails, and the true one afterwards', async (t) => {
+  const { options, service } = await sharedStores();
+  const folder = new StoreFolder(t);
+  const [ours, theirs] = [await (await folder.open(options)).stream('s'), await (await folder.open(options)).stream('s')];
+  await ours.append('a');
+  await theirs.append('b');
+  service.setRates({ unavailable: 1 });
+  assert.equal(await ours.appendMany([]), 1);
+  service.setRates({});
+  await until('the outage is over', async () => (await ours.appendMany([])) === 2);
+});
