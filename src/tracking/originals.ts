@@ -67,10 +67,7 @@ export class OriginalsSearch {
 
   /** The ids whose records are not stored, ascending. Those behind a second sender's record are taken to be its own. */
   get missing(): number[] {
-    return [
-      ...(this.#differs ? this.#left : []).map(({ publishingId }) => publishingId),
-      ...this.refuted.toReversed(),
-    ];
+    return [...(this.#differs ? this.#left : []).map(({ publishingId }) => publishingId), ...this.refuted.toReversed()];
   }
 
   /** Covers the ids of which nothing is known. */
@@ -146,7 +143,7 @@ export class OriginalsSearch {
   }
 }
 
-/** The records before the last of one frame. Its ids may have gaps, so any of these may have a lower id than it seems. */
+/** The records before the last of one frame. Its ids may have gaps, so each may have a lower id than it seems. */
 class InexactRecords {
   readonly #added: (readonly [Content, isTaken: boolean])[] = [];
   /** By content. It is filled only when a record is not where it was expected. */

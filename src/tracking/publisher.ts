@@ -406,7 +406,9 @@ export class Publisher {
         ? this.#claims.appendCall(lane, references, last, fresh, splits)
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
     const confirmed =
-      freshIds.length < ids.length ? references.confirm?.(this.reference, duplicatesOf(call, last), appended) : undefined;
+      freshIds.length < ids.length
+        ? references.confirm?.(this.reference, duplicatesOf(call, last), appended)
+        : undefined;
     const durable = confirmed === undefined ? appended : Promise.all([appended, confirmed]).then(([first]) => first);
     const claim = this.#claim;
     const answers = call.answer({

@@ -45,7 +45,7 @@ export interface PublisherReferences {
    */
   committed?(reference: string): Promise<PublisherMark | undefined> | undefined;
   /**
-   * Comes before duplicates are answered, and does not wait long for the coordinator. Rejects if the stream was deleted,
+   * Comes before duplicates are answered. It waits only briefly for the coordinator. Rejects if the stream is gone,
    * or if a conflict in any process has refused one of them and it is not stored once `earlier` appends are.
    */
   confirm?(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> | undefined;

@@ -70,7 +70,10 @@ test('duplicates and empty batches of all streams wait once for a coordinator th
 test('an empty batch gives the known end while the coordinator fails, and the true one afterwards', async (t) => {
   const { options, service } = await sharedStores();
   const folder = new StoreFolder(t);
-  const [ours, theirs] = [await (await folder.open(options)).stream('s'), await (await folder.open(options)).stream('s')];
+  const [ours, theirs] = [
+    await (await folder.open(options)).stream('s'),
+    await (await folder.open(options)).stream('s'),
+  ];
   await ours.append('a');
   await theirs.append('b');
   service.setRates({ unavailable: 1 });

@@ -18,7 +18,8 @@ import { notFound, storableId } from './stream-queries.ts';
 type OrNulls<Row> = Row | { readonly [Column in keyof Row]: null };
 
 type StreamEnd = Pick<StreamRecord, 'next_offset' | 'epoch'> & LastCommitRow;
-type MarkOfStream = StreamEnd & OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>> & { readonly refused_ids: number[] | null };
+type MarkOfStream = StreamEnd &
+  OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>> & { readonly refused_ids: number[] | null };
 type ConsumerOfStream = StreamEnd &
   Pick<StreamRecord, 'first_offset'> &
   OrNulls<Pick<ConsumerRecord, 'reference' | 'stored_offset'>>;
@@ -161,6 +162,8 @@ export async function publisherMark(
   database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
   if (row.publishing_id === null) return undefined;
   const mark = { publishingId: row.publishing_id, offset: row.marked_offset };
-  const refusedIds = row.refused_ids?.flatMap((from, at, ids) => (at % 2 === 0 ? [[from, ids[at + 1] ?? from] as const] : []));
+  const refusedIds = row.refused_ids?.flatMap((from, at, ids) =>
+    at % 2 === 0 ? [[from, ids[at + 1] ?? from] as const] : [],
+  );
   return refusedIds === undefined ? mark : { ...mark, refusedIds };
 }

@@ -45,7 +45,8 @@ export class FillingResends {
     await OriginalsSearch.runAll(this.#source, searches);
     const failed = new Set(searches.filter(({ isConfirmed }) => !isConfirmed).map(nameOf));
     const conflicting = publishers.filter(
-      (publisher) => failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
+      (publisher) =>
+        failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
     );
     // Before its sender hears of the conflict, and may turn to another process.
     await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher));

@@ -104,7 +104,7 @@ describe('a resend through another process after a conflict', { skip }, () => {
     assert.match(String((await warned)[0]), /ids 1 to 1 of publisher "p" count as duplicates/);
   });
 
-  test('is refused after any number of conflicts, whose notes are bounded, expire and go with the stream', async (t) => {
+  test('is refused after many conflicts, whose notes are bounded, expire and go with the stream', async (t) => {
     const { store, one, other, join, admin, stamps } = await twoProcesses(t);
     const notes = async (): Promise<unknown> =>
       (await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps}`)).rows;

@@ -17,9 +17,14 @@ const skip = 'missing' in postgres ? postgres.missing : false;
 
 /** Commits one record of each publisher. */
 async function publish(coordinator: Coordinator, streamId: number, references: readonly string[]): Promise<void> {
-    const publishers = references.map((reference, offset) => ({ reference, previousId: undefined, publishingId: 1, offset }));
-    const runs = [sampleRun(streamId, 0, publishers.length, { publishers })];
-    await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
+  const publishers = references.map((reference, offset) => ({
+    reference,
+    previousId: undefined,
+    publishingId: 1,
+    offset,
+  }));
+  const runs = [sampleRun(streamId, 0, publishers.length, { publishers })];
+  await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
 }
 
 it("forgets Kafka's producers before older publishers of the application", { skip }, async (t) => {
