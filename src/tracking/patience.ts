@@ -1,5 +1,6 @@
 /** Limits the wait of calls that can do without the coordinator. An outage costs a whole store one wait. */
 import { finishesWithin } from '../base/bounded-wait.ts';
+import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 
@@ -19,9 +20,13 @@ export class Patience {
 
   /** Without an answer, it tells `failed` why and resolves with `undefined`. Rejects only if the stream was deleted. */
   async ask<Found>(look: () => Promise<Found>, failed?: (cause: string) => void): Promise<Found | undefined> {
+    // Otherwise a loop of calls would keep the process from seeing the end of the outage.
+    if (this.#outage !== undefined) await new Promise<void>((resolve) => setImmediate(resolve));
     let cause = this.#outage;
     if (cause === undefined) {
       const looking = look();
+      // The time that a burst of calls takes is not the coordinator's.
+      await Promise.race([looking.catch(() => undefined), Promise.resolve()]);
       try {
         if (await finishesWithin(looking, PATIENCE, this.#timers)) return await looking;
         cause = `the coordinator did not answer within ${PATIENCE} ms`;

@@ -5,7 +5,6 @@ import { setImmediate } from 'node:timers/promises';
 import { MillraceError } from '../../src/index.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { Patience } from '../../src/tracking/patience.ts';
-import { until } from '../support/child-processes.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { openStore, StoreFolder } from '../support/test-store.ts';
 
@@ -22,6 +21,7 @@ test('an outage of any length costs one wait, and its end is found in the backgr
     await setImmediate();
   };
   const first = patience.ask(look);
+  await setImmediate();
   time.advance(2_000);
   assert.equal(await first, undefined);
   for (let attempts = 1; attempts <= 3; attempts += 1) {
@@ -79,5 +79,7 @@ test('an empty batch gives the known end while the coordinator fails, and the tr
   service.setRates({ unavailable: 1 });
   assert.equal(await ours.appendMany([]), 1);
   service.setRates({});
-  await until('the outage is over', async () => (await ours.appendMany([])) === 2);
+  let end = 1;
+  while (end === 1) end = await ours.appendMany([]);
+  assert.equal(end, 2);
 });
