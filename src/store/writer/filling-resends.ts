@@ -1,9 +1,11 @@
 /** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
+import type { IdRange } from '../../append/refused-ids.ts';
 import { required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
 import type { PublisherMark } from '../../coordinator/coordinator.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
@@ -41,15 +43,31 @@ export class FillingResends {
     });
     const searches = await inSlices(this.#searchesOf(publishers));
     await OriginalsSearch.runAll(this.#source, searches);
+    const failed = new Set(searches.filter(({ isConfirmed }) => !isConfirmed).map(nameOf));
+    const conflicting = publishers.filter(
+      (publisher) =>
+        failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
+    );
+    // Before its sender hears of the conflict, and may turn to another process.
+    await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher));
     for (const { streamId, reference, isConfirmed, missing, unknown } of searches) {
       if (isConfirmed) continue;
       this.#trackers.noteConflict(streamId, reference, missing);
       this.#trackers.refusalsOf(streamId, reference)?.notFound(unknown);
     }
-    for (const { streamId, reference, claims, mark } of publishers) {
-      if (!this.#trackers.hasConflict(streamId, reference)) continue;
-      const ids = [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0] as const;
-      this.#trackers.refusalsOf(streamId, reference)?.conflicted(ids, mark?.publishingId ?? -1);
+    for (const { streamId, reference, claims, mark } of conflicting) {
+      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(claims), mark?.publishingId ?? -1);
+    }
+  }
+
+  /** Rejects only in an outage, since a missing note must not stop the store. */
+  async #tellOthers({ streamId, reference, claims }: RefusedClaims): Promise<void> {
+    try {
+      await this.#source.coordinator.noteRefusedIds(streamId, reference, ...idsOf(claims));
+    } catch (error) {
+      if (!isMillraceError(error) || error.retryable) throw error;
+      const problem = `other processes may call the refused ids of publisher ${JSON.stringify(reference)} duplicates`;
+      warn('MILLRACE_UNCONFIRMED_ID', `${problem}: ${error.message}`);
     }
   }
 
@@ -97,4 +115,12 @@ export class FillingResends {
     }
     return records;
   }
+}
+
+function idsOf(claims: readonly FillingClaim[]): IdRange {
+  return [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0];
+}
+
+function nameOf({ streamId, reference }: Pick<RefusedClaims, 'streamId' | 'reference'>): string {
+  return `${streamId} ${reference}`;
 }
