@@ -14,13 +14,12 @@ import { noteRemaining } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
-import { inspectLog, unflushedTotal } from './log-inspection.ts';
 import { openExisting } from './open-existing.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { objectsGiven, objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted } from './text.ts';
-import { noteOn } from './unflushed-note.ts';
+import { noteOn, unflushedTotal } from './unflushed-note.ts';
 
 interface BackupOptions {
   readonly keep?: number;
@@ -70,7 +69,7 @@ async function backup(
         store.backup(place, { signal, progress, discard, ...(keep === undefined ? {} : { keep }) }),
       ),
     );
-    unflushed = report.walProblem === undefined ? 0 : unflushedTotal(await inspectLog(dir, 'unflushed'));
+    unflushed = report.walProblem === undefined ? 0 : unflushedTotal(await store.unflushedRecords());
   } finally {
     await store.close();
   }

@@ -16,7 +16,6 @@ import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
 import { asUsage } from './failure.ts';
 import { noteFailures } from './failure-notes.ts';
-import { inspectLog, NO_LOG } from './log-inspection.ts';
 import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
@@ -42,8 +41,7 @@ const NEWLINE: Buffer = Buffer.from('\n');
 export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
   const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
   const store = await { read: open, write: openExisting, create: openOrMake }[mode](where);
-  // The store has warned of a WAL that cannot be read.
-  return storeAccessOf(store, async () => (await inspectLog(dir, 'unflushed').catch(() => NO_LOG)).unflushed);
+  return storeAccessOf(store);
 }
 
 export async function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
@@ -63,7 +61,7 @@ async function openInMode(mode: AccessMode, options: StoreOptions): Promise<Stor
   });
 }
 
-export function storeAccessOf(store: Store, unflushed: StoreAccess['unflushed']): StoreAccess {
+export function storeAccessOf(store: Store): StoreAccess {
   return {
     findStream: async (name) => {
       const stream = await store.findStream(name);
@@ -76,7 +74,8 @@ export function storeAccessOf(store: Store, unflushed: StoreAccess['unflushed'])
     declareFeed: async (name, prefix) => feedAccessOf(await store.feed(name, { prefix })),
     deleteFeed: (name) => store.deleteFeed(name),
     commitBatch: (body) => commitBatchBody(store, body),
-    unflushed,
+    // The store has warned of a WAL that cannot be read.
+    unflushed: () => store.unflushedRecords().catch(() => new Map<string, number>()),
     close: () => store.close(),
   };
 }

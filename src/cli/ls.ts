@@ -5,20 +5,18 @@ import type { StreamInfo } from '../read/stream-info.ts';
 import type { ListStreamsOptions } from '../store/stream-listing.ts';
 import { parsePositive } from './arguments.ts';
 import { examples } from './help.ts';
-import { type LogInspection, unflushedTotal } from './log-inspection.ts';
 import { note, print } from './output.ts';
 import { objectsOption } from './place.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { bytes, type Cell, ratio, table } from './text.ts';
+import { unflushedTotal } from './unflushed-note.ts';
 
 const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio', 'segments'] as const;
 /** Rows that are held back, so that their columns can be aligned. */
 const ALIGNED_ROWS = 10_000;
 
 interface LsOptions extends ListStreamsOptions, StoreOptions {}
-
-type Unflushed = Pick<LogInspection, 'unflushed'>;
 
 /** One form of output. */
 interface Printer {
@@ -54,8 +52,7 @@ export function lsCommand(): Command {
 async function list(location: StoreLocation, options: LsOptions): Promise<void> {
   const store = await accessStore(location, 'read', options);
   try {
-    const printer =
-      options.json === true ? jsonPrinter(location, { unflushed: await store.unflushed() }) : tablePrinter(options);
+    const printer = options.json === true ? jsonPrinter(location, await store.unflushed()) : tablePrinter(options);
     let after: string | undefined;
     for await (const page of store.list(options)) {
       await printer.add(page);
@@ -74,18 +71,18 @@ async function list(location: StoreLocation, options: LsOptions): Promise<void> 
 }
 
 /** One object on one line, written in pieces. */
-function jsonPrinter(dir: StoreLocation, log: Unflushed): Printer {
+function jsonPrinter(dir: StoreLocation, unflushed: ReadonlyMap<string, number>): Printer {
   const opening = `{"directory":${JSON.stringify(dir ?? null)},"streams":[`;
   let isOpen = false;
   return {
     add: async (streams) => {
       if (streams.length === 0) return;
-      const complete = streams.map((stream) => ({ ...stream, unflushedRecords: log.unflushed.get(stream.name) ?? 0 }));
+      const complete = streams.map((stream) => ({ ...stream, unflushedRecords: unflushed.get(stream.name) ?? 0 }));
       await print((isOpen ? ',' : opening) + printable(JSON.stringify(complete)).slice(1, -1));
       isOpen = true;
     },
     end: (next) => {
-      const rest = JSON.stringify({ unflushedRecords: unflushedTotal(log), next }).slice(1);
+      const rest = JSON.stringify({ unflushedRecords: unflushedTotal(unflushed), next }).slice(1);
       return print(`${isOpen ? '' : opening}],${rest}\n`);
     },
   };

@@ -30,7 +30,7 @@ export interface StoreAccess {
   deleteFeed(name: string): Promise<boolean>;
   /** `body` is that of `POST /v1/batch`. */
   commitBatch(body: Buffer): Promise<Committed>;
-  /** Durable records that this access does not see, by stream. */
+  /** Durable records that are only in the WAL, by stream. */
   unflushed(): Promise<ReadonlyMap<string, number>>;
   close(): Promise<void>;
 }
@@ -105,7 +105,7 @@ export function noFeed(name: string): MillraceError {
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { feed: name } });
 }
 
-/** Durable records of the feed that this access does not see. */
+/** Durable records of the feed that are only in the WAL. */
 export async function unflushedOfFeed(store: StoreAccess, { prefix }: FeedAccess): Promise<number> {
   return [...(await store.unflushed())].reduce(
     (sum, [name, records]) => sum + (isInFeed(name, prefix) ? records : 0),

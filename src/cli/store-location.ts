@@ -33,8 +33,7 @@ export async function accessStore(
   mode: AccessMode,
   options: StoreOptions,
 ): Promise<StoreAccess> {
-  if (location === undefined)
-    return storeAccessOf(await openSharedFor(mode, options), () => Promise.resolve(new Map()));
+  if (location === undefined) return storeAccessOf(await openSharedFor(mode, options));
   const { objects } = options;
   if (!SERVER_URL.test(location)) return openDirectory(location, mode, objects);
   if (objects !== undefined) throw usageError('--objects must not be used with a URL: the server knows its objects');

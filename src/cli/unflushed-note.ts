@@ -1,5 +1,9 @@
-/** What a backup lacks that could not read the WAL, told in a sentence. */
+/** Records that are only in the WAL: their sum, and a sentence for a backup that lacks them. */
 import { counted } from './text.ts';
+
+export function unflushedTotal(byStream: ReadonlyMap<string, number>): number {
+  return [...byStream.values()].reduce((sum, records) => sum + records, 0);
+}
 
 /** `what`: the stream, or what holds `records` that are in no segment. */
 export function noteOn(dir: string | undefined, what: string, records: number): string | undefined {

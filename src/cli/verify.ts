@@ -4,16 +4,20 @@ import { silence } from '../errors/warnings.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../store/maintenance/verify.ts';
 import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
-import { inspectLog, type LogInspection, NO_LOG, unflushedTotal } from './log-inspection.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, type Place, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
 import { interruptible } from './interruption.ts';
 import { withProgress } from './progress.ts';
 import { forShell } from './shell-words.ts';
 import { bytes, counted } from './text.ts';
+import { unflushedTotal } from './unflushed-note.ts';
 
 /** Of a segment with many streams, so many are named; --json names all. */
 const NAMED_MAX = 8;
+
+interface Report extends VerifyReport {
+  readonly unflushedRecords: number;
+}
 
 export function verifyCommand(): Command {
   return withPlace(new Command('verify'))
@@ -38,14 +42,11 @@ export function verifyCommand(): Command {
 
 async function verify(place: Place, json: boolean): Promise<void> {
   silence('MILLRACE_WAL_UNREADABLE');
-  const report = await verifySegments(place);
-  const log: LogInspection = place.dir === undefined ? NO_LOG : await inspectLog(place.dir, 'everything');
-  const problems = [...report.problems, ...log.problems];
-  const { overdueBytes = 0 } = report;
+  const report = await verifyPlace(place);
+  const { problems, unflushedRecords, overdueBytes = 0 } = report;
   if (problems.length > 0) process.exitCode = EXIT.failed;
   if (json) {
     const { objects, bytes: size, chunks, records } = report;
-    const unflushedRecords = unflushedTotal(log);
     await printJson({
       intact: problems.length === 0,
       objects,
@@ -63,21 +64,25 @@ async function verify(place: Place, json: boolean): Promise<void> {
     const advice = problems.length === 0 ? 'run' : 'trim past the corrupt records or restore them, then run';
     await print(`overdue: ${bytes(overdueBytes)} of segments past a deletion deadline; ${advice} millrace compact\n`);
   }
-  await print(`${problems.length === 0 ? 'intact' : counted(problems.length, 'problem')}: ${summary(report, log)}\n`);
+  await print(`${problems.length === 0 ? 'intact' : counted(problems.length, 'problem')}: ${summary(report)}\n`);
 }
 
-async function verifySegments(place: Place): Promise<VerifyReport> {
+async function verifyPlace(place: Place): Promise<Report> {
   const store = await openPlace(place, true);
   try {
-    return await interruptible((signal) => withProgress('verify', (progress) => store.verify({ signal, progress })));
+    const report = await interruptible((signal) =>
+      withProgress('verify', (progress) => store.verify({ signal, progress })),
+    );
+    const { problems, unflushed } = await store.inspectLog();
+    return { ...report, problems: [...report.problems, ...problems], unflushedRecords: unflushedTotal(unflushed) };
   } finally {
     await store.close();
   }
 }
 
-function summary(report: VerifyReport, log: LogInspection): string {
+function summary(report: Report): string {
   const segments = `${counted(report.records, 'record')} in ${counted(report.objects, 'segment')}`;
-  return `${segments} (${bytes(report.bytes)}), ${counted(unflushedTotal(log), 'record')} in the log only`;
+  return `${segments} (${bytes(report.bytes)}), ${counted(report.unflushedRecords, 'record')} in the log only`;
 }
 
 export function problemLine(found: VerifyProblem): string {

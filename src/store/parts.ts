@@ -19,6 +19,7 @@ import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StoreLock } from './directory/lock.ts';
 import type { ClockTrust } from './maintenance/clock-trust.ts';
 import type { Collector } from './maintenance/collector.ts';
+import type { StoreLog } from './tail/inspect-log.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { StoreMemory } from './config/store-memory.ts';
@@ -58,6 +59,8 @@ export interface StoreParts {
   readonly writer: StoreWriter | undefined;
   /** The same writer, if it has a WAL. */
   readonly wal?: WalStoreWriter;
+  /** Absent without a WAL. */
+  readonly log?: StoreLog | undefined;
   /** The WAL of a read-only store that has one. */
   readonly followed?: FollowedLog | undefined;
   /** Other processes write to the store too: what they do comes unannounced. */

@@ -33,6 +33,7 @@ import { closeParts } from './close-parts.ts';
 import { type FeedOptions, namesFeed } from './feed-rules.ts';
 import { OpenFeeds } from './open-feeds.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
+import { inspectLog, type LogInspection, unflushedRecords } from './tail/inspect-log.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
 import { checkObjectFilter } from './maintenance/object-filter.ts';
 import { OpenStreams } from './open-streams.ts';
@@ -410,6 +411,18 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       const report = await verifyStore(coordinator, objects, storeId, given, (key) => segments.uncache(key));
       return { ...report, overdueBytes: await overdueBytes(this.#parts, settings.compaction) };
     });
+  }
+
+  /** @internal Checks the files of the WAL, which `verify` leaves out. */
+  async inspectLog(): Promise<LogInspection> {
+    this.#check();
+    return inspectLog(this.#parts.log);
+  }
+
+  /** @internal How many durable records are only in the WAL, by stream name. */
+  async unflushedRecords(): Promise<ReadonlyMap<string, number>> {
+    this.#check();
+    return unflushedRecords(this.#parts.log, this.#parts.followed);
   }
 
   /**

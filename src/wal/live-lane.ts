@@ -1,18 +1,43 @@
 /** A private copy of a lane's log, which follows the files while their writer may go on. */
 import { join } from 'node:path';
+import { PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import type { FrameHeader } from '../record/frame-reader.ts';
 import { BLOCK_VERSION_MAX } from '../ring/block-format.ts';
 import { ringBytes, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
-import { LiveSlot } from './live-slot.ts';
-import { fileError, type RecoveredLane, recoverSlots, type RecoveryInput } from './recovery.ts';
+import { walkBlock } from './expand.ts';
+import { type Image, LiveSlot } from './live-slot.ts';
+import { fillingsOf, walkLog } from './log-walk.ts';
+import { decide, FILE_TABLE, type FileDecision, type FileFacts } from './recovery-table.ts';
+import {
+  fileError,
+  headerFacts,
+  NOTHING_KNOWN,
+  type RecoveredLane,
+  recoverSlots,
+  type RecoveryInput,
+} from './recovery.ts';
 import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
 
 interface OpenSlot {
   readonly file: FileHandle;
   readonly copy: LiveSlot;
 }
+
+interface Finding {
+  readonly file: string;
+  readonly problem: string;
+}
+
+const FILE_PROBLEMS: Readonly<Record<Exclude<FileDecision, 'use'>, string>> = {
+  create: 'missing',
+  damaged: 'missing or corrupt',
+  'too-new': 'written by a newer millrace',
+  foreign: 'belongs to another store',
+};
 
 export class LiveLane {
   readonly lane: number;
@@ -61,7 +86,7 @@ export class LiveLane {
     const files = await this.open();
     if (!scans) return;
     for (const { file, copy } of files) await copy.load(file, flushed.slotSequence);
-    // The file that would continue the log looks erased also if it has lost its first block.
+    // The file that would continue the log looks erased or flushed also if its first block is corrupt.
     const last = Math.max(flushed.slotSequence, ...this.slots.map(({ filling }) => filling));
     const { file, copy } = files[slotIndexOf(this.geometry, last + 1)] as OpenSlot;
     if (copy.blocks.length === 0) await copy.load(file, flushed.slotSequence, false);
@@ -88,6 +113,62 @@ export class LiveLane {
     });
     const { geometry, ring } = this;
     return inSlices(recoverSlots({ ...this.#place, geometry, ring, flushed, stored, salvage: false }, slots));
+  }
+
+  /**
+   * Instead of `load` and `recover`: lists all files and blocks that recovery would refuse, and visits the frames of
+   * the intact blocks in log order. It frees the copy, which must be one in `slots`.
+   */
+  async examine(
+    flushed: LaneStart,
+    visit: (header: FrameHeader) => void,
+  ): Promise<Record<'files' | 'blocks', Finding[]>> {
+    const files: Finding[] = [];
+    const usable: LiveSlot['blocks'][] = [];
+    try {
+      for (const [index, copy] of this.slots.entries()) {
+        const { then, label } = decide(FILE_TABLE, await this.#scan(index, copy, flushed));
+        const file = slotFileName(this.lane, index);
+        if (then !== 'use') files.push({ file, problem: `${FILE_PROBLEMS[then]} (${label})` });
+        usable.push(then === 'use' ? copy.blocks : []);
+      }
+      const walk = await inSlices(walkLog(fillingsOf(usable, flushed.slotSequence), flushed.blockSequence + 1));
+      const images = new Map(usable.flatMap((all, index) => all.map((block) => [block, this.slots[index]?.image])));
+      for (const block of walk.blocks) walkBlock((images.get(block) as Image).bytes, block, visit);
+      const blocks = walk.damages.map(({ slotSequence, blockSequence, position, label }) => ({
+        file: slotFileName(this.lane, slotIndexOf(this.geometry, slotSequence)),
+        problem: `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label})`,
+      }));
+      return { files, blocks };
+    } finally {
+      for (const copy of this.slots) copy.release(Infinity);
+    }
+  }
+
+  async #scan(index: number, copy: LiveSlot, flushed: LaneStart): Promise<FileFacts> {
+    const { fileSystem, directory, lane } = this.#place;
+    const { geometry } = this;
+    const path = join(directory, slotFileName(lane, index));
+    const stat = fileSystem.statSync(path);
+    if (stat?.kind !== 'file' || stat.size < PAGE_BYTES || stat.size > geometry.slotBytes)
+      return { ...NOTHING_KNOWN, present: stat !== undefined };
+    const file = await fileSystem.open(path, { access: 'read' });
+    try {
+      const page = new Uint8Array(PAGE_BYTES);
+      file.readSync(page, 0, PAGE_BYTES, 0);
+      // The size is taken after the header, because the file may be growing.
+      const facts = headerFacts(page, file.sizeSync(), { ...this.#place, geometry }, index);
+      const isKnown = await copy.scan(file, flushed.slotSequence).then(
+        () => copy.blocks.every(({ version }) => version <= BLOCK_VERSION_MAX),
+        (error: unknown) => {
+          if (!isMillraceError(error, 'ERR_MILLRACE_FORMAT_TOO_NEW')) throw error;
+          return false;
+        },
+      );
+      return { ...facts, versionKnown: facts.versionKnown && isKnown };
+    } finally {
+      await file.close();
+    }
   }
 
   async close(): Promise<void> {

@@ -3,12 +3,15 @@ import { viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { releaseMemory } from '../base/release-memory.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
+import { xxh64 } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import {
+  BLOCK_CHECKED_FROM,
   BLOCK_HEADER_BYTES,
   BLOCK_MAGIC,
   BLOCK_VERSION_MAX,
   blockBytes,
+  blockSeed,
   readBlockHeader,
 } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
@@ -91,10 +94,18 @@ export class LiveSlot {
     return this.#last !== undefined && headerAt(file, this.#last.position)?.checksum !== this.#last.checksum;
   }
 
-  /** Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`. */
-  async load(file: FileHandle, flushedFilling: number, mayBeErased: boolean = true): Promise<void> {
+  /**
+   * Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`.
+   * Without `trustsHeader`, only an intact first block can show that.
+   */
+  async load(file: FileHandle, flushedFilling: number, trustsHeader: boolean = true): Promise<void> {
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
-    if (filling === undefined ? mayBeErased && HEADER.every((byte) => byte === 0) : filling <= flushedFilling) return;
+    const looksUnused = filling === undefined ? HEADER.every((byte) => byte === 0) : filling <= flushedFilling;
+    if (!looksUnused || !(trustsHeader || beginsIntact(file))) await this.scan(file, flushedFilling);
+  }
+
+  /** Reads the whole file, whatever its first block says. */
+  async scan(file: FileHandle, flushedFilling: number): Promise<void> {
     const image = this.#memory();
     const { fileBytes, touchedBytes } = await readUnflushed(file, image, flushedFilling);
     await inSlices(this.advance(file, flushedFilling));
@@ -163,6 +174,15 @@ export class LiveSlot {
       image.set(covered, position);
     }
   }
+}
+
+function beginsIntact(file: FileHandle): boolean {
+  const header = headerAt(file, FIRST_BLOCK_POSITION);
+  if (header === undefined || header.payloadBytes > file.sizeSync()) return false;
+  const block = new Uint8Array(BLOCK_HEADER_BYTES + header.payloadBytes);
+  file.readSync(block, 0, block.length, FIRST_BLOCK_POSITION);
+  const seed = blockSeed(header.slotSequence, FIRST_BLOCK_POSITION);
+  return xxh64(block.subarray(BLOCK_CHECKED_FROM), seed) === header.checksum;
 }
 
 /** Not verified: the checksum is at the end of a longer read. */

@@ -220,7 +220,7 @@ function restoreHeader({ lane, storeId, geometry }: RecoveryInput, slotIndex: nu
   writeSlotHeader(view, { lane, slotIndex, slots, slotBytes, storeId }, xxh64);
 }
 
-const NOTHING_KNOWN: FileFacts = {
+export const NOTHING_KNOWN: FileFacts = {
   present: false,
   storeBorn: true,
   headerValid: false,
@@ -240,19 +240,29 @@ async function readInto(
   if (stat === undefined) return NOTHING_KNOWN;
   if (stat.kind !== 'file') return { ...NOTHING_KNOWN, present: true };
   await readImage(input, path, slotIndex, image.subarray(0, stat.size), earlier);
-  const header = readSlotHeader(new DataView(image.buffer, image.byteOffset, PAGE_BYTES));
+  return headerFacts(image, stat.size, input, slotIndex);
+}
+
+/** `page`: the start of the file, which has `fileBytes`. */
+export function headerFacts(
+  page: Uint8Array,
+  fileBytes: number,
+  { lane, storeId, geometry }: Pick<RecoveryInput, 'lane' | 'storeId' | 'geometry'>,
+  slotIndex: number,
+): FileFacts {
+  const header = readSlotHeader(new DataView(page.buffer, page.byteOffset, PAGE_BYTES));
   return {
     present: true,
     storeBorn: true,
-    headerValid: isSoundHeader(image, xxh64),
+    headerValid: isSoundHeader(page, xxh64),
     versionKnown: header.version <= SLOT_VERSION_GROWING,
-    sameStore: bytesEqual(header.storeId, input.storeId),
+    sameStore: bytesEqual(header.storeId, storeId),
     placed:
-      fitsHeader(header, stat.size) &&
-      header.lane === input.lane &&
+      fitsHeader(header, fileBytes) &&
+      header.lane === lane &&
       header.slotIndex === slotIndex &&
-      header.slots === input.geometry.slots &&
-      header.slotBytes === image.length,
+      header.slots === geometry.slots &&
+      header.slotBytes === geometry.slotBytes,
   };
 }
 

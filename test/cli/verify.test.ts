@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
-import { rmSync, truncateSync } from 'node:fs';
+import { readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
+import { open } from '../../src/index.ts';
 import type { VerifyProblem } from '../../src/store/maintenance/verify.ts';
+import { numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { CliHost } from './cli-process.ts';
 import { blockOf, filesOf, firstFileOf, flipByte } from './damage.ts';
 import { startWriter, storeWith, type StoreFixture } from './store-fixture.ts';
@@ -44,6 +46,39 @@ suite('verify', () => {
       { code: 0, records: 2, unflushedRecords: 3, problems: [] },
     );
     await writer.kill();
+    fixture.remove();
+  });
+
+  test('it counts truncated and trimmed records in the log, which ls and info leave out', async (t) => {
+    const folder = new StoreFolder(t);
+    const store = await folder.open({ wal: { ...SMALL_WAL, flushInterval: 3_600_000 } });
+    const [cut, trimmed] = [await store.stream('cut'), await store.stream('trimmed')];
+    for (const stream of [cut, trimmed]) await stream.appendMany(numbered(10));
+    await cut.truncate({ after: 1 });
+    await cut.append('again');
+    await trimmed.trim(6);
+    const json = async (...args: string[]): Promise<Report & { streams: Report[] }> =>
+      JSON.parse(await host.succeed([...args, '--json'])) as Report & { streams: Report[] };
+    const counts = ({ records, unflushedRecords }: Report): string => `${unflushedRecords} of ${records}`;
+    const listed = await json('ls', folder.dir);
+    assert.deepEqual([listed.unflushedRecords, ...listed.streams.map(counts)], [7, '3 of 3', '4 of 4']);
+    assert.equal(counts(await json('info', folder.dir, 'cut')), '3 of 3');
+    assert.equal((await json('verify', folder.dir)).unflushedRecords, 21);
+    // The writer takes the counts from the files, as a reader does that cannot follow them.
+    assert.deepEqual(Object.fromEntries(await store.unflushedRecords()), { cut: 3, trimmed: 4 });
+  });
+
+  test('a first block whose corrupt header claims to be flushed is found', async () => {
+    const fixture = await storeWith({});
+    await (await startWriter(fixture.store, 'values', 2, 10)).kill();
+    const { file } = await blockOf(fixture, 4);
+    const slotSequence = 4096 + 32;
+    writeFileSync(file, readFileSync(file).fill(0, slotSequence, slotSequence + 8));
+    const { code, problems, unflushedRecords } = await reportOf(fixture);
+    assert.deepEqual([code, problems.length, unflushedRecords], [1, 1, 9]);
+    const reader = await open({ dir: fixture.store, readOnly: true });
+    const { walProblem = '' } = await reader.backup(`${fixture.store}-backups`).finally(() => reader.close());
+    assert.match(walProblem, /was acknowledged and is corrupt/);
     fixture.remove();
   });
 
@@ -120,6 +155,8 @@ suite('verify', () => {
       report.problems[0]?.problem ?? '',
       new RegExp(`^block \\d+ at ${position} was acknowledged and is corrupt`),
     );
+    const listed = JSON.parse((await host.run(['ls', fixture.store, '--json'])).stdout) as Report;
+    assert.deepEqual([report.unflushedRecords, listed.unflushedRecords], [9, 9]);
     fixture.remove();
   });
 

@@ -5,8 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
-import { inspectLog } from '../../src/cli/log-inspection.ts';
-import { restore, type Store } from '../../src/index.ts';
+import { open, restore, type Store } from '../../src/index.ts';
 import { cleanMarkName } from '../../src/wal/clean-mark.ts';
 import { slotFileName } from '../../src/wal/slot-files.ts';
 import { openReader } from '../support/stepped-reader.ts';
@@ -19,6 +18,11 @@ const SLOT = join('wal', slotFileName(0, 1));
 
 async function read(store: Store, name: string): Promise<unknown[]> {
   return texts((await store.stream(name)).read());
+}
+
+async function problemsOf(dir: string): Promise<readonly unknown[]> {
+  const reader = await open({ dir, readOnly: true });
+  return (await reader.inspectLog().finally(() => reader.close())).problems;
 }
 
 /** A closed store, and a way to get what a kill leaves of a run on a copy of it, if the marker stays. */
@@ -66,7 +70,7 @@ for (const [kind, first, last] of [
     const mixed = readFileSync(join(earlier, SLOT));
     readFileSync(join(dir, SLOT)).copy(mixed, 0, 0, 3 * PAGE_BYTES);
     writeFileSync(join(dir, SLOT), mixed);
-    assert.equal((await inspectLog(dir, 'everything')).problems.length, 1);
+    assert.equal((await problemsOf(dir)).length, 1);
     const warnings = t.mock.method(process, 'emitWarning', () => undefined);
     const store = await folder.open({ dir });
     assert.deepEqual([await read(store, 'a'), await read(store, 'b')], [['old'], ['old', ...last]]);
@@ -85,7 +89,7 @@ for (const block of [0, 2]) {
     test(`${kind} in block ${block} is reported and salvaged as without a marker`, async (t) => {
       const { folder, killedRun } = await closedStore(t);
       const dir = await killedRun('a', numbered(6));
-      assert.deepEqual((await inspectLog(dir, 'everything')).problems, []);
+      assert.deepEqual(await problemsOf(dir), []);
       const at = (block + 1) * PAGE_BYTES;
       const damaged = readFileSync(join(dir, SLOT)).fill(byte, at + from, at + to);
       writeFileSync(join(dir, SLOT), damaged);

@@ -30,6 +30,7 @@ import type { StoreParts } from '../parts.ts';
 import { Store } from '../store.ts';
 import { FollowedLog } from '../tail/followed-log.ts';
 import { FollowedStreams } from '../tail/followed-streams.ts';
+import type { StoreLog } from '../tail/inspect-log.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { isBlank } from '../ownership/blank-store.ts';
@@ -168,7 +169,6 @@ function assemble(
     const { coordinator: unwatched, timings } = manifest ?? (await connect(environment, settings));
     opened.push(() => unwatched.close());
     const { storeId } = manifest ?? unwatched;
-    const fence = manifest?.lock?.fence;
     const parts = { environment, settings, coordinator: unwatched, directory, isHeir: prepared?.isHeir };
     const location = await openObjects(parts, manifest?.paths ?? sharedPaths(environment, settings));
     const { objects, guard, cache, blocks, descriptor, chunkCacheBytes } = location;
@@ -180,8 +180,8 @@ function assemble(
     const workers = settings.readOnly ? undefined : cachingPool(makePool(environment, settings), blocks, settings);
     const closePool = async (): Promise<void> => workers?.close();
     opened.push(closePool);
-    const pool =
-      workers && (await guardedPool(workers, { fileSystem, coordinator, objects: descriptor, fence, guard }));
+    const guarding = { fileSystem, coordinator, objects: descriptor, fence: manifest?.lock?.fence, guard };
+    const pool = workers && (await guardedPool(workers, guarding));
     const common = { settings, memory, coordinator, ...freshParts(environment, storeId) };
     const { announcer, clockTrust, followers } = common;
     const jobs = pool && { ...common, environment, pool, objects: descriptor };
@@ -189,7 +189,7 @@ function assemble(
     memory.addCache(segments);
     const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
-    const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
+    const log = local && logOf(fileSystem, local);
     const backupSource = local && (await backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly));
     const writing =
       jobs === undefined
@@ -202,7 +202,8 @@ function assemble(
     const store = new Store({
       ...working,
       replica,
-      followed: local && log && !jobs ? await follow(local, log, followers, { segments, timers }) : undefined,
+      log,
+      followed: log && !jobs ? await follow(log, followers, { segments, timers }) : undefined,
       room: garbage,
       ...common,
       objects,
@@ -235,10 +236,16 @@ function freshParts(
   return { storeId, announcer, background, clockTrust: new ClockTrust(clock), followers: new Followers() };
 }
 
+function logOf(
+  fileSystem: StoreLog['fileSystem'],
+  { hasWal, paths, storeId, coordinator }: StoreDirectory & OpenedManifest,
+): StoreLog | undefined {
+  return hasWal ? { fileSystem, directory: paths.wal, storeId, coordinator } : undefined;
+}
+
 /** Lets a read-only store see the records in the writer's WAL. */
 async function follow(
-  { coordinator }: OpenedManifest,
-  log: ConstructorParameters<typeof FollowedLog>[0],
+  { coordinator, ...log }: StoreLog,
   ...streams: ConstructorParameters<typeof FollowedStreams>
 ): Promise<FollowedLog> {
   const followed = new FollowedLog(log, new FollowedStreams(...streams));

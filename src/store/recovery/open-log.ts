@@ -24,7 +24,7 @@ import { replaceWalFolder } from '../directory/wal-folder.ts';
 import { type FirstFormat, makesFixedFiles } from './first-format.ts';
 
 export const LANE = 0;
-const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
+export const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 const NEW_LOG: LaneStart = { slotSequence: 0, blockSequence: 0 };
 
 /** What opening for writing has put together so far. */

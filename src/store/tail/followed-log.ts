@@ -39,6 +39,11 @@ export class FollowedLog implements LogFollower {
     this.streams = streams;
   }
 
+  /** Whether a lane cannot be followed to its end. */
+  get isUnreadable(): boolean {
+    return this.#isUnreadable;
+  }
+
   /** Of the blocks that are in memory. */
   get heldBytes(): number {
     const slots = [...this.#lanes.values()].flatMap(({ blocks }) => blocks.live.slots);

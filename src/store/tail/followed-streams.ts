@@ -36,6 +36,11 @@ export class FollowedStreams {
     this.#sources = sources;
   }
 
+  /** The streams with unflushed frames. */
+  get heldIds(): number[] {
+    return [...this.#held.keys()];
+  }
+
   laneOf(streamId: number): FollowedLane | undefined {
     return this.#held.get(streamId)?.lane;
   }

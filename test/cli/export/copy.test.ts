@@ -24,7 +24,7 @@ async function exportedWhile(t: TestContext, growing: 'a' | 'b', range: RecordRa
   const write = async (row: Uint8Array): Promise<void> => {
     if (rows.push(String(row)) < 10) await streams[growing].append('new');
   };
-  const access = storeAccessOf(store, () => Promise.resolve(new Map()));
+  const access = storeAccessOf(store);
   await copyRecords(access, { name: '', isPrefix: true, range }, { encoder, write, isTerminal: true });
   return rows.join(' ').trim();
 }
@@ -46,10 +46,7 @@ for (const place of ['directory', 'URL']) {
     for (const name of ['a', 'b', 'z']) await (await store.stream(name)).appendMany(values);
     await (await store.stream('c')).append('c');
     await store.flush();
-    const access =
-      place === 'URL'
-        ? new RemoteStore(server.url)
-        : storeAccessOf(await folder.open({ readOnly: true }), () => Promise.resolve(new Map()));
+    const access = place === 'URL' ? new RemoteStore(server.url) : storeAccessOf(await folder.open({ readOnly: true }));
     t.after(() => access.close());
     const a = await store.stream('a');
     const rows: string[] = [];

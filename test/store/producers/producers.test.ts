@@ -11,7 +11,6 @@ import {
   type ProducerOptions,
   type Store,
 } from '../../../src/index.ts';
-import { inspectLog } from '../../../src/cli/log-inspection.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { ProducerWorker } from './producer-worker.ts';
 
@@ -296,10 +295,13 @@ suite('producers in other threads', () => {
     const producer = await attachProducer(await store.producer());
     await (await store.stream('own')).append('v');
     await (await producer.stream('a')).appendMany(numbered(7));
-    const { unflushed, problems } = await inspectLog(path, 'everything');
+    const reader = await open({ dir: path, readOnly: true });
+    closing.push(() => reader.close());
+    const { unflushed, problems } = await reader.inspectLog();
+    assert.deepEqual(await reader.unflushedRecords(), unflushed);
     assert.deepEqual([Object.fromEntries(unflushed), problems], [{ a: 7, own: 1 }, []]);
     await store.flush();
-    assert.equal((await inspectLog(path, 'unflushed')).unflushed.size, 0);
+    assert.equal((await reader.inspectLog()).unflushed.size, 0);
   });
 
   test('a lane whose making was cut short is completed, one that lost a file is not', async () => {
