@@ -23,13 +23,14 @@
  * ```
  */
 import { bytesEqual, readInt64, readUint64, viewOf, writeInt64, writeUint64 } from '../base/bytes.ts';
+import { BACKUP_HEAD_VERSIONS } from '../base/format-versions.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checksumText } from './copy-job.ts';
 
 const BACKUP_MAGIC = 0x4b42524d;
-const BACKUP_VERSION = 1;
-const POINT_VERSION = 2;
+const BACKUP_VERSION = BACKUP_HEAD_VERSIONS.backup;
+const POINT_VERSION = BACKUP_HEAD_VERSIONS.point;
 export const BACKUP_HEAD_BYTES = 128;
 const ONLY_COPIES = 1;
 const FOLLOWS_ALL = 2;

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { isError } from '../base/any-error.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
 import type { Clock } from '../base/clock.ts';
+import { FORMAT_VERSION } from '../base/format-versions.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
@@ -18,7 +19,7 @@ import { changesNothing } from './commands/stream-commands.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
 import { writeCloseMark } from './manifest/close-mark.ts';
-import { CURRENT_NAME, manifestFileName, PENDING_TRIMS_VERSION, STEPS_VERSION } from './manifest/format.ts';
+import { CURRENT_NAME, manifestFileName } from './manifest/format.ts';
 import type { LogWriter } from './manifest/log-writer.ts';
 import {
   loadManifest,
@@ -192,7 +193,7 @@ export class WritingLedger implements Ledger {
   /** Whether finished work is all that keeps an earlier release from opening the files. */
   #hasNeedlessVersion(): boolean {
     const { versionMax } = this.#generation.log.end;
-    if (versionMax !== PENDING_TRIMS_VERSION) return versionMax === STEPS_VERSION;
+    if (versionMax !== FORMAT_VERSION.pendingTrims) return versionMax === FORMAT_VERSION.jobSteps;
     return this.#options.keepsFirstFormat === true && this.#state.trimming.size === 0;
   }
 

@@ -16,14 +16,15 @@
  * ```
  */
 import { alignUp, PAGE_BYTES, readUint64, writeUint64 } from '../base/bytes.ts';
+import { WAL_BLOCK_VERSIONS } from '../base/format-versions.ts';
 
 export const BLOCK_MAGIC = 0x4b42524d;
-export const BLOCK_VERSION = 1;
+export const BLOCK_VERSION: number = WAL_BLOCK_VERSIONS.plain;
 /** Of a block whose payload is compressed: `src/wal/compressed-block.ts`. */
-const BLOCK_VERSION_COMPRESSED = 2;
+const BLOCK_VERSION_COMPRESSED = WAL_BLOCK_VERSIONS.compressed;
 /** The same two where a record has headers, which older readers must refuse. */
-const BLOCK_VERSION_HEADERS = 3;
-const BLOCK_VERSION_HEADERS_COMPRESSED = 4;
+const BLOCK_VERSION_HEADERS = WAL_BLOCK_VERSIONS.headers;
+const BLOCK_VERSION_HEADERS_COMPRESSED = WAL_BLOCK_VERSIONS.compressedHeaders;
 export const BLOCK_VERSION_MAX: number = BLOCK_VERSION_HEADERS_COMPRESSED;
 export const BLOCK_HEADER_BYTES = 64;
 /** The checksum covers everything from here to the end of the payload. */

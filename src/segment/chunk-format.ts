@@ -25,14 +25,15 @@
  * ```
  */
 import { alignUp, readInt64, readUint64, writeInt64, writeUint64 } from '../base/bytes.ts';
+import { CHUNK_VERSIONS } from '../base/format-versions.ts';
 import { CODEC, isCodec } from '../codec/compression.ts';
 import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_MAX, CHUNK_TRAILER_BYTES_MAX } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 
 export const CHUNK_MAGIC = 0x4b43524d;
-const CHUNK_VERSION_PLAIN = 1;
+const CHUNK_VERSION_PLAIN = CHUNK_VERSIONS.plain;
 /** The newest: of a chunk with the flag `headers`. */
-export const CHUNK_VERSION = 2;
+export const CHUNK_VERSION: number = CHUNK_VERSIONS.headers;
 export const CHUNK_HEADER_BYTES = 88;
 /** Chunks begin at multiples of this, so that the frames of an uncompressed body are aligned in the file. */
 export const CHUNK_ALIGNMENT = 8;

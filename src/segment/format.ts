@@ -43,15 +43,16 @@
  * 108 reserved u32 0
  * ```
  */
+import { SEGMENT_VERSIONS } from '../base/format-versions.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import type { SegmentRun } from '../record/run.ts';
 
 export const SEGMENT_MAGIC = 0x4753524d;
 export const FOOTER_MAGIC = 0x5446524d;
 export const TAIL_MAGIC = 0x4e45524d;
-export const SEGMENT_VERSION = 1;
+export const SEGMENT_VERSION: number = SEGMENT_VERSIONS.plain;
 /** Of the footer and the tail where a stream has several relative runs. */
-export const SPLIT_RUNS_VERSION = 2;
+export const SPLIT_RUNS_VERSION: number = SEGMENT_VERSIONS.splitRuns;
 export const STORE_ID_BYTES = 16;
 
 export const SEGMENT_HEADER_BYTES = 64;

@@ -16,6 +16,7 @@
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
 import { bytesEqual, PAGE_BYTES, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
+import { SINGLE_VERSIONS } from '../base/format-versions.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { readFileAtSync, replaceFileSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
@@ -26,7 +27,7 @@ import { claimedFilling } from './scan.ts';
 import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
 
 export const CLEAN_MAGIC = 0x4c43524d;
-export const CLEAN_VERSION = 1;
+export const CLEAN_VERSION: number = SINGLE_VERSIONS.cleanMark;
 export const CLEAN_BYTES = 64;
 const CHECKED_BYTES = 56;
 const START = 24;

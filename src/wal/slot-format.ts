@@ -16,11 +16,12 @@
  * ```
  */
 import { PAGE_BYTES, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
+import { WAL_FILE_VERSIONS } from '../base/format-versions.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 
 export const SLOT_MAGIC = 0x4c57524d;
-export const SLOT_VERSION = 1;
-export const SLOT_VERSION_GROWING = 2;
+export const SLOT_VERSION: number = WAL_FILE_VERSIONS.fixed;
+export const SLOT_VERSION_GROWING: number = WAL_FILE_VERSIONS.growing;
 export const SLOT_CHECKED_BYTES = 40;
 const FILE_BYTES = 48;
 const GROWING_CHECKED_BYTES = 56;

@@ -1,11 +1,13 @@
-/** The tables of commands, exit codes and routes in the reference are those of the program. */
+/** The tables of commands, exit codes, routes and format versions in the docs are those of the program. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { FORMAT_VERSION, POSTGRES_SCHEMA_VERSIONS } from '../../src/base/format-versions.ts';
 import { EXIT } from '../../src/cli/failure.ts';
+import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from '../../src/coordinator/postgres/migrations.ts';
 import { ROUTES } from '../../src/server/routes.ts';
 import { ROOT } from './snippets.ts';
 
@@ -51,4 +53,24 @@ test('the table of exit codes has every exit code', () => {
 test('the table of routes has every route', () => {
   const documented = tableOf('http.md', 'Routes').map(([route]) => route);
   assert.deepEqual(documented.sort(), ROUTES.map(({ method, path }) => `${method} ${path}`).sort());
+});
+
+test('the table of format versions has every addition, by its name in the source', () => {
+  const [, ...additions] = Object.entries(FORMAT_VERSION);
+  assert.deepEqual(
+    tableOf('../internals/formats/README.md', 'Versions').map(([version, name]) => [name, Number(version)]),
+    additions,
+  );
+});
+
+test('every named version of the PostgreSQL schema is the number of its migration', () => {
+  const { pause, inlineObjects, feeds } = POSTGRES_SCHEMA_VERSIONS;
+  assert.deepEqual(
+    [pause, inlineObjects, feeds],
+    [MIGRATIONS.length, INLINE_MIGRATIONS.length, FEEDS_MIGRATIONS.length],
+  );
+  assert.deepEqual(
+    Object.values(POSTGRES_SCHEMA_VERSIONS),
+    FEEDS_MIGRATIONS.map((_, index) => index + 1),
+  );
 });

@@ -1,4 +1,5 @@
 /** Events as the log's blocks hold them. Tags are never reused; a new event is a new tag and a new version. */
+import { FORMAT_VERSION } from '../../base/format-versions.ts';
 import { RESERVATION_COUNT_MAX } from '../../limits/limits.ts';
 import { JOB_KINDS, type StreamRange } from '../job.ts';
 import type {
@@ -23,7 +24,6 @@ import {
   type Codec,
   type VariantCodec,
 } from './codec.ts';
-import { PENDING_TRIMS_VERSION, STEPS_VERSION } from './format.ts';
 import {
   commitRun,
   flushedSlot,
@@ -108,8 +108,16 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
       wal: optional(flushedSlot),
     }),
   },
-  batchesJudged: { tag: 21, version: 6, codec: fields({ objectNumber: unsigned, answer: list(answered) }) },
-  feedJournaled: { tag: 23, version: 8, codec: fields({ indexId: unsigned, nextPosition: unsigned, bytes }) },
+  batchesJudged: {
+    tag: 21,
+    version: FORMAT_VERSION.headersMetadataBatches,
+    codec: fields({ objectNumber: unsigned, answer: list(answered) }),
+  },
+  feedJournaled: {
+    tag: 23,
+    version: FORMAT_VERSION.feeds,
+    codec: fields({ indexId: unsigned, nextPosition: unsigned, bytes }),
+  },
   objectsAbandoned: { tag: 8, codec: fields({ objectNumbers: list(unsigned) }) },
   objectsGone: { tag: 9, codec: fields({ objectNumbers: list(unsigned) }) },
   laneAdvanced: { tag: 10, codec: fields({ wal: flushedSlot }) },
@@ -129,7 +137,7 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
   jobCommitted: { tag: 14, codec: fields({ jobId: unsigned, outputs: list(replacingObject), dropped: runKeys }) },
   rangeCommitted: {
     tag: 22,
-    version: STEPS_VERSION,
+    version: FORMAT_VERSION.jobSteps,
     codec: fields({ jobId: unsigned, range: streamRange, outputs: list(replacingObject), dropped: runKeys }),
   },
   tombstonesForgotten: { tag: 15, codec: fields({ objectNumbers: list(unsigned), jobIds: list(unsigned) }) },
@@ -143,9 +151,13 @@ export const stateEvent: VariantCodec<StateEvent> = variants<StateEvent>({
   },
   trimPending: {
     tag: 18,
-    version: PENDING_TRIMS_VERSION,
+    version: FORMAT_VERSION.pendingTrims,
     codec: fields({ streamId: unsigned, firstOffset: unsigned, epoch: unsigned }),
   },
-  trimsDropped: { tag: 19, version: PENDING_TRIMS_VERSION, codec: fields({ streamId: unsigned }) },
-  metadataSet: { tag: 20, version: 6, codec: fields({ streamId: unsigned, metadata: optional(streamMetadata) }) },
+  trimsDropped: { tag: 19, version: FORMAT_VERSION.pendingTrims, codec: fields({ streamId: unsigned }) },
+  metadataSet: {
+    tag: 20,
+    version: FORMAT_VERSION.headersMetadataBatches,
+    codec: fields({ streamId: unsigned, metadata: optional(streamMetadata) }),
+  },
 });

@@ -17,14 +17,12 @@
  * ```
  */
 import { alignUp } from '../../base/bytes.ts';
+import { FORMAT_VERSION } from '../../base/format-versions.ts';
 
 export const BLOCK_MAGIC = 0x424d524d;
 /** A block has the lowest version that knows all of its events or rows. */
-export const BLOCK_VERSION_MIN = 1;
-export const BLOCK_VERSION_MAX = 10;
-/** A store reaches these two without using a new feature, and a snapshot of it at rest needs neither. */
-export const PENDING_TRIMS_VERSION = 2;
-export const STEPS_VERSION = 7;
+export const BLOCK_VERSION_MIN: number = FORMAT_VERSION.first;
+export const BLOCK_VERSION_MAX: number = Math.max(...Object.values(FORMAT_VERSION));
 export const BLOCK_HEADER_BYTES = 64;
 /** The checksum covers everything from here to the end of the payload. */
 export const BLOCK_CHECKED_FROM = 8;

@@ -1,4 +1,5 @@
 /** What events and snapshot rows have in common. */
+import { FORMAT_VERSION } from '../../base/format-versions.ts';
 import { METADATA_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
@@ -9,7 +10,6 @@ import type { CommitRun, FlushedSlot, Truncation } from '../coordinator.ts';
 import { NONCE_LIMIT } from '../object-key.ts';
 import { PayloadError } from './byte-reader.ts';
 import { between, boolean, choice, fields, optional, text, unsigned, type Codec } from './codec.ts';
-import { BLOCK_VERSION_MIN } from './format.ts';
 
 export const streamName: Codec<string> = text(STREAM_NAME_BYTES_MAX);
 /** Names of consumers and publishers. */
@@ -133,10 +133,10 @@ export const commitRun: Codec<CommitRun> = {
 
 /** A release that took a feed's index for a plain stream would append records and leave them out of the feed. */
 export function versionOfStream(stream: { readonly name: string; readonly config: StreamConfig }): number {
-  return Math.max(isIndexName(stream.name) ? 8 : BLOCK_VERSION_MIN, versionOfConfig(stream));
+  return Math.max(isIndexName(stream.name) ? FORMAT_VERSION.feeds : FORMAT_VERSION.first, versionOfConfig(stream));
 }
 
 export function versionOfConfig({ config }: { readonly config: StreamConfig }): number {
-  if (config.keyCompaction !== undefined) return 10;
-  return config.retention.deleteWhenEmpty === true ? 9 : BLOCK_VERSION_MIN;
+  if (config.keyCompaction !== undefined) return FORMAT_VERSION.keyCompaction;
+  return config.retention.deleteWhenEmpty === true ? FORMAT_VERSION.deleteWhenEmpty : FORMAT_VERSION.first;
 }

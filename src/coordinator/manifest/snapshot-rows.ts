@@ -1,4 +1,5 @@
 /** Rows of a snapshot: the whole state, in an order in which each row finds what it refers to. */
+import { FORMAT_VERSION } from '../../base/format-versions.ts';
 import type { FeedPage } from '../../record/feed-page.ts';
 import type { CommitRun, FlushedSlot, ObjectState, PublisherMark } from '../coordinator.ts';
 import { JOB_KINDS } from '../job.ts';
@@ -233,8 +234,12 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   end: { tag: 8, codec: fields({ rows: unsigned }) },
   consumer: { tag: 9, codec: fields({ reference, offset: unsigned }) },
   publisher: { tag: 10, codec: fields({ reference, publishingId: unsigned, offset: unsigned }) },
-  pendingTrim: { tag: 11, version: 2, codec: fields({ firstOffset: unsigned, epoch: unsigned, trimmedAt: unsigned }) },
-  metadata: { tag: 12, version: 6, codec: fields({ metadata: streamMetadata }) },
-  journal: { tag: 13, version: 8, codec: fields({ nextPosition: unsigned, bytes }) },
-  emptied: { tag: 14, version: 9, codec: fields({ lastRecordAt: unsigned }) },
+  pendingTrim: {
+    tag: 11,
+    version: FORMAT_VERSION.pendingTrims,
+    codec: fields({ firstOffset: unsigned, epoch: unsigned, trimmedAt: unsigned }),
+  },
+  metadata: { tag: 12, version: FORMAT_VERSION.headersMetadataBatches, codec: fields({ metadata: streamMetadata }) },
+  journal: { tag: 13, version: FORMAT_VERSION.feeds, codec: fields({ nextPosition: unsigned, bytes }) },
+  emptied: { tag: 14, version: FORMAT_VERSION.deleteWhenEmpty, codec: fields({ lastRecordAt: unsigned }) },
 });

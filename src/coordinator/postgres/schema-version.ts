@@ -1,14 +1,14 @@
 /** Which version of the schema a database has, and whether this code may use it. */
+import { POSTGRES_SCHEMA_VERSIONS } from '../../base/format-versions.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from './migrations.ts';
 import type { Tables } from './tables.ts';
 
-export const SCHEMA_VERSION: number = MIGRATIONS.length;
+export const SCHEMA_VERSION: number = POSTGRES_SCHEMA_VERSIONS.pause;
 /** Only inline objects need it. */
-export const INLINE_VERSION: number = INLINE_MIGRATIONS.length;
+export const INLINE_VERSION: number = POSTGRES_SCHEMA_VERSIONS.inlineObjects;
 /** The newest one, which only feeds need. */
-export const FEEDS_VERSION: number = FEEDS_MIGRATIONS.length;
+export const FEEDS_VERSION: number = POSTGRES_SCHEMA_VERSIONS.feeds;
 /** No version, but the mark of a restore that has not finished. Releases that do not know it refuse it as too new. */
 export const RESTORING_VERSION = 1_000_000;
 

@@ -1,7 +1,8 @@
 /** The records of the commit log and of its checkpoints: JSON objects whose first member is the format version. */
+import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import type { Census } from '../groups/membership.ts';
 
-const VERSION = 1;
+const VERSION = SINGLE_VERSIONS.kafkaCommits;
 const MAGIC = '{"kafkaCommits":';
 
 export interface CommitKey {

@@ -12,6 +12,7 @@
 import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import { viewOf } from '../../base/bytes.ts';
+import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -19,7 +20,7 @@ import { STORE_ID_BYTES } from '../../ring/block-format.ts';
 
 export const STORE_FILE = 'STORE';
 export const STORE_MAGIC = 0x5453524d;
-export const STORE_VERSION = 1;
+export const STORE_VERSION: number = SINGLE_VERSIONS.identity;
 export const STORE_ID_AT = 8;
 const STORE_BYTES = 32;
 const CHECKED_BYTES = 24;

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import type { Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import type { Random } from '../../base/random.ts';
 import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -14,7 +15,7 @@ import { OWNER_FILE } from '../directory/paths.ts';
 export const ANCHOR_NAME = 'anchor';
 export const CLAIM_BYTES_MAX = 16_384;
 
-const VERSION = 1;
+const VERSION = SINGLE_VERSIONS.claim;
 const GENERATION_DIGITS = 12;
 const NONCE_BYTES = 6;
 const CLAIM_KEY = /^owners\/[0-9a-f]{32}\/([0-9]{12})-[0-9a-f]{12}$/;
