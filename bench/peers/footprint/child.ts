@@ -42,6 +42,8 @@ const VALUE = Buffer.from(JSON.stringify({ type: 'created', note: '.'.repeat(72)
 const GROUP = 1_000;
 /** Milliseconds for what an engine starts in the background. */
 const SETTLE = 500;
+/** Milliseconds until an engine has let go of what it keeps for a short while after its last work. */
+const IDLE_AFTER = 2_500;
 const COLLECTIONS = 3;
 /** Milliseconds between collections, in which weak references are cleared and finalizers run. */
 const COLLECTION_PAUSE = 50;
@@ -118,6 +120,7 @@ function nameOf(index: number): string {
 
 async function idleBytes(store: NamedStreams): Promise<number> {
   await store.flush?.();
+  await pause(IDLE_AFTER);
   for (let collection = 0; collection < COLLECTIONS; collection += 1) {
     await pause(COLLECTION_PAUSE);
     gc!();
