@@ -109,10 +109,10 @@ suite('documents', () => {
     const decisions = paths.filter((path) => /^docs\/internals\/decisions\/(?!README)/.test(path));
     expectNone(decisions.filter((path) => !index.includes(`(${path.replace('docs/internals/decisions/', '')})`)));
   });
-  test('the README links every page and guide', () => {
-    const index = textOf('README.md');
+  test('the index of the documentation links every page and guide', () => {
+    const index = textOf('docs/README.md');
     const pages = paths.filter((path) => /^docs\/[^/]+\/[^/]+\.md$/.test(path));
-    expectNone(pages.filter((path) => !index.includes(`(${path})`)));
+    expectNone(pages.filter((path) => !index.includes(`(${path.replace('docs/', '')})`)));
   });
 });
 

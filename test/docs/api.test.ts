@@ -52,7 +52,7 @@ test('the API reference names every public member, option and event in its secti
   const source = program.getSourceFile(file);
   const index = source && checker.getSymbolAtLocation(source);
   assert.ok(index);
-  const sections = page.split(/^#+ /m);
+  const sections = page.split(/^## /m);
 
   for (const [type, heading] of Object.entries(HEADINGS)) {
     const symbol = checker.tryGetMemberInModuleExports(type, index);

@@ -17,7 +17,7 @@ suite('the Kafka docs', () => {
   });
 
   test('have a recipe that passes, and lets its process end', () => {
-    const input = pageAt('README.md').snippets.find(({ code }) => code.includes('serveKafka'))?.code;
+    const input = pageAt('docs/reference/kafka.md').snippets.find(({ code }) => code.includes('serveKafka'))?.code;
     const options = {
       cwd: ROOT,
       input,

@@ -15,8 +15,8 @@ import { temporaryDirectory, type TemporaryDirectory } from '../support/temporar
 import { fileNameOf, type Page, pageAt, programOf, ROOT, runnablePages, scriptOf, storesIn } from './snippets.ts';
 
 const RUN_MS_MAX = 300_000;
-/** Pages that are about other machines: all of their snippets are fragments. */
-const FRAGMENT_PAGES = ['docs/reference/diskless.md', 'docs/reference/postgres.md'];
+/** Pages that are about other machines or programs: all of their snippets are fragments. */
+const FRAGMENT_PAGES = ['docs/reference/diskless.md', 'docs/reference/kafka.md', 'docs/reference/postgres.md'];
 /** Runs each program in the directory given with it. What they print is for readers. */
 const RUNNER = `
 console.log = () => undefined;
