@@ -15,12 +15,12 @@ import { writeObject } from '../object/write-object.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import {
   type BackupPlace,
-  type Catalogue,
   chooseBackup,
   listBackups,
   readCatalogue,
   readHead,
   readSegments,
+  type TargetCatalogue,
   unlessCorrupt,
 } from './catalogue.ts';
 import { type CopyOptions, copyAll } from './copier.ts';
@@ -28,6 +28,7 @@ import type { CopyJob, CopyRunner } from './copy-job.ts';
 import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX, sparedKey } from './format.ts';
 import { holdSegments } from './held-segments.ts';
 import { repeatIfLost, UPLOADS_MAX } from './lost-uploads.ts';
+import { type Ancestry, findOrigin, originKey, otherOrigins } from './origin.ts';
 import { planRetention, type Retention } from './retention.ts';
 
 /** What is backed up. */
@@ -39,12 +40,13 @@ export interface BackupSource {
   readonly isFollower?: boolean;
   /** The shape that a restored store's WAL is to have. */
   wal(): BackupHead['wal'];
-  /** How many of `objects` the store has made since it was opened; 0 once it has written to its WAL. */
-  openingObjects?(objects: readonly ImageObject[]): number;
   /** The store now, for image `number` that begins at `position`. */
   instant(number: number, position: number): Promise<Instant>;
-  /** Resolves with a test of whether an earlier backup holds a state from which `fresh` does not descend. */
-  compare(target: ObjectStore, fresh: NewBackup): Promise<(head: BackupHead) => Promise<boolean>>;
+  /**
+   * Resolves with a test of whether an earlier backup holds a state from which `fresh` does not descend. `hasItsWal`:
+   * the store is known to have had all that the WAL of that backup had.
+   */
+  compare(target: ObjectStore, fresh: NewBackup): Promise<(head: BackupHead, hasItsWal?: boolean) => Promise<boolean>>;
 }
 
 /** A backup whose segments are in the target, and which is not committed yet. */
@@ -61,6 +63,8 @@ export interface Instant {
   readonly walProblem: string | undefined;
   /** Called once the target has `objects`. Writes the records of the WAL there. */
   complete(place: BackupPlace): Promise<StateImage>;
+  /** Called after `complete`. */
+  ancestry?(): Promise<Ancestry | undefined>;
 }
 
 /** How a backup is taken. */
@@ -141,23 +145,22 @@ export async function takeBackup(
     objectBytes: bytes,
     imageBytes: encoded.length,
     hasOnlyCopies: objects.every(({ key }) => ofStore.has(key)),
-    openingObjects: source.openingObjects?.(objects) ?? 0,
     wal: source.wal(),
   };
-  let comparing: ReturnType<BackupSource['compare']> | undefined;
-  const retention = await planRetention(catalogue, options, latest?.followsAll === true, async (earlier) => {
-    const isAhead = await (comparing ??= source.compare(place.objects, { head, image }));
-    return (await readHead(place, earlier).then(isAhead).catch(unlessCorrupt)) === true;
-  });
+  const ancestry = await instant.ancestry?.();
+  const isAhead = aheadTest(source, place, catalogue, { head, image }, ancestry);
+  const retention = await planRetention(catalogue, options, latest?.followsAll === true, isAhead);
   throwIfAborted(options.signal);
   // The signs fade as the store moves on, so they are recorded first. An incomplete image may only seem to be behind.
-  for (const spared of walProblem === undefined ? retention.spared : []) {
-    if (!marked.has(spared))
-      await repeatIfLost(() => writeObject(place.objects, sparedKey(spared), [Buffer.from('millrace\n')]));
+  for (const spared of walProblem === undefined ? retention.spared : [])
+    if (!marked.has(spared)) await writeNote(place, sparedKey(spared));
+  if (ancestry?.origin !== undefined) {
+    const key = originKey(head, ancestry.origin);
+    if (!catalogue.sizes.has(key)) await writeNote(place, key);
   }
   const parts = [encodeHead({ ...head, followsAll: retention.followsAll && walProblem === undefined }), encoded];
   await repeatIfLost(() => writeObject(place.objects, backupKey(number), parts));
-  const { gone, ...failure } = await removeOld(place, catalogue, retention, image);
+  const { gone, ...failure } = await removeOld(place, catalogue, number, retention, image);
   const discardedBackups = gone.filter((each) => options.discard?.includes(each));
   return {
     backup: number,
@@ -173,6 +176,29 @@ export async function takeBackup(
     ...(retention.spared.length === 0 ? {} : { sparedBackups: retention.spared }),
     ...(walProblem === undefined ? {} : { walProblem }),
   };
+}
+
+function aheadTest(
+  source: BackupSource,
+  place: BackupPlace,
+  { sizes }: TargetCatalogue,
+  fresh: NewBackup,
+  ancestry: Ancestry | undefined,
+): (number: number) => Promise<boolean> {
+  let comparing: ReturnType<BackupSource['compare']> | undefined;
+  return async (number) => {
+    const compare = await (comparing ??= source.compare(place.objects, fresh));
+    const isAhead = async (head: BackupHead): Promise<boolean> => {
+      const origin = findOrigin(sizes.keys(), head);
+      const hasItsWal = origin && ancestry?.hasPassed(origin);
+      return hasItsWal === false || compare(head, hasItsWal);
+    };
+    return (await readHead(place, number).then(isAhead).catch(unlessCorrupt)) === true;
+  };
+}
+
+async function writeNote({ objects }: BackupPlace, key: string): Promise<void> {
+  await repeatIfLost(() => writeObject(objects, key, [Buffer.from('millrace\n')]));
 }
 
 /** Copies until the target has every object of one instant; returns that instant. */
@@ -286,7 +312,8 @@ async function refuseNamesake(place: BackupPlace, key: string, checksum: string)
 /** Removes the backups that do not stay, then the objects that no remaining one names. Returns which went. */
 async function removeOld(
   place: BackupPlace,
-  { numbers, marked }: Catalogue,
+  { numbers, marked, sizes }: TargetCatalogue,
+  fresh: number,
   { removed: old, spared }: Retention,
   latest: StateFacts,
 ): Promise<{ gone: readonly number[]; deletionError?: MillraceError }> {
@@ -301,6 +328,7 @@ async function removeOld(
     for (const key of (await readSegments(target, await readHead(place, number))).keys()) named.add(key);
   }
   const unnamed = [...marked].filter((number) => !spared.includes(number)).map(sparedKey);
+  unnamed.push(...otherOrigins(sizes.keys(), [...numbers.filter((each) => !old.includes(each)), fresh]));
   for await (const { key } of target.list(SEGMENT_PREFIX)) if (!named.has(key)) unnamed.push(key);
   const { error } = await checkedDelete(target, unnamed);
   return { gone: old, ...(error === undefined ? {} : { deletionError: error }) };

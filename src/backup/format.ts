@@ -6,7 +6,7 @@
  *   0 checksum u64      xxh64 of bytes [8, 128)
  *   8 magic u32         "MRBK"
  *  12 version u16       2: a point of a replica, see `point-format.ts`
- *  14 flags u16         bit 0: `hasOnlyCopies`, bit 1: `followsAll`, bits 8 to 15: `openingObjects`
+ *  14 flags u16         bit 0: `hasOnlyCopies`, bit 1: `followsAll`
  *  16 store id 16 B
  *  32 number u64        of the backup, from 1
  *  40 created at i64    by the clock of the store
@@ -33,8 +33,6 @@ const POINT_VERSION = 2;
 export const BACKUP_HEAD_BYTES = 128;
 const ONLY_COPIES = 1;
 const FOLLOWS_ALL = 2;
-const OPENING_SHIFT = 8;
-const OPENING_MAX = 255;
 const CHECKED_FROM = 8;
 const RESERVED_FROM = 104;
 const STORE_ID_BYTES = 16;
@@ -116,11 +114,6 @@ export interface BackupHead {
   readonly hasOnlyCopies: boolean;
   /** No earlier backup is ahead of it, except those that are marked. Versions up to 0.3.0 always say false. */
   readonly followsAll: boolean;
-  /**
-   * So many of its newest objects were made after the store was opened, and before it wrote to its WAL. At most
-   * 255 are stored. Absent if there are none, and in the backups of versions up to 0.4.0.
-   */
-  readonly openingObjects?: number;
   /** Only of a replica's point: the checksum of what it has in the place of an image. */
   readonly point?: string;
   /** Shape of the WAL; `undefined` without one. */
@@ -133,8 +126,7 @@ export function encodeHead(head: BackupHead): Uint8Array {
   view.setUint32(HEAD_FIELD.magic, BACKUP_MAGIC, true);
   view.setUint16(HEAD_FIELD.version, head.point === undefined ? BACKUP_VERSION : POINT_VERSION, true);
   view.setBigUint64(HEAD_FIELD.point, BigInt(`0x${head.point ?? 0}`), true);
-  const flags = (head.hasOnlyCopies ? ONLY_COPIES : 0) | (head.followsAll ? FOLLOWS_ALL : 0);
-  view.setUint16(HEAD_FIELD.flags, flags | (Math.min(head.openingObjects ?? 0, OPENING_MAX) << OPENING_SHIFT), true);
+  view.setUint16(HEAD_FIELD.flags, (head.hasOnlyCopies ? ONLY_COPIES : 0) | (head.followsAll ? FOLLOWS_ALL : 0), true);
   bytes.set(head.storeId, HEAD_FIELD.storeId);
   writeInt64(view, HEAD_FIELD.createdAt, head.createdAt);
   for (const field of ['number', 'streams', 'records', 'objects', 'objectBytes', 'imageBytes'] as const) {
@@ -163,7 +155,6 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     throw backupCorrupt(key, reservedFrom, 'reserved bytes are not zero');
   const number = (field: keyof typeof HEAD_FIELD): number => readUint64(view, HEAD_FIELD[field]);
   const slots = view.getUint32(HEAD_FIELD.slots, true);
-  const openingObjects = view.getUint16(HEAD_FIELD.flags, true) >> OPENING_SHIFT;
   const head = {
     storeId: bytes.slice(HEAD_FIELD.storeId, HEAD_FIELD.storeId + STORE_ID_BYTES),
     number: number('number'),
@@ -175,7 +166,6 @@ export function decodeHead(bytes: Uint8Array, key: string, size: number): Backup
     imageBytes: number('imageBytes'),
     hasOnlyCopies: (view.getUint16(HEAD_FIELD.flags, true) & ONLY_COPIES) !== 0,
     followsAll: (view.getUint16(HEAD_FIELD.flags, true) & FOLLOWS_ALL) !== 0,
-    ...(openingObjects > 0 && { openingObjects }),
     ...(isPoint && { point: checksumText(view.getBigUint64(HEAD_FIELD.point, true)) }),
     wal: slots === 0 ? undefined : { slots, slotBytes: view.getUint32(HEAD_FIELD.slotBytes, true) },
   };

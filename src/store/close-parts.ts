@@ -37,5 +37,7 @@ async function closeWriter(parts: StoreParts, order: CallOrder, writer: StoreWri
     parts.wal?.flush.hurry();
     await order.settled();
   }
+  const isSound = writer.lane.failure === undefined;
   await writer.close();
+  if (isSound) await parts.endSession?.();
 }

@@ -49,6 +49,8 @@ export interface StoreParts {
   /** What a backup is taken of; absent where a service keeps the metadata. */
   readonly backupSource: BackupSources | undefined;
   readonly replica?: Replica | undefined;
+  /** Notes how far the writer has come, once it is closed. Absent without a WAL. */
+  readonly endSession?: () => Promise<void>;
   readonly clock: Clock;
   readonly clockTrust: ClockTrust;
   readonly timers: Timers;

@@ -68,7 +68,6 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   declare readonly externalConsumers: ExternalConsumers;
   /** @internal */
   declare readonly lagGauge: LagGauge;
-  readonly #logEndAtOpening: number | undefined;
   readonly #parts: StoreParts;
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
@@ -96,7 +95,6 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   constructor(parts: StoreParts) {
     super();
     this.#parts = parts;
-    this.#logEndAtOpening = parts.writer?.lane.producer.logEnd;
     const { dir, coordinator } = parts.settings;
     this.#directory = dir === undefined || coordinator !== undefined ? undefined : resolve(dir);
     emitMessages(this, parts.announcer);
@@ -373,8 +371,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {
     const { writer, wal, backupSource, collector } = this.#parts;
-    const hasAppended = (): boolean => writer?.lane.producer.logEnd !== this.#logEndAtOpening;
-    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), hasAppended, rings: wal?.rings });
+    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: wal?.rings });
     const release = writer && (await collector.hold());
     try {
       return await backUp(source, target, options);

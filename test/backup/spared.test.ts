@@ -1,6 +1,6 @@
 /** A store that has gone back in time, and the backups of the history that it has lost. */
 import assert from 'node:assert/strict';
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { BACKUP_HEAD_BYTES, backupKey, decodeHead, encodeHead, sparedKey } from '../../src/backup/format.ts';
@@ -8,6 +8,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { backups, restore, verifyBackup } from '../../src/index.ts';
 import type { BackupOptions, BackupReport, OpenOptions, Store, Stream } from '../../src/index.ts';
 import { SAMPLES_MAX } from '../../src/store/backup/descent.ts';
+import { SESSION_TOKEN, SESSIONS_FILE } from '../../src/store/directory/paths.ts';
 import { SEED } from '../support/seed.ts';
 import { SINGLE_THREAD } from '../support/single-thread.ts';
 import { coded, numbered, StoreFolder } from '../support/test-store.ts';
@@ -69,6 +70,23 @@ class Machine extends StoreFolder {
   goBack(): void {
     rmSync(this.dir, { recursive: true });
     cpSync(`${this.dir}-snapshot`, this.dir, { recursive: true });
+  }
+
+  /** Backs up a copy of the directory, as a crash would leave it. */
+  async backUpCopy(options: BackupOptions, readOnly: boolean = false): Promise<void> {
+    const dir = `${this.dir}-copy`;
+    cpSync(this.dir, dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
+    const copy = await this.open({ dir, ...(readOnly ? { readOnly } : { compaction: false }) });
+    await copy.backup(this.target, options).finally(() => copy.close());
+    rmSync(dir, { recursive: true });
+  }
+
+  async crash(running: Store): Promise<void> {
+    const dir = `${this.dir}-crashed`;
+    cpSync(this.dir, dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
+    await running.close();
+    rmSync(this.dir, { recursive: true });
+    renameSync(dir, this.dir);
   }
 
   async listed(): Promise<string> {
@@ -193,23 +211,82 @@ for (const [name, remove] of Object.entries(REMOVALS)) {
   });
 }
 
-for (const isReplaced of [false, true]) {
-  test(`a backup after a crash is ${isReplaced ? 'pruned' : 'spared'} if a table has ${isReplaced ? 'a later value of its key' : 'compacted other keys there'}`, async (t) => {
-    const [live, machine] = [new StoreFolder(t, SINGLE_THREAD), new Machine(t)];
-    await machine.run(async (store) => (await store.stream('s', { cleanup: 'compact' })).append('x', { key: 'z' }));
-    machine.snapshot();
-    cpSync(`${machine.dir}-snapshot`, live.dir, { recursive: true });
-    await (await (await live.open({ compaction: false })).stream('s')).append('paid', { key: 'p' });
-    rmSync(machine.dir, { recursive: true });
-    cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !path.includes('LOCK') });
-    const crashed = await machine.open({ compaction: false });
-    await crashed.backup(machine.target).finally(() => crashed.close());
-    machine.goBack();
-    const overwrite: Work = async (store) =>
-      (await store.stream('s')).appendMany(numbered(4).map((value) => ({ value, key: isReplaced ? 'p' : 'k' })));
-    assert.deepEqual((await machine.run(merged(overwrite))).sparedBackups ?? [], isReplaced ? [] : [2]);
+for (const ending of ['goes on', 'is closed', 'crashes'] as const) {
+  test(`\`keep\` prunes the snapshots of a store that trims without a flush and ${ending}`, async (t) => {
+    const machine = new Machine(t);
+    let running = await machine.open({ compaction: false });
+    for (let night = 0; night < 4; night += 1) {
+      await append(5, `${night} `)(running);
+      await machine.backUpCopy({ keep: 2 });
+      await append(1, 'next day ')(running);
+      await trimAll(running);
+      if (ending === 'goes on') continue;
+      await (ending === 'crashes' ? machine.crash(running) : running.close());
+      running = await machine.open({ compaction: false });
+    }
+    assert.equal(await machine.listed(), '3,4');
+    assert.equal(readdirSync(join(machine.target, 'backups')).filter((name) => name.endsWith('.origin')).length, 2);
   });
 }
+
+const COVERS: Readonly<Record<string, Work>> = {
+  trims: trimAll,
+  deletes: (store) => store.deleteStream('s'),
+  expires: async (store) => {
+    const stream = await store.stream('s');
+    await stream.configure({ retention: { maxBytes: 1 } });
+    await merged(append(1, 'newest '))(store);
+    assert.ok((await stream.info()).firstOffset >= 13);
+  },
+};
+for (const [name, cover] of Object.entries(COVERS)) {
+  for (const source of ['the store after a crash', 'a snapshot', 'a read-only snapshot'] as const) {
+    test(`a backup of ${source} is spared if the store goes back and ${name} its offsets`, async (t) => {
+      const machine = new Machine(t);
+      const running = await machine.open({ compaction: false });
+      await append(10, 'common ')(running);
+      machine.snapshot();
+      await append(3, 'lost ')(running);
+      if (source === 'the store after a crash') await machine.crash(running).then(() => machine.run(idle));
+      else await machine.backUpCopy({}, source !== 'a snapshot').finally(() => running.close());
+      machine.goBack();
+      await machine.run(async (store) => {
+        for (let count = 0; count < 6; count += 1) await append(1, 'new ')(store);
+        await store.flush();
+        await cover(store);
+      });
+      assert.equal(await machine.listed(), '1 spared,2');
+    });
+  }
+}
+
+test('what a release without sessions has written is not taken for the work of the session before it', async (t) => {
+  const machine = new Machine(t);
+  const running = await machine.open({ compaction: false });
+  await append(10, 'common ')(running);
+  machine.snapshot();
+  await append(3, 'lost ')(running);
+  await machine.backUpCopy({}).finally(() => running.close());
+  machine.goBack();
+  const earlier = await machine.open({ compaction: false });
+  for (let count = 0; count < 6; count += 1) await append(1, 'new ')(earlier);
+  await machine.crash(earlier);
+  cpSync(join(`${machine.dir}-snapshot`, SESSIONS_FILE), machine.path(SESSIONS_FILE));
+  rmSync(machine.path('wal', SESSION_TOKEN));
+  await machine.run(trimAll);
+  assert.equal(await machine.listed(), '1 spared,2');
+});
+
+test('a store that was restored under its id spares no backup for counting its blocks anew', async (t) => {
+  const machine = new Machine(t);
+  const running = await machine.open({ compaction: false });
+  await append(3, 'unflushed ')(running);
+  await machine.backUpCopy({}).finally(() => running.close());
+  rmSync(machine.dir, { recursive: true });
+  await restore(machine.target, { dir: machine.dir, sameStore: true });
+  await machine.run(append(3, 'new '));
+  assert.equal(await machine.listed(), '2');
+});
 
 for (const isFlushed of [false, true]) {
   test(`a backup after a crash is spared for ${isFlushed ? 'flushed records' : 'records that differ'}`, async (t) => {

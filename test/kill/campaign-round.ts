@@ -7,6 +7,7 @@ import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { Random } from '../../src/base/random.ts';
+import { SESSION_TOKEN } from '../../src/store/directory/paths.ts';
 import { open, type WalCompression, type WalOptions } from '../../src/index.ts';
 import { compressedBlocksIn } from '../golden/wal-blocks.ts';
 import type { Task } from './child.ts';
@@ -193,7 +194,7 @@ export async function checkStore(
     assert.deepEqual((await store.verify()).problems, []);
     const files = readdirSync(dir, { recursive: true, encoding: 'utf8' });
     assert.deepEqual(
-      files.filter((name) => /\.tmp$|^wal\..*/.test(name)),
+      files.filter((name) => /\.tmp$|^wal\..*/.test(name) && !name.endsWith(SESSION_TOKEN)),
       [],
       'nothing unfinished is left',
     );

@@ -11,13 +11,13 @@ import {
 import { readCatalogue } from '../../backup/catalogue.ts';
 import type { BackupHead } from '../../backup/format.ts';
 import { readHeads } from '../../backup/head-index.ts';
+import type { Ancestry } from '../../backup/origin.ts';
 import { describeSpared } from '../../backup/retention.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../../coordinator/manifest/image.ts';
-import { parseObjectKey } from '../../coordinator/object-key.ts';
 import { checkSpareHeap } from '../../coordinator/state/stream-limit.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { oldSpaceBytes } from '../../limits/heap.ts';
@@ -26,11 +26,13 @@ import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { existingGeometry } from '../../wal/slot-files.ts';
+import { ancestryOf } from './ancestry.ts';
 import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts';
 import { comparisonWith } from './descent.ts';
 import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
 import { readPoint } from './read-point.ts';
 import { storePaths } from '../directory/paths.ts';
+import { blocksOf, readSessions } from '../directory/sessions.ts';
 import { LANE } from '../recovery/open-log.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { checkProgress, invalid, optional } from '../../errors/argument-checks.ts';
@@ -63,8 +65,6 @@ export interface BackupDescription {
 /** The store's writer, where it is this process. */
 export interface BackupWriter {
   flush(): Promise<void>;
-  /** Whether its own lane has taken a record, an offset or a truncation since the store was opened. */
-  hasAppended(): boolean;
   /** By lane. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
 }
@@ -72,28 +72,31 @@ export interface BackupWriter {
 /** Resolves with the source of one backup, which holds everything acknowledged before the call. */
 export type BackupSources = (writer: BackupWriter | undefined) => Promise<BackupSource>;
 
-/**
- * What backups are taken of, in a store whose metadata lie in its directory. Call it before the WAL is recovered.
- * `log`: absent without a WAL.
- */
-export async function backupSourceOf(
+/** What backups are taken of, in a store whose metadata lie in its directory. `log`: absent without a WAL. */
+export function backupSourceOf(
   coordinator: EmbeddedCoordinator,
   objects: ObjectStoreDescriptor,
   clock: Clock,
   log: LogPlace | undefined,
   isFollower: boolean,
-): Promise<BackupSources> {
+): BackupSources {
   const { storeId } = coordinator;
-  const { nextObjectNumber } = await coordinator.catalogueFacts();
   return async (writer) => {
     const { edits, catalogueBytes } = await coordinator.catalogueFacts();
     await writer?.flush();
     /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
     const isOnlyFlushed = async (): Promise<boolean> =>
       writer?.rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
+    const ancestry = async (flusher: EmbeddedCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
+      const blocks = blocksOf(await flusher.flushedSlots());
+      const sessions = log && readSessions({ ...log, paths: storePaths(dirname(log.directory)) });
+      return sessions && ancestryOf(sessions, blocks, isCaptured);
+    };
     const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
       await coordinator.refresh();
-      return flushedInstant(await coordinator.image(...into), walProblem);
+      const image = await coordinator.image(...into);
+      const known = await ancestry(coordinator, false);
+      return { ...flushedInstant(image, walProblem), ancestry: () => Promise.resolve(known) };
     };
     const instant = async (...into: ImageTarget): Promise<Instant> => {
       if (log === undefined) return flushed(into);
@@ -109,18 +112,14 @@ export async function backupSourceOf(
         whileLoading: () => checkSpareHeap(oldSpaceBytes()),
       };
       try {
-        return await capturedInstant({ manifest, walDirectory, clock, rings: writer?.rings }, into);
+        return await capturedInstant({ manifest, walDirectory, clock, rings: writer?.rings }, into, ancestry);
       } catch (error) {
         if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
         return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
       }
     };
     const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
-    const openingObjects: BackupSource['openingObjects'] = (all) =>
-      writer?.rings?.size === 1 && !writer.hasAppended()
-        ? all.filter(({ key }) => (parseObjectKey(key)?.number ?? 0) >= nextObjectNumber).length
-        : 0;
-    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), openingObjects, instant, compare };
+    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
   };
 }
 

@@ -4,7 +4,7 @@
  * See `docs/internals/formats/backup.md`.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { NewBackup } from '../../backup/backup.ts';
+import type { BackupSource, NewBackup } from '../../backup/backup.ts';
 import { visitBackup } from '../../backup/catalogue.ts';
 import { BACKUP_HEAD_BYTES, type BackupHead } from '../../backup/format.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
@@ -31,8 +31,6 @@ interface Reading {
   readonly theirs: Outline;
   /** Number of the newest object that the store itself committed. */
   newest: number | undefined;
-  /** Keys of the objects that the store flushed from the WAL which it found when it was opened. */
-  readonly recovered: Set<string>;
   samples: Sample[];
 }
 
@@ -41,16 +39,16 @@ export async function comparisonWith(
   coordinator: EmbeddedCoordinator,
   target: ObjectStore,
   fresh: NewBackup,
-): Promise<(head: BackupHead) => Promise<boolean>> {
+): Promise<Awaited<ReturnType<BackupSource['compare']>>> {
   const outline = new Outline();
   await visitFresh(fresh, (row) => outline.add(row));
   await coordinator.refresh();
   const { revisedAt, now } = await coordinator.catalogueFacts();
-  return async (head) => {
-    const { theirs, newest, recovered, samples } = await readAgainst(outline, target, head);
+  return async (head, hasItsWal = false) => {
+    const { theirs, newest, samples } = await readAgainst(outline, target, head);
     // A backup from the future was dated by a clock that has been set back since.
     if (outline.isBehind(theirs, revisedAt < theirs.now && theirs.now <= now)) return true;
-    if (newest !== undefined && (await isNeverCommitted(coordinator, outline, theirs, newest))) {
+    if (!hasItsWal && newest !== undefined && (await isNeverCommitted(coordinator, outline, theirs, newest))) {
       const foreign = new Set<string>();
       for (const [number, key] of theirs.keys)
         if (await isNeverCommitted(coordinator, outline, theirs, number)) foreign.add(key);
@@ -58,7 +56,7 @@ export async function comparisonWith(
         new SegmentAccess(target, head.storeId, 0),
         { outline, visit: (add) => visitFresh(fresh, add) },
         { outline: theirs, visit: (add) => visitBackup(target, head, add) },
-        { foreign, recovered },
+        foreign,
       ).catch(unlessOutage);
       if (holds !== true) return true;
     }
@@ -79,7 +77,7 @@ function visitFresh({ head: { storeId, number }, image }: NewBackup, add: (row: 
 async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHead): Promise<Reading> {
   const theirs = new Outline();
   const { keys } = theirs;
-  const reading: Reading = { theirs, newest: undefined, recovered: new Set(), samples: [] };
+  const reading: Reading = { theirs, newest: undefined, samples: [] };
   let stream: StreamFacts | undefined;
   let last: RunSnapshotRow | undefined;
   const thinOut = (): void => {
@@ -95,8 +93,6 @@ async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHe
     if (row.type === 'object') {
       // Time stands still while a backup makes segments of the WAL's records.
       if (head.hasOnlyCopies || row.committedAt < theirs.now) reading.newest = row.number;
-      if (keys.size > head.objects - (head.openingObjects ?? 0) && row.generation === 0)
-        reading.recovered.add(formatObjectKey(row.number, row.nonce));
     } else if (row.type === 'stream') {
       endStream();
       [stream, last] = [row, undefined];

@@ -8,7 +8,7 @@ import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { SnapshotRow } from '../../coordinator/manifest/snapshot-rows.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
-import type { RecordBatch, StreamRecord } from '../../record/record-batch.ts';
+import type { RecordBatch } from '../../record/record-batch.ts';
 import { isEvictionMarker } from '../../record/tracking-eviction.ts';
 import { TrackingState } from '../../record/tracking-state.ts';
 import { entriesOf } from '../../tracking/tracking-loader.ts';
@@ -27,19 +27,12 @@ interface StreamRuns {
   readonly runs: FoundRun[];
 }
 
-/** Keys of segments in the backup. */
-interface Keys {
-  /** Those that the store never committed. */
-  readonly foreign: ReadonlySet<string>;
-  /** Those that a recovery made. The store may since have discarded their records, or replaced them by key. */
-  readonly recovered: ReadonlySet<string>;
-}
-
+/** `foreign` has the keys of those segments in `backup`. */
 export async function holdsForeignRuns(
   segments: SegmentAccess,
   store: Image,
   backup: Image,
-  { foreign, recovered }: Keys,
+  foreign: ReadonlySet<string>,
 ): Promise<boolean> {
   const waiting: number[] = [];
   await backup.visit((row) => {
@@ -52,13 +45,10 @@ export async function holdsForeignRuns(
     const own = await runsOf(store, ids);
     await sideBySide([...(await runsOf(backup, ids))], async ([id, { firstOffset, runs }]) => {
       if (!holds) return;
-      const kept = own.get(id) ?? { firstOffset: Infinity, runs: [] };
-      const ours = kept.runs;
+      const ours = own.get(id)?.runs ?? [];
       const theirs = runs.filter(({ objectKey }) => foreign.has(objectKey));
-      const tracking = theirs.filter(hasTracking);
-      const isRecovered = tracking.every(({ objectKey }) => recovered.has(objectKey));
-      if (!(await hasRecords(segments, kept, theirs, firstOffset, recovered))) holds = false;
-      else if (tracking.length > 0 && !(await hasOffsets(segments, ours, runs, isRecovered))) holds = false;
+      if (!(await hasRecords(segments, ours, theirs, firstOffset))) holds = false;
+      else if (theirs.some(hasTracking) && !(await hasOffsets(segments, ours, runs))) holds = false;
     });
   }
   return holds;
@@ -78,46 +68,30 @@ async function runsOf(image: Image, ids: ReadonlySet<number>): Promise<Map<numbe
 /** The last record vouches for earlier ones that the store has trimmed or compacted away. */
 async function hasRecords(
   segments: SegmentAccess,
-  ours: StreamRuns,
+  ours: readonly FoundRun[],
   theirs: readonly FoundRun[],
   firstOffset: number,
-  recovered: ReadonlySet<string>,
 ): Promise<boolean> {
   const from = Math.max(firstOffset, theirs[0]?.firstOffset ?? 0);
-  const own = batchesOf(segments, ours.runs, from);
-  let last: StreamRecord | undefined;
+  const own = batchesOf(segments, ours, from);
   let held: RecordBatch | undefined;
   let hasLast = true;
   try {
-    for (const run of theirs) {
-      const isRecovered = recovered.has(run.objectKey);
-      for await (const batch of batchesOf(segments, [run], from)) {
-        for (const record of batch) {
-          if (isRecovered && record.offset < ours.firstOffset) continue;
-          last = isRecovered ? record : undefined;
-          while (held === undefined || held.nextOffset <= record.offset) {
-            held = (await own.next()).value;
-            if (held === undefined) return false;
-          }
-          const found = held.find(record.offset);
-          hasLast = found !== undefined;
-          if (hasLast && !isDeepStrictEqual(found, record)) return false;
+    for await (const batch of batchesOf(segments, theirs, from)) {
+      for (const record of batch) {
+        while (held === undefined || held.nextOffset <= record.offset) {
+          held = (await own.next()).value;
+          if (held === undefined) return false;
         }
+        const found = held.find(record.offset);
+        hasLast = found !== undefined;
+        if (hasLast && !isDeepStrictEqual(found, record)) return false;
       }
     }
-    return hasLast || (last !== undefined && (await isReplaced(segments, ours.runs, last)));
+    return hasLast;
   } finally {
     await own.return(undefined);
   }
-}
-
-async function isReplaced(segments: SegmentAccess, runs: readonly FoundRun[], record: StreamRecord): Promise<boolean> {
-  const { key, offset } = record;
-  if (key === null) return false;
-  for await (const batch of batchesOf(segments, runs, offset + 1)) {
-    for (let index = 0; index < batch.length; index += 1) if (isDeepStrictEqual(batch.key(index), key)) return true;
-  }
-  return false;
 }
 
 async function* batchesOf(
@@ -133,12 +107,11 @@ async function hasOffsets(
   segments: SegmentAccess,
   ours: readonly FoundRun[],
   theirs: readonly FoundRun[],
-  isRecovered: boolean,
 ): Promise<boolean> {
   const [own, other] = [await offsetsOf(segments, ours), await offsetsOf(segments, theirs)];
   const newest = ours.findLast(hasTracking)?.objectKey;
   if (theirs.some(({ objectKey }) => objectKey === newest)) return isDeepStrictEqual(own, other);
-  return isRecovered || [...other].every(([reference, offset]) => offset <= (own.get(reference) ?? -1));
+  return [...other].every(([reference, offset]) => offset <= (own.get(reference) ?? -1));
 }
 
 async function offsetsOf(segments: SegmentAccess, runs: readonly FoundRun[]): Promise<Map<string, number>> {

@@ -2,6 +2,7 @@
 import { inSlices } from '../../base/slices.ts';
 import type { Instant } from '../../backup/backup.ts';
 import type { BackupPlace } from '../../backup/catalogue.ts';
+import type { Ancestry } from '../../backup/origin.ts';
 import { messageOf } from '../../base/any-error.ts';
 import { Announcer } from '../../base/channels.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -29,12 +30,17 @@ export function flushedInstant(image: StateImage, walProblem?: string): Instant 
 }
 
 /** The manifest and the WAL, whose records become segments that only the target has. */
-export async function capturedInstant(source: CaptureSource, into: ImageTarget): Promise<Instant> {
+export async function capturedInstant(
+  source: CaptureSource,
+  into: ImageTarget,
+  ancestry: (coordinator: EmbeddedCoordinator, isCaptured: boolean) => Promise<Ancestry | undefined>,
+): Promise<Instant> {
   const { state, lanes, problems } = await capture(source);
   const coordinator = scratchCoordinator(source.manifest.storeId, state);
   return {
     objects: (await inSlices(factsOfSliced(state))).objects,
     walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
+    ancestry: () => ancestry(coordinator, lanes.some(({ recovered }) => recovered.fillings.length > 0)),
     complete: async (place) => {
       const pool = new CopyPool();
       try {

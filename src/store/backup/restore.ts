@@ -32,6 +32,7 @@ import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
 import { occupied, restoreShared, type SharedRestore } from './restore-shared.ts';
 import { writeSentMark } from './sent-mark.ts';
+import { forgetSessions } from '../directory/sessions.ts';
 import { settleWalFolder } from '../directory/wal-folder.ts';
 import { makeFolders, openFailure, prepareDirectory } from '../directory/birth.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../ownership/claim-format.ts';
@@ -268,6 +269,7 @@ interface Filling extends Place, ReadPoint {
 
 async function fill(filling: Filling): Promise<void> {
   const { fileSystem, paths, head, state, storeId } = filling;
+  forgetSessions(filling);
   makeFolders(fileSystem, paths);
   const checksums = await copyObjects(filling);
   const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);

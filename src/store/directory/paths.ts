@@ -35,6 +35,10 @@ export const WRITTEN_FILE = 'WRITTEN';
 export const REPLICA_FILE = 'REPLICA';
 /** Says how much of this directory a point of its replica has. */
 export const SENT_FILE = 'SENT';
+/** Says which opening of the store wrote which part of the WAL. */
+export const SESSIONS_FILE = 'SESSIONS';
+/** Among the WAL files, names the last session. Every release removes a file of this name as it opens and closes. */
+export const SESSION_TOKEN = 'lane-000.clean.tmp';
 
 /** Says that a restore into the directory is under way, or was cut short. */
 export const RESTORE_MARK = 'RESTORING';
@@ -55,6 +59,7 @@ export const STORE_NAMES: ReadonlySet<string> = new Set([
   REPLICA_FILE,
   REPLICA_FILE + TEMPORARY_SUFFIX,
   SENT_FILE,
+  SESSIONS_FILE,
   'manifest',
   'wal',
   'objects',

@@ -9,7 +9,7 @@ import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { isCleanMarkName } from '../../wal/clean-mark.ts';
 import { createSlotFiles, parseSlotFileName } from '../../wal/slot-files.ts';
-import type { StorePaths } from './paths.ts';
+import { SESSION_TOKEN, type StorePaths } from './paths.ts';
 
 /** Puts files of `geometry`, empty, in the place of the present ones, which must hold nothing of value. */
 export async function replaceWalFolder(
@@ -55,7 +55,7 @@ function removeFolder(fileSystem: FileSystem, path: string): void {
 /** Of a lane that is opened later, or of fewer slots than before, nobody else would remove what a crash cut short. */
 function removeUnfinishedFiles(fileSystem: FileSystem, directory: string): void {
   for (const name of fileSystem.listSync(directory)) {
-    if (!name.endsWith(TEMPORARY_SUFFIX)) continue;
+    if (!name.endsWith(TEMPORARY_SUFFIX) || name === SESSION_TOKEN) continue;
     const plain = name.slice(0, -TEMPORARY_SUFFIX.length);
     const isOurs = parseSlotFileName(plain) !== undefined || isCleanMarkName(plain);
     if (isOurs) fileSystem.removeSync(join(directory, name));

@@ -10,11 +10,12 @@ import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { recordBytesMax } from '../config/geometry.ts';
 import type { JobContext } from '../config/job-context.ts';
 import { writeIdentity } from '../directory/identity.ts';
+import { beginSession, blocksOf, forgetSessions, readSessions } from '../directory/sessions.ts';
 import { removeUnfinished } from '../maintenance/janitor.ts';
 import type { StoreParts } from '../parts.ts';
 import { NO_LANES, recoverLanes, withLanes } from '../recovery/lane-recovery.ts';
 import { settleLostTrims } from '../recovery/lost-trims.ts';
-import { codecsOf, openLog } from '../recovery/open-log.ts';
+import { codecsOf, LANE, openLog } from '../recovery/open-log.ts';
 import { recoveredMemtable } from '../recovery/recovered-memtable.ts';
 import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
 import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
@@ -24,7 +25,7 @@ import type { ErasureStart } from '../writer/wal-erasure.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
 
-type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered'>;
+type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered' | 'endSession'>;
 type LocalStore = StoreDirectory & OpenedManifest;
 
 /** Of a read-only store. */
@@ -58,6 +59,10 @@ async function openLocalWriter(
 ): Promise<OpenedWriter> {
   const { paths, coordinator, storeId, isNew, keepsFirstFormat } = local;
   const base = { ...jobs, paths, coordinator, keepsFirstFormat, segments: new SegmentAccess(objects, storeId, 0) };
+  const place = { fileSystem: jobs.environment.fileSystem, random: jobs.environment.random, paths };
+  // A salvage may skip blocks.
+  if (isNew || jobs.settings.salvage) forgetSessions(place);
+  const sessions = readSessions(place);
   // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
   const lanes = isNew ? NO_LANES : await recoverLanes(base);
   const { stranded } = lanes;
@@ -70,6 +75,12 @@ async function openLocalWriter(
   jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));
   // Only now: a store with a corrupt WAL stays as it is.
   await finishRecovery(jobs, local, objects);
+  const recovery = withLanes(report, lanes.reports);
+  const others = (await coordinator.flushedSlots()).filter(({ lane }) => lane !== LANE);
+  const found = { blocks: blocksOf(others) + recovered.start.blockSequence, hasRecovered: recovery.blocks > 0 };
+  // The blocks of stranded lanes are not among those counted.
+  const end = beginSession(place, stranded ? undefined : sessions, found);
+  const endSession = (): Promise<void> => coordinator.flushedSlots().then((slots) => end(blocksOf(slots)), () => undefined);
   const compression = await codecsOf(coordinator, recovered);
   const streams = await inSlices(recoveredStreams(ring, recovered.frames));
   await inSlices(visit(stranded?.streams ?? [], 0.5, ([streamId, stream]) => streams.set(streamId, stream.recovered)));
@@ -103,7 +114,7 @@ async function openLocalWriter(
   if (isShort) await writer.whenStarted();
   const failure = stranded?.failure ?? log.failure;
   if (failure !== undefined) writer.fail(failure);
-  return { writer, wal: writer, compression, recovery: withLanes(report, lanes.reports), recovered: streams };
+  return { writer, wal: writer, compression, recovery, recovered: streams, endSession };
 }
 
 /** A deleted stream leaves no record of its deadline, and a crash may have come before the erasure of its records. */

@@ -190,7 +190,7 @@ function assemble(
     const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
-    const backupSource = local && (await backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly));
+    const backupSource = local && backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly);
     const writing =
       jobs === undefined
         ? noWriter()

@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSyn
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
+import { SESSION_TOKEN } from '../../../src/store/directory/paths.ts';
 import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -35,7 +36,7 @@ async function assertWhole(store: Store): Promise<void> {
 }
 
 function walFiles(folder: StoreFolder): number[] {
-  return readdirSync(folder.path('wal')).map((name) => statSync(folder.path('wal', name)).size);
+  return readdirSync(folder.path('wal')).filter((name) => name !== SESSION_TOKEN).map((name) => statSync(folder.path('wal', name)).size);
 }
 
 test('the WAL files take the geometry that is asked for, and nothing in them is lost', async (t) => {
@@ -102,7 +103,7 @@ test('files of the log that were never finished are gone once the store was open
   for (const name of names) assert.ok(existsSync(join(folder.dir, 'wal', name)), 'a reader leaves everything alone');
   await (await folder.open()).close();
   const left = names.filter((name) => existsSync(join(folder.dir, 'wal', name)));
-  assert.deepEqual(left, ['notes.tmp']);
+  assert.deepEqual(left, [SESSION_TOKEN, 'notes.tmp']);
 });
 
 test('a geometry that no ring can have is refused before anything is touched', async (t) => {

@@ -1,0 +1,115 @@
+/**
+ * The file `SESSIONS`: which opening of the store wrote which blocks of the WAL, counted over all lanes. A copy of the
+ * directory goes on under a session of its own, so two directories with the same session at a block have the same WAL
+ * up to there. Nothing else depends on the file, so it is not synced, and what cannot be read or written is unknown.
+ * See `docs/internals/formats/store.md`.
+ */
+import { join } from 'node:path';
+import type { FileSystem } from '../../base/file-system.ts';
+import type { Random } from '../../base/random.ts';
+import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
+import { xxh64 } from '../../codec/checksum.ts';
+import { SESSION_TOKEN, SESSIONS_FILE, type StorePaths } from './paths.ts';
+
+export const SESSIONS_MAX = 1_000;
+const ID_BYTES = 8;
+const CHECKSUM_DIGITS = 16;
+
+/** It wrote the blocks from `start` up to the next one's. */
+interface Session {
+  /** Absent if the writer is not known. */
+  readonly id?: string;
+  readonly start: number;
+  /** A later session recovered its last blocks. */
+  readonly isRecovered?: true;
+}
+
+export interface Sessions {
+  /** Changes when blocks may be counted anew. */
+  readonly history: string;
+  readonly sessions: readonly Session[];
+}
+
+export interface SessionPlace {
+  readonly fileSystem: FileSystem;
+  readonly paths: StorePaths;
+}
+
+export function blocksOf(lastBlocks: readonly { readonly blockSequence: number }[]): number {
+  return lastBlocks.reduce((sum, { blockSequence }) => sum + blockSequence + 1, 0);
+}
+
+export function readSessions({ fileSystem, paths }: SessionPlace): Sessions | undefined {
+  const text = readText(fileSystem, join(paths.root, SESSIONS_FILE));
+  const json = text.slice(CHECKSUM_DIGITS);
+  if (text !== withChecksum(json)) return undefined;
+  const { history, sessions } = JSON.parse(json) as Sessions;
+  // Earlier releases note no session, but they remove the token.
+  const token = readText(fileSystem, join(paths.wal, SESSION_TOKEN));
+  const last = sessions.slice(-1).map((session) => (session.id === token ? session : { start: session.start }));
+  return { history, sessions: [...sessions.slice(0, -1), ...last] };
+}
+
+export function forgetSessions({ fileSystem, paths }: SessionPlace): void {
+  fileSystem.removeSync(join(paths.root, SESSIONS_FILE));
+}
+
+/**
+ * Call it after recovery, which found `blocks` in all, and before the first append. `earlier` was read before recovery.
+ * Returns the function that ends the session.
+ */
+export function beginSession(
+  place: SessionPlace & { readonly random: Random },
+  earlier: Sessions | undefined,
+  { blocks, hasRecovered }: { readonly blocks: number; readonly hasRecovered: boolean },
+): (blocks: number) => void {
+  const { fileSystem, paths, random } = place;
+  const id = Buffer.from(random.bytes(ID_BYTES)).toString('hex');
+  const isContinued = earlier?.sessions.every(({ start }) => start <= blocks) === true;
+  const { history, sessions } = isContinued ? earlier : { history: id, sessions: [] };
+  const past = sessions.filter(({ start }) => start < blocks).slice(-SESSIONS_MAX);
+  const last = hasRecovered ? past.pop() : undefined;
+  if (last !== undefined) past.push({ ...last, isRecovered: true });
+  const write = (...latest: Session[]): void => {
+    const json = JSON.stringify({ history, sessions: [...past, ...latest] });
+    writeText(fileSystem, join(paths.root, SESSIONS_FILE), withChecksum(json));
+  };
+  const token = join(paths.wal, SESSION_TOKEN);
+  // If it came back after a power loss, the previous session would pass for the writer of this one's blocks.
+  if (fileSystem.statSync(token) !== undefined) {
+    fileSystem.removeSync(token);
+    fileSystem.syncDirectorySync(paths.wal);
+  }
+  write({ id, start: blocks });
+  writeText(fileSystem, token, id);
+  return (end) => {
+    if (end > blocks) write({ id, start: blocks }, { start: end });
+  };
+}
+
+function withChecksum(json: string): string {
+  return xxh64(Buffer.from(json)).toString(16).padStart(CHECKSUM_DIGITS, '0') + json;
+}
+
+function readText(fileSystem: FileSystem, path: string): string {
+  try {
+    const bytes = Buffer.alloc(fileSystem.statSync(path)?.size ?? 0);
+    return bytes.length === 0 ? '' : bytes.toString('latin1', 0, readFileAtSync(fileSystem, path, bytes));
+  } catch {
+    return '';
+  }
+}
+
+function writeText(fileSystem: FileSystem, path: string, text: string): void {
+  try {
+    fileSystem.removeSync(path);
+    const file = fileSystem.openSync(path, { access: 'create' });
+    try {
+      writeWholeSync(file, Buffer.from(text), 0);
+    } finally {
+      file.closeSync();
+    }
+  } catch {
+    // A store must open and close on a full disk.
+  }
+}
