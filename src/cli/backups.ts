@@ -71,7 +71,7 @@ function noSuchDirectory(target: string): MillraceError {
 }
 
 async function verify(target: string, { backup, json }: BackupsOptions): Promise<void> {
-  const { verifyBackup } = await import('../store/backup/backup.ts');
+  const { verifyBackup } = await import('../store/backup/entry.ts');
   const place = await targetOf(target);
   const report = await interruptible((signal) =>
     withProgress('verify', (progress) =>

@@ -80,7 +80,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
     dir === undefined
       ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(location) }
       : { dir, ...(await objectsGiven(options.objects)) };
-  const { restore } = await import('../store/backup/restore.ts');
+  const { restore } = await import('../store/backup/entry.ts');
   const { sparedBackups } = await import('../store/backup/backup.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;

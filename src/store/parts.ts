@@ -1,5 +1,5 @@
 /** What `open` has put together and a store works with. */
-import type { BackupSources } from './backup/backup.ts';
+import type { BackupSubject } from './backup/backup.ts';
 import type { Background } from '../base/background.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
@@ -47,7 +47,7 @@ export interface StoreParts {
   readonly spillPlace: SpillPlace;
   readonly usage: StoreUsage;
   /** What a backup is taken of; absent where a service keeps the metadata. */
-  readonly backupSource: BackupSources | undefined;
+  readonly backupSource: BackupSubject | undefined;
   readonly replica?: Replica | undefined;
   /** Notes how far the writer has come, once it is closed. Absent without a WAL. */
   readonly endSession?: () => Promise<void>;

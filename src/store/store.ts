@@ -23,7 +23,7 @@ import type { StreamContext } from '../stream/context.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
-import { backUp } from './backup/backup.ts';
+import { onFirstUse } from './threads/first-use.ts';
 import type { BackupTarget } from './backup/backup-target.ts';
 import { CatalogueGauge } from './stats/catalogue-gauge.ts';
 import { ExternalConsumers } from './stats/external-consumers.ts';
@@ -54,6 +54,7 @@ import type { ProducerHandle, ProducerOptions } from './producers/handle.ts';
 import type { Replica } from './replica/replica.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 
+const loadBackup = onFirstUse(() => import('./backup/backup.ts'));
 const FLUSH_OPTIONS: ReadonlySet<string> = new Set(['signal']);
 const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
 
@@ -371,10 +372,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {
     const { writer, wal, backupSource, collector } = this.#parts;
-    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), rings: wal?.rings });
+    // Before the code is loaded: a `close()` that follows the call must find the flush under way.
+    const facts = await backupSource?.coordinator.catalogueFacts();
+    const subject = backupSource && facts && { ...backupSource, facts, rings: wal?.rings, isFollower: !writer };
+    if (subject !== undefined && writer !== undefined) await this.#flush(writer);
     const release = writer && (await collector.hold());
     try {
-      return await backUp(source, target, options);
+      return await (await loadBackup()).backUp(subject, target, options);
     } finally {
       release?.();
     }

@@ -7,6 +7,7 @@ import type { OpenOptions, Store } from '../../src/index.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../src/store/config/environment.ts';
 import { InProcessPool } from '../../src/testing/in-process-pool.ts';
 import { InProcessWal } from '../../src/testing/in-process-wal.ts';
+import { inProcessCopies } from './in-process-copies.ts';
 import { StoreFolder } from './test-store.ts';
 import { SAME_WORKERS } from './child-options.ts';
 
@@ -14,6 +15,7 @@ export const SINGLE_THREAD: StoreEnvironment = {
   ...systemEnvironment,
   makeWal: () => new InProcessWal(systemEnvironment.fileSystem, systemEnvironment.clock, setImmediate),
   makePool: () => new InProcessPool(systemEnvironment),
+  makeCopyPool: inProcessCopies,
 };
 
 export function openInThread(t: TestContext, options: Partial<OpenOptions> = {}): Promise<Store> {

@@ -9,11 +9,11 @@ import {
   type Instant,
 } from '../../backup/backup.ts';
 import { readCatalogue } from '../../backup/catalogue.ts';
+import type { CopyOptions } from '../../backup/copier.ts';
 import type { BackupHead } from '../../backup/format.ts';
 import { readHeads } from '../../backup/head-index.ts';
 import type { Ancestry } from '../../backup/origin.ts';
 import { describeSpared } from '../../backup/retention.ts';
-import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
@@ -37,7 +37,7 @@ import { LANE } from '../recovery/open-log.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { checkProgress, invalid, optional } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
-import { CopyPool } from '../threads/pool.ts';
+import { copyPoolOf, type StoreEnvironment } from '../config/environment.ts';
 import { verifyObjects, type VerifyReport } from '../maintenance/verify.ts';
 
 /** A backup that is complete. */
@@ -62,65 +62,62 @@ export interface BackupDescription {
   readonly spared?: true;
 }
 
-/** The store's writer, where it is this process. */
-export interface BackupWriter {
-  flush(): Promise<void>;
-  /** By lane. */
+/** What backups are taken of, in a store whose metadata lie in its directory. */
+export interface BackupSubject {
+  readonly environment: StoreEnvironment;
+  readonly coordinator: EmbeddedCoordinator;
+  readonly objects: ObjectStoreDescriptor;
+  /** Absent without a WAL. */
+  readonly log: LogPlace | undefined;
+}
+
+/** A store whose writer, if it is this process, has just flushed. */
+export interface FlushedSubject extends BackupSubject {
+  readonly isFollower: boolean;
+  /** From before the flush. */
+  readonly facts: Awaited<ReturnType<EmbeddedCoordinator['catalogueFacts']>>;
+  /** By lane, where this process is the writer. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
 }
 
-/** Resolves with the source of one backup, which holds everything acknowledged before the call. */
-export type BackupSources = (writer: BackupWriter | undefined) => Promise<BackupSource>;
-
-/** What backups are taken of, in a store whose metadata lie in its directory. `log`: absent without a WAL. */
-export function backupSourceOf(
-  coordinator: EmbeddedCoordinator,
-  objects: ObjectStoreDescriptor,
-  clock: Clock,
-  log: LogPlace | undefined,
-  isFollower: boolean,
-): BackupSources {
-  const { storeId } = coordinator;
-  return async (writer) => {
-    const { edits, catalogueBytes } = await coordinator.catalogueFacts();
-    await writer?.flush();
-    /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
-    const isOnlyFlushed = async (): Promise<boolean> =>
-      writer?.rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
-    const ancestry = async (flusher: EmbeddedCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
-      const blocks = blocksOf(await flusher.flushedSlots());
-      const sessions = log && readSessions({ ...log, paths: storePaths(dirname(log.directory)) });
-      return sessions && ancestryOf(sessions, blocks, isCaptured);
-    };
-    const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
-      await coordinator.refresh();
-      const image = await coordinator.image(...into);
-      const known = await ancestry(coordinator, false);
-      return { ...flushedInstant(image, walProblem), ancestry: () => Promise.resolve(known) };
-    };
-    const instant = async (...into: ImageTarget): Promise<Instant> => {
-      if (log === undefined) return flushed(into);
-      const simple = (await isOnlyFlushed()) ? await flushed(into) : undefined;
-      if (simple !== undefined && (await isOnlyFlushed())) return simple;
-      const { fileSystem, directory: walDirectory } = log;
-      const directory = storePaths(dirname(walDirectory)).manifest;
-      const manifest = {
-        fileSystem,
-        directory,
-        storeId,
-        heapBytes: oldSpaceBytes() - catalogueBytes,
-        whileLoading: () => checkSpareHeap(oldSpaceBytes()),
-      };
-      try {
-        return await capturedInstant({ manifest, walDirectory, clock, rings: writer?.rings }, into, ancestry);
-      } catch (error) {
-        if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
-        return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
-      }
-    };
-    const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
-    return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
+function sourceOf({ environment, coordinator, objects, log, isFollower, facts, rings }: FlushedSubject): BackupSource {
+  const [{ storeId }, { clock }, { edits, catalogueBytes }] = [coordinator, environment, facts];
+  /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
+  const isOnlyFlushed = async (): Promise<boolean> =>
+    rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
+  const ancestry = async (flusher: EmbeddedCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
+    const blocks = blocksOf(await flusher.flushedSlots());
+    const sessions = log && readSessions({ ...log, paths: storePaths(dirname(log.directory)) });
+    return sessions && ancestryOf(sessions, blocks, isCaptured);
   };
+  const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
+    await coordinator.refresh();
+    const image = await coordinator.image(...into);
+    const known = await ancestry(coordinator, false);
+    return { ...flushedInstant(image, walProblem), ancestry: () => Promise.resolve(known) };
+  };
+  const instant = async (...into: ImageTarget): Promise<Instant> => {
+    if (log === undefined) return flushed(into);
+    const simple = (await isOnlyFlushed()) ? await flushed(into) : undefined;
+    if (simple !== undefined && (await isOnlyFlushed())) return simple;
+    const { fileSystem, directory: walDirectory } = log;
+    const directory = storePaths(dirname(walDirectory)).manifest;
+    const manifest = {
+      fileSystem,
+      directory,
+      storeId,
+      heapBytes: oldSpaceBytes() - catalogueBytes,
+      whileLoading: () => checkSpareHeap(oldSpaceBytes()),
+    };
+    try {
+      return await capturedInstant(environment, { manifest, walDirectory, clock, rings }, into, ancestry);
+    } catch (error) {
+      if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
+      return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
+    }
+  };
+  const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
+  return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
 }
 
 interface LogPlace {
@@ -136,11 +133,10 @@ function shapeOf({ fileSystem, directory }: LogPlace): RingGeometry {
 }
 
 const OPTION_NAMES = new Set(['keep', 'discard', 'signal', 'progress']);
-const VERIFY_OPTION_NAMES = new Set(['backup', 'signal', 'progress']);
 
-/** `source`: absent where a service keeps the metadata. */
+/** `subject`: absent where a service keeps the metadata. */
 export async function backUp(
-  source: BackupSource | undefined,
+  subject: FlushedSubject | undefined,
   target: BackupTarget,
   options: BackupOptions,
 ): Promise<BackupReport> {
@@ -150,12 +146,12 @@ export async function backUp(
   if (!Array.isArray(discard) || !discard.every((number) => Number.isSafeInteger(number) && number > 0))
     throw invalid('option discard must be an array of backup numbers');
   checkProgress(options);
-  if (source === undefined) throw unsupported();
-  refuseSamePlace(source.objects, descriptorOf(target));
+  if (subject === undefined) throw unsupported();
+  refuseSamePlace(subject.objects, descriptorOf(target));
   return withTarget(target, 'write', async (place) => {
-    const pool = new CopyPool();
+    const pool = copyPoolOf(subject.environment);
     try {
-      const report = await takeBackup(source, place, pool, options);
+      const report = await takeBackup(sourceOf(subject), place, pool, options);
       if (report.walProblem !== undefined) {
         const message = `backup ${report.backup} may lack records that were only in the WAL: ${report.walProblem}`;
         warn('MILLRACE_BACKUP_INCOMPLETE', message);
@@ -175,7 +171,6 @@ function warnOfSpared(numbers: readonly number[]): void {
   );
 }
 
-/** The complete backups in a target, or the points of a replica, oldest first. */
 export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
   await loadChecksum();
   return withTarget(target, 'read', async (place) => {
@@ -197,21 +192,11 @@ export async function sparedBackups(target: BackupTarget): Promise<number[]> {
   return numbers.filter((number) => marked.has(number));
 }
 
-/**
- * Checks a backup, by default the latest: its state, and every byte of every segment. Damage is in the report;
- * `ERR_MILLRACE_BACKUP_NOT_FOUND`.
- */
-export async function verifyBackup(
+export async function verifyChecked(
   target: BackupTarget,
-  options: {
-    readonly backup?: number;
-    readonly signal?: AbortSignal;
-    readonly progress?: (doneBytes: number, totalBytes: number) => void;
-  } = {},
+  backup: number | undefined,
+  options: CopyOptions,
 ): Promise<VerifyReport> {
-  checkOptionNames(options, VERIFY_OPTION_NAMES, 'verifyBackup');
-  const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
-  checkProgress(options);
   await loadChecksum();
   return unlessAborted(options.signal, () =>
     withTarget(target, 'read', async (place) => {

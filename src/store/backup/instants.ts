@@ -18,7 +18,7 @@ import { FlushScheduler } from '../../flush/scheduler.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
 import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { codecsOf } from '../recovery/open-log.ts';
-import { CopyPool } from '../threads/pool.ts';
+import { copyPoolOf, type StoreEnvironment } from '../config/environment.ts';
 import { capture, type CapturedLane, type CaptureSource } from './capture.ts';
 
 /** Where an image goes: its number in the target, and its position in the object that holds it. */
@@ -31,6 +31,7 @@ export function flushedInstant(image: StateImage, walProblem?: string): Instant 
 
 /** The manifest and the WAL, whose records become segments that only the target has. */
 export async function capturedInstant(
+  environment: StoreEnvironment,
   source: CaptureSource,
   into: ImageTarget,
   ancestry: (coordinator: EmbeddedCoordinator, isCaptured: boolean) => Promise<Ancestry | undefined>,
@@ -40,9 +41,13 @@ export async function capturedInstant(
   return {
     objects: (await inSlices(factsOfSliced(state))).objects,
     walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
-    ancestry: () => ancestry(coordinator, lanes.some(({ recovered }) => recovered.fillings.length > 0)),
+    ancestry: () =>
+      ancestry(
+        coordinator,
+        lanes.some(({ recovered }) => recovered.fillings.length > 0),
+      ),
     complete: async (place) => {
-      const pool = new CopyPool();
+      const pool = copyPoolOf(environment);
       try {
         for (const lane of lanes) await flushInto(place, pool, coordinator, lane, source.clock);
       } finally {

@@ -25,7 +25,7 @@ import { claimKey, claimPrefix, encodeClaim, generationOf } from '../ownership/c
 import { listClaims, putAnchor, putOnce, surveyClaims } from '../ownership/claim-objects.ts';
 import { locationOf } from '../ownership/claim-rules.ts';
 import { isSegmentOf } from '../ownership/segment-origin.ts';
-import { CopyPool } from '../threads/pool.ts';
+import { copyPoolOf, systemEnvironment } from '../config/environment.ts';
 import type { ReadPoint } from './read-point.ts';
 import { makeShared } from './shared-state.ts';
 
@@ -143,7 +143,7 @@ async function copyObjects(
     if (entry !== undefined) note(object.key, await checksumOfCopy(into, entry, newStoreId, { storeId, ...object }));
     else jobs.push({ type: 'copy', from: place.descriptor, to: objects.descriptor, storeId, newStoreId, ...object });
   });
-  const pool = new CopyPool();
+  const pool = copyPoolOf(systemEnvironment);
   try {
     for (const [key, checksum] of await copyAll(jobs, through(pool), { progress })) note(key, checksum);
   } finally {

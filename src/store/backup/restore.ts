@@ -4,7 +4,7 @@
  */
 import { join, resolve } from 'node:path';
 import type { BackupPlace } from '../../backup/catalogue.ts';
-import { type CopyOptions, copyAll } from '../../backup/copier.ts';
+import { copyAll } from '../../backup/copier.ts';
 import { checksumText, type CopyJob } from '../../backup/copy-job.ts';
 import { SEGMENT_PREFIX, TERM_PREFIX } from '../../backup/format.ts';
 import { readTerms } from '../../backup/terms.ts';
@@ -15,22 +15,18 @@ import { systemRandom } from '../../base/random.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
-import type { CoordinatorComponent } from '../../coordinator/component.ts';
 import { factsOf, writeManifestOf } from '../../coordinator/manifest/image.ts';
-import { canImport } from '../../coordinator/state-import.ts';
-import { checkOptionNames } from '../../errors/option-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { describeDirectory } from '../../object/directory-component.ts';
 import type { ObjectStore, ObjectStoreComponent } from '../../object/object-store.ts';
-import { timestampOf } from '../../read/read-options.ts';
 import { STORE_ID_BYTES } from '../../ring/block-format.ts';
 import { SegmentReader } from '../../segment/reader.ts';
 import { createSlotFiles } from '../../wal/slot-files.ts';
-import { type BackupDescription, describe } from './backup.ts';
+import { describe } from './backup.ts';
 import { type BackupTarget, withTarget } from './backup-target.ts';
 import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
-import { occupied, restoreShared, type SharedRestore } from './restore-shared.ts';
+import { componentOf, type RestoreOptions, type RestoreReport, type RestoreRequest } from './restore-options.ts';
+import { occupied, restoreShared } from './restore-shared.ts';
 import { writeSentMark } from './sent-mark.ts';
 import { forgetSessions } from '../directory/sessions.ts';
 import { settleWalFolder } from '../directory/wal-folder.ts';
@@ -40,80 +36,25 @@ import { listClaims } from '../ownership/claim-objects.ts';
 import { locationOf } from '../ownership/claim-rules.ts';
 import { mayBeRefusal } from '../ownership/ownership.ts';
 import { hasIdentity, STORE_FILE, writeIdentity } from '../directory/identity.ts';
-import { refuseInside } from '../directory/refuse-inside.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../directory/lock.ts';
-import {
-  checkComponent,
-  checkProgress,
-  flag,
-  invalid,
-  isDirectoryPath,
-  optional,
-} from '../../errors/argument-checks.ts';
+import { isDirectoryPath } from '../../errors/argument-checks.ts';
 import { LANE } from '../recovery/open-log.ts';
 import { RESTORE_MARK, STORE_NAMES, type StorePaths } from '../directory/paths.ts';
-import { CopyPool } from '../threads/pool.ts';
 import type { Fence } from '../../base/fence.ts';
 import { fencedFileSystem } from '../../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
 import { fencedDescriptor, GuardedObjectStore } from '../ownership/guarded-objects.ts';
-import { OBJECTS_EXPECTED } from '../config/options.ts';
-
-/** What is restored, and where to. */
-export interface RestoreOptions extends CopyOptions {
-  /** Directory of the new store: missing, empty, or left by a restore that was cut short. */
-  readonly dir: string;
-  /** Where its segments go; an object store that holds none. Default: its directory. */
-  readonly objects?: ObjectStoreComponent | string;
-  /** Which backup. Default the latest. */
-  readonly backup?: number;
-  /** Instead of `backup`: the last one up to this time, in milliseconds since the epoch or as a date. */
-  readonly at?: number | Date;
-  /**
-   * Keep the id of the store that was backed up, for a store that is moved: backups go on in the same target. Only when
-   * the original is never opened again. Default false: a store of its own.
-   */
-  readonly sameStore?: boolean;
-}
-
-/** What is restored as a shared store, and where to. */
-export interface SharedRestoreOptions extends Omit<RestoreOptions, 'dir' | 'objects'> {
-  /** `postgres(...)`, with a schema that is missing, empty, or left by a restore that was cut short. */
-  readonly coordinator: CoordinatorComponent;
-  /** Where the segments go; an object store or a directory that holds none. */
-  readonly objects: ObjectStoreComponent | string;
-}
-
-/** What was restored. */
-export interface RestoreReport extends BackupDescription {
-  /** Of the new store: 32 hexadecimal digits. `storeId` is that of the store that was backed up. */
-  readonly newStoreId: string;
-}
+import { copyPoolOf, type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
 
 /** A directory with only these counts as empty. */
 const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
 /** What an attempt that was cut short leaves. */
 const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
-const OPTION_NAMES = new Set(['dir', 'coordinator', 'objects', 'backup', 'at', 'sameStore', 'signal', 'progress']);
 
-/**
- * With `coordinator`, restores a backup as a shared store, which cannot be opened until it is whole.
- * `ERR_MILLRACE_REFUSED` when the schema holds a store; `ERR_MILLRACE_OBJECT_EXISTS` when the location holds segments.
- */
-export function restore(target: BackupTarget, options: SharedRestoreOptions | RestoreOptions): Promise<RestoreReport>;
-/**
- * Restores a backup into an empty directory. Every byte is checked on the way.
- * `ERR_MILLRACE_BACKUP_NOT_FOUND`; `ERR_MILLRACE_DIRECTORY_UNUSABLE` when the directory holds anything.
- */
-export function restore(target: BackupTarget, options: string | RestoreOptions): Promise<RestoreReport>;
-/** The form with a directory comes last, so that types derived from the function are those of that form. */
-export async function restore(
+export async function restoreChecked(
   target: BackupTarget,
-  options: string | RestoreOptions | SharedRestoreOptions,
+  { given, home, sameStore, ...choice }: RestoreRequest,
 ): Promise<RestoreReport> {
-  const given = typeof options === 'string' ? { dir: options } : options;
-  const { sameStore, ...choice } = checked(given);
-  const home = homeOf(given);
   await loadChecksum();
   const fileSystem = new NodeFileSystem();
   if (typeof home !== 'string' && isDirectoryPath(target) && hasIdentity(fileSystem, resolve(target))) {
@@ -134,7 +75,7 @@ export async function restore(
             options: given,
           })
         : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
-            fill({ ...into, ...point, place, options: given }),
+            fill({ ...into, ...point, place, options: given, environment: systemEnvironment }),
           );
     return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
   });
@@ -147,7 +88,7 @@ export async function restore(
 export async function restoreSuccessor(
   place: BackupPlace,
   storeId: Uint8Array,
-  options: RestoreOptions,
+  { environment, ...options }: RestoreOptions & Pick<Filling, 'environment'>,
   isOutdated: boolean,
   read: () => Promise<ReadPoint>,
 ): Promise<void> {
@@ -156,7 +97,7 @@ export async function restoreSuccessor(
     if (!isOutdated) findMark(fileSystem, paths);
     const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
     // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
-    const filling = { ...locked, ...(await read()), storeId, place, options, resumed: true, inherits };
+    const filling = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
     if (isOutdated) {
       await copyObjects({ ...filling, inherits: true });
       settleWalFolder(fileSystem, paths);
@@ -166,42 +107,6 @@ export async function restoreSuccessor(
     fileSystem.syncDirectorySync(paths.root);
     await fill(filling);
   });
-}
-
-function checked(options: Omit<RestoreOptions, 'dir'>): {
-  backup: number | undefined;
-  at: number | undefined;
-  sameStore: boolean;
-} {
-  checkOptionNames(options, OPTION_NAMES, 'restore');
-  const { objects } = options;
-  if (objects !== undefined && !isDirectoryPath(objects)) {
-    checkComponent(OBJECTS_EXPECTED, objects);
-  }
-  checkProgress(options);
-  const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
-  const at = options.at === undefined ? undefined : timestampOf(options.at, 'option at');
-  if (backup !== undefined && at !== undefined) throw invalid('option at must not be combined with option backup');
-  return { backup, at, sameStore: flag('sameStore', options.sameStore) };
-}
-
-/** The directory of the new store, or what a shared one consists of. */
-function homeOf(
-  options: Partial<RestoreOptions & SharedRestoreOptions>,
-): string | Pick<SharedRestore, 'coordinator' | 'objects'> {
-  const { dir, coordinator, objects } = options;
-  if (coordinator === undefined) {
-    if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
-    return dir;
-  }
-  if (dir !== undefined || objects === undefined)
-    throw invalid('option coordinator requires option objects, and must not be used with option dir');
-  const expected = 'option coordinator of restore must be the result of `postgres(...)` from `millrace/postgres`';
-  checkComponent(expected, coordinator);
-  if (!canImport(coordinator)) throw new MillraceError('ERR_MILLRACE_UNSUPPORTED', expected);
-  // They would be deleted with the old store.
-  if (typeof objects === 'string') refuseInside(resolve(objects), 'restore the objects');
-  return { coordinator, objects: componentOf(objects) };
 }
 
 /** The directory that a store is restored into. */
@@ -261,6 +166,7 @@ async function whileLocked<T>(
 }
 
 interface Filling extends Place, ReadPoint {
+  readonly environment: StoreEnvironment;
   readonly place: BackupPlace;
   /** The location of the objects is that of the store that was lost, and may have outlived it. */
   readonly inherits?: boolean;
@@ -293,16 +199,12 @@ function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
   return componentOf(options.objects ?? paths.objects);
 }
 
-function componentOf(given: ObjectStoreComponent | string): ObjectStoreComponent {
-  return typeof given === 'string' ? describeDirectory(resolve(given)) : given;
-}
-
 /** Returns the checksums of the new objects by key. */
 async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string>> {
   const { place, head, state, storeId: newStoreId, options } = filling;
   const component = destinationOf(filling);
   const into = new GuardedObjectStore(await component.open(), { fence: filling.fence });
-  const pool = new CopyPool();
+  const pool = copyPoolOf(filling.environment);
   try {
     await refuseReplica(into);
     const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);

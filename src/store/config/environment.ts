@@ -16,7 +16,7 @@ import { SpareRings } from '../../ring/spare-rings.ts';
 import { isNearlyFull, keepReserve } from '../directory/reserve-file.ts';
 import { lockStore, type StoreLock } from '../directory/lock.ts';
 import { PatientWal } from '../threads/patient-wal.ts';
-import { WorkerPool } from '../threads/pool.ts';
+import { type Copiers, CopyPool, WorkerPool } from '../threads/pool.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
 import { WalThread } from '../threads/wal-thread.ts';
 
@@ -53,6 +53,8 @@ export interface StoreEnvironment {
   /** The WAL runner is made and preloaded as the opening begins. Default: it is made after recovery. */
   readonly preloadsWal?: boolean;
   makePool(size: PoolSize): JobPool;
+  /** @internal Default: threads. */
+  readonly makeCopyPool?: (...replica: ConstructorParameters<typeof CopyPool>) => Copiers;
   /** Keeps room for the time when the disk is full. Default: none is kept. */
   keepReserve?(directory: string): void;
   /** Bytes that are free on the file system of a directory. Default: unknown. */
@@ -86,6 +88,11 @@ export const systemEnvironment: StoreEnvironment = {
   makePool: ({ memory = NO_BUDGET, flushThreads = Math.min(idleProcessors(), memory.workers), ...size }) =>
     new WorkerPool(flushThreads, size.rewriteThreads, size.flushesAtOnce, systemClock, memory),
 };
+
+/** @internal */
+export function copyPoolOf(environment: StoreEnvironment, ...replica: ConstructorParameters<typeof CopyPool>): Copiers {
+  return environment.makeCopyPool?.(...replica) ?? new CopyPool(...replica);
+}
 
 /**
  * All processors but the one that appends; two at least, for appends that wait leave theirs

@@ -39,7 +39,8 @@ export async function prepareReplica(
   const [{ replica }, root] = [settings, resolve(dir)];
   if (replica === undefined) return undefined;
   checkTarget(replica.target, dir, settings.objects);
-  const [target, tenure] = [new Target(replica, settings.objects?.descriptor), new Tenure(environment, replica)];
+  const target = new Target(environment, replica, settings.objects?.descriptor);
+  const tenure = new Tenure(environment, replica);
   for (const end of [(): Promise<void> => target.close(), (): Promise<void> => tenure.leave(target)])
     opened.push(() => finishesWithin(end(), LEAVE_PATIENCE, environment.timers, { keepAlive: true }));
   try {

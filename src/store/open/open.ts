@@ -16,7 +16,6 @@ import { InlineFlushes } from '../../flush/inline-flushes.ts';
 import { retryIf } from '../../object/retry.ts';
 import { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
-import { backupSourceOf } from '../backup/backup.ts';
 import { closingOnFailure } from '../closing.ts';
 import { type JobPool, type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
@@ -30,6 +29,7 @@ import type { StoreParts } from '../parts.ts';
 import { Store } from '../store.ts';
 import { FollowedLog } from '../tail/followed-log.ts';
 import { FollowedStreams } from '../tail/followed-streams.ts';
+import { onFirstUse } from '../threads/first-use.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { isBlank } from '../ownership/blank-store.ts';
@@ -43,7 +43,7 @@ import {
 } from './open-directory.ts';
 import { type OpenedManifest, openManifest } from './open-manifest.ts';
 import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
-import { prepareReplica, type PreparedReplica } from './open-replica.ts';
+import type { PreparedReplica } from './open-replica.ts';
 import { noWriter, openWriter } from './open-writer.ts';
 import { openWithBoth } from './second-argument.ts';
 
@@ -52,6 +52,8 @@ const UPLOADS_PER_THREAD = 4;
 /** Milliseconds before an opening that lacked descriptors is repeated, doubling up to the maximum. */
 const RETRY_FIRST = 10;
 const RETRY_MAX = 500;
+
+const loadReplica = onFirstUse(() => import('./open-replica.ts'));
 
 /**
  * As `open({ dir, ...options })`: `open('./data', { readOnly: true })`. An unknown or invalid option is ignored
@@ -146,7 +148,8 @@ async function openStore(environment: StoreEnvironment, settings: Settings): Pro
   if (coordinator !== undefined) return assemble(environment, settings, undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');
   return closingOnFailure(async (opened) => {
-    const replica = await prepareReplica(environment, dir, settings, opened);
+    const replica =
+      settings.replica && (await (await loadReplica()).prepareReplica(environment, dir, settings, opened));
     const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
     if (readOnly) return withReadOnlyDirectory(environment, dir, use);
     return withLockedDirectory(environment, dir, diskless === undefined, use);
@@ -190,7 +193,7 @@ function assemble(
     const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
     const log = local?.hasWal === true ? { fileSystem, directory: local.paths.wal, storeId } : undefined;
-    const backupSource = local && backupSourceOf(local.coordinator, descriptor, clock, log, settings.readOnly);
+    const backupSource = local && { environment, coordinator: local.coordinator, objects: descriptor, log };
     const writing =
       jobs === undefined
         ? noWriter()

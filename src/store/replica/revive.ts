@@ -121,11 +121,17 @@ async function restorePoint(revival: Revival, latest: PointHead): Promise<number
   const { objects } = settings;
   refuseOtherKind(latest, settings);
   const isOutdated = hasIdentity(environment.fileSystem, root);
-  await restoreSuccessor(target, latest.storeId, { dir: root, ...(objects && { objects }) }, isOutdated, async () => {
-    // Again, now that the directory is locked.
-    if (isOutdated) await refuseOwnChanges(revival, target, latest);
-    return readPoint(target, { backup: latest.number });
-  });
+  await restoreSuccessor(
+    target,
+    latest.storeId,
+    { dir: root, ...(objects && { objects }), environment },
+    isOutdated,
+    async () => {
+      // Again, now that the directory is locked.
+      if (isOutdated) await refuseOwnChanges(revival, target, latest);
+      return readPoint(target, { backup: latest.number });
+    },
+  );
   return latest.number;
 }
 

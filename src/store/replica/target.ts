@@ -12,9 +12,10 @@ import { S3_MODULE } from '../../object/own-modules.ts';
 import { writeObject } from '../../object/write-object.ts';
 import { refuseSamePlace } from '../backup/backup.ts';
 import { type BackupTarget, descriptorOf } from '../backup/backup-target.ts';
+import { copyPoolOf, type StoreEnvironment } from '../config/environment.ts';
 import type { ReplicaSettings } from '../config/replica-options.ts';
 import type { DirectoryCalls, DirectoryResult } from '../threads/directory-job.ts';
-import { CopyPool } from '../threads/pool.ts';
+import type { Copiers } from '../threads/pool.ts';
 
 type Call = <Name extends keyof DirectoryCalls>(
   name: Name,
@@ -35,16 +36,16 @@ export function isWithin(path: string, directory: string): boolean {
 /** One connection for the opening of a store and all its life. */
 export class Target implements BackupPlace {
   /** Only it touches a directory. */
-  readonly pool: CopyPool;
+  readonly pool: Copiers;
   readonly #settings: ReplicaSettings;
   #place: BackupPlace | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
 
   /** `source`: where the store's objects are, unless that is its directory. */
-  constructor(settings: ReplicaSettings, source: ObjectStoreDescriptor | undefined) {
+  constructor(environment: StoreEnvironment, settings: ReplicaSettings, source: ObjectStoreDescriptor | undefined) {
     this.#settings = settings;
-    this.pool = new CopyPool(source === undefined ? {} : { source });
+    this.pool = copyPoolOf(environment, source === undefined ? {} : { source });
   }
 
   get objects(): ObjectStore {
@@ -103,7 +104,7 @@ export class Target implements BackupPlace {
 
 async function openTarget(
   target: BackupTarget,
-  pool: CopyPool,
+  pool: Copiers,
   { mayCreate, warnsOfMount }: { readonly mayCreate: boolean; readonly warnsOfMount?: boolean },
 ): Promise<BackupPlace> {
   if (typeof target !== 'string') return { objects: await target.open(), descriptor: target.descriptor };

@@ -134,8 +134,15 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   }
 }
 
+/** Whoever runs the jobs of a backup, a restore or a replica. */
+export interface Copiers extends CopyRunner, JobRunner {
+  call(job: DirectoryJob): Promise<DirectoryResult>;
+  /** As `close`, but ends the copies under way. */
+  destroy(): Promise<void>;
+}
+
 /** Threads that write segments for as long as a backup or a restore takes. */
-export class CopyPool implements CopyRunner, JobRunner {
+export class CopyPool implements Copiers {
   readonly #copies: WorkerGroup;
   readonly #source: ObjectStoreDescriptor | undefined;
   readonly #memory: MemoryPlan = memoryPlan();
@@ -172,7 +179,6 @@ export class CopyPool implements CopyRunner, JobRunner {
     await this.#copies.close();
   }
 
-  /** As `close`, but ends the copies under way. */
   async destroy(): Promise<void> {
     await this.#copies.destroy();
   }

@@ -36,7 +36,9 @@ async function assertWhole(store: Store): Promise<void> {
 }
 
 function walFiles(folder: StoreFolder): number[] {
-  return readdirSync(folder.path('wal')).filter((name) => name !== SESSION_TOKEN).map((name) => statSync(folder.path('wal', name)).size);
+  return readdirSync(folder.path('wal'))
+    .filter((name) => name !== SESSION_TOKEN)
+    .map((name) => statSync(folder.path('wal', name)).size);
 }
 
 test('the WAL files take the geometry that is asked for, and nothing in them is lost', async (t) => {
