@@ -11,7 +11,7 @@ import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { SESSION_TOKEN, SESSIONS_FILE, type StorePaths } from './paths.ts';
 
-export const SESSIONS_MAX = 1_000;
+const SESSIONS_MAX = 1_000;
 const ID_BYTES = 8;
 const CHECKSUM_DIGITS = 16;
 

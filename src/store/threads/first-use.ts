@@ -6,9 +6,13 @@ const LOAD_DESCRIPTORS = 8;
 
 /** Waits for file descriptors first, because Node remembers a failed import for the life of the thread. */
 export function onFirstUse<Module>(load: () => Promise<Module>): () => Promise<Module> {
-  let loaded: Module | undefined;
+  let isLoaded = false;
   const requireRoom = (): void => {
     if (!hasDescriptors(LOAD_DESCRIPTORS)) throw shortageError('a part of millrace cannot be loaded');
   };
-  return async () => (loaded ??= await withDescriptor(requireRoom).then(load));
+  return async () => {
+    if (!isLoaded) await withDescriptor(requireRoom);
+    isLoaded = true;
+    return load();
+  };
 }
