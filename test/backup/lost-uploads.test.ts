@@ -7,7 +7,7 @@ import { openGateway } from '../object/s3/gateway-fixture.ts';
 import { failure } from '../object/s3/scripted-fixture.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
-test('a backup repeats the lost uploads of a segment, of records in the WAL and of its state', async (t) => {
+test('a backup repeats the lost uploads of a segment, of WAL records, of its origin and of its state', async (t) => {
   const gateway = await openGateway(t);
   const folder = new StoreFolder(t);
   const store = await folder.open();
@@ -20,7 +20,7 @@ test('a backup repeats the lost uploads of a segment, of records in the WAL and 
     method === 'PUT' && (uploads += 1) % 2 === 1 ? failure(404, 'NoSuchUpload') : undefined;
   const target = s3(gateway.options);
   const { records, copiedObjects } = await (await folder.open({ readOnly: true })).backup(target);
-  assert.deepEqual({ records, copiedObjects, uploads }, { records: 2, copiedObjects: 2, uploads: 6 });
+  assert.deepEqual({ records, copiedObjects, uploads }, { records: 2, copiedObjects: 2, uploads: 8 });
   assert.deepEqual((await verifyBackup(target)).problems, []);
 });
 
