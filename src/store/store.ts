@@ -23,7 +23,7 @@ import type { StreamContext } from '../stream/context.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
-import { backUp } from './backup/backup.ts';
+import { onFirstUse } from './threads/first-use.ts';
 import type { BackupTarget } from './backup/backup-target.ts';
 import { CatalogueGauge } from './stats/catalogue-gauge.ts';
 import { ExternalConsumers } from './stats/external-consumers.ts';
@@ -55,6 +55,7 @@ import type { ProducerHandle, ProducerOptions } from './producers/handle.ts';
 import type { Replica } from './replica/replica.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 
+const loadBackup = onFirstUse(() => import('./backup/backup.ts'));
 const FLUSH_OPTIONS: ReadonlySet<string> = new Set(['signal']);
 const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
 
@@ -69,7 +70,6 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   declare readonly externalConsumers: ExternalConsumers;
   /** @internal */
   declare readonly lagGauge: LagGauge;
-  readonly #logEndAtOpening: number | undefined;
   readonly #parts: StoreParts;
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
@@ -97,7 +97,6 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   constructor(parts: StoreParts) {
     super();
     this.#parts = parts;
-    this.#logEndAtOpening = parts.writer?.lane.producer.logEnd;
     const { dir, coordinator } = parts.settings;
     this.#directory = dir === undefined || coordinator !== undefined ? undefined : resolve(dir);
     emitMessages(this, parts.announcer);
@@ -374,11 +373,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {
     const { writer, wal, backupSource, collector } = this.#parts;
-    const hasAppended = (): boolean => writer?.lane.producer.logEnd !== this.#logEndAtOpening;
-    const source = await backupSource?.(writer && { flush: () => this.#flush(writer), hasAppended, rings: wal?.rings });
+    // Before the code is loaded: a `close()` that follows the call must find the flush under way.
+    const facts = await backupSource?.coordinator.catalogueFacts();
+    const subject = backupSource && facts && { ...backupSource, facts, rings: wal?.rings, isFollower: !writer };
+    if (subject !== undefined && writer !== undefined) await this.#flush(writer);
     const release = writer && (await collector.hold());
     try {
-      return await backUp(source, target, options);
+      return await (await loadBackup()).backUp(subject, target, options);
     } finally {
       release?.();
     }
