@@ -2,6 +2,7 @@
 
 ran=()
 failed=()
+background=()
 logs=$(mktemp -d) || exit 1
 trap 'rm -r "$logs"' EXIT
 trap 'interrupt 130' INT
@@ -40,9 +41,8 @@ stage() {
   printf '=== %s\n' "${ran[-1]}"
 }
 
-# start_stage NAME COMMAND...: runs a stage beside the following ones. Only one may run this way at a time.
+# start_stage NAME COMMAND...: runs a stage beside the following ones.
 start_stage() {
-  background_name=$1
   (
     trap 'interrupt 143' TERM HUP
     ran=()
@@ -51,14 +51,18 @@ start_stage() {
     echo "${ran[0]}" >"$logs/$1.result"
     ((${#failed[@]} == 0))
   ) &
-  background_pid=$!
+  background+=("$! $1")
 }
 
-# Waits for the stage that `start_stage` began, and prints its output.
-finish_stage() {
-  wait "$background_pid" || failed+=("$background_name")
-  cat "$logs/$background_name.report"
-  ran+=("$(cat "$logs/$background_name.result")")
+# Waits for the stages that `start_stage` began, and prints their output.
+finish_stages() {
+  local entry pid name
+  for entry in "${background[@]}"; do
+    read -r pid name <<<"$entry"
+    wait "$pid" || failed+=("$name")
+    cat "$logs/$name.report"
+    ran+=("$(cat "$logs/$name.result")")
+  done
 }
 
 # Prints the summary. Fails if a stage failed.

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type BackupTarget, backups, restore, verifyBackup } from '../../src/index.ts';
 import type { SeededRandom } from '../../src/base/random.ts';
+import { shortOrLong } from '../support/length.ts';
 import { numbered, type StoreFolder, texts } from '../support/test-store.ts';
 import { SAME_WORKERS } from '../support/child-options.ts';
 
@@ -25,7 +26,7 @@ async function runUntilKilled(dir: string, target: string, random: SeededRandom)
   });
   const closed = new Promise((resolve) => child.once('close', resolve));
   const done = new Map<number, number>();
-  const startsWanted = 2 + random.below(4);
+  const startsWanted = 2 + random.below(shortOrLong(2, 4));
   let starts = 0;
   let copiesLeft = 1 + random.below(COPIES_MAX);
   for await (const line of createInterface({ input: child.stdout })) {

@@ -1,5 +1,5 @@
 /**
- * The process that is going to be killed: appends without a pause, by itself and through lanes that come and go, and
+ * The process that is going to be killed: appends all the while, by itself and through lanes that come and go, and
  * takes one backup after the other. Arguments: the store's directory, and the target: a directory, or options of S3 as
  * JSON. Prints how many records are acknowledged before each backup, a line for each copy, and its number after.
  */
@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { attachProducer, open } from '../../src/index.ts';
 import { s3 } from '../../src/s3/index.ts';
 import type { S3Options } from '../../src/object/s3/options.ts';
+import { shortOrLong } from '../support/length.ts';
 
 const RING = { slots: 2, slotBytes: 64 * 1024 };
 const GROUP = 20;
@@ -14,13 +15,14 @@ const GROUP = 20;
 const LANE_TURNS = 5;
 
 /**
- * Milliseconds between appends where the target is a bucket: what is appended without a pause leaves more segments than
- * a bucket takes, and all of them are read when the backups are checked.
+ * Milliseconds between appends, in the short form and where the target is a bucket. Without a pause, a slow backup
+ * leaves more segments for the next, and all of them are read when the backups are checked.
  */
 const PAUSE = 20;
 
 const [dir = '', place = ''] = process.argv.slice(2);
 const target = place.startsWith('{') ? s3(JSON.parse(place) as S3Options) : place;
+const pauses = shortOrLong(true, typeof target !== 'string');
 const store = await open({ dir, wal: { ...RING, flushInterval: 50 } });
 const own = await store.stream('own');
 const acknowledged = {
@@ -31,7 +33,7 @@ const acknowledged = {
 async function append(to: { appendMany(values: string[]): Promise<number> }, name: 'own' | 'lane'): Promise<void> {
   await to.appendMany(Array.from({ length: GROUP }, (_, index) => `record ${acknowledged[name] + index}`));
   acknowledged[name] += GROUP;
-  if (typeof target !== 'string') await sleep(PAUSE);
+  if (pauses) await sleep(PAUSE);
 }
 
 async function appendThroughOwn(): Promise<never> {

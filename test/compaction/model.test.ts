@@ -12,6 +12,7 @@ import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { DAY, HOUR, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';
 import { streamed } from './streamed-store.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { anyShare } from '../support/any-share.ts';
 
@@ -193,6 +194,7 @@ class Model {
 }
 
 suite('random stores', () => {
+  const numRuns = shortOrLong(20, 60);
   for (const limits of [undefined, SMALL_JOB_LIMITS]) {
     test(`hold the same records after every compaction${limits === undefined ? '' : ' in small steps'}`, async () => {
       let jobs = 0;
@@ -210,9 +212,9 @@ suite('random stores', () => {
             jobs += model.world.jobs.length;
           },
         ),
-        { numRuns: 60 },
+        { numRuns },
       );
-      assert.ok(jobs > 60, `${jobs} jobs ran`);
+      assert.ok(jobs > numRuns, `${jobs} jobs ran`);
     });
   }
 });

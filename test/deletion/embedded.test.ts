@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertReached, stepsDuring } from '../support/job-steps.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 import { futureRecordTests } from './future-records.ts';
 import { steppedHistory } from './history.ts';
@@ -10,12 +11,12 @@ import { SHORT_DEADLINE_TESTS } from './short-deadline.ts';
 
 test('with a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
   const compressedBlocks: number[] = [];
-  await checkHistories(30, async (history) => compressedBlocks.push(await playHistory(history, { hasWal: true })));
+  await checkHistories(shortOrLong(12, 30), async (history) => compressedBlocks.push(await playHistory(history, { hasWal: true })));
   assert.ok(compressedBlocks.includes(0) && Math.max(...compressedBlocks) > 1, 'some histories compress the WAL');
 });
 
 test('without a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
-  await checkHistories(12, (history) => playHistory(history, { hasWal: false }));
+  await checkHistories(shortOrLong(6, 12), (history) => playHistory(history, { hasWal: false }));
 });
 
 test('the same holds when jobs run in small steps and are interrupted', async (t) => {

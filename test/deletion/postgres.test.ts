@@ -2,6 +2,7 @@
 import { test } from 'node:test';
 import { COORDINATOR_TIMES_DEFAULT } from '../../src/coordinator/coordinator.ts';
 import type { OpenedCoordinator } from '../../src/testing/index.ts';
+import { shortOrLong } from '../support/length.ts';
 import { openForContract } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { assertReached, stepsDuring } from '../support/job-steps.ts';
@@ -35,7 +36,7 @@ test('on PostgreSQL, any history erases what is overdue, keeps what is live, fre
   }
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
-  await checkHistories(8, (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
+  await checkHistories(shortOrLong(2, 8), (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
   for (const history of LATE_DEADLINES)
     await playOn(server, (connect) => playHistory(history, { hasWal: false, connect }));
   for (const [name, play] of [...futureRecordTests(false), ...SHORT_DEADLINE_TESTS])

@@ -13,10 +13,11 @@ import { runSharedCase } from './shared.ts';
 import type { Mode } from './steps.ts';
 import { assertReached, stepsDuring } from '../support/job-steps.ts';
 import type { Fate } from '../support/ledger.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 
 /** An ordinary run takes a slice of it; `npm run test:faults` goes on for longer. */
-const SLICE = { seed: SEED, seconds: Infinity, workloads: 7 };
+const SLICE = { seed: SEED, seconds: Infinity, workloads: shortOrLong(2, 7) };
 const CALLS_FAILED = 40;
 const SHARED_SEEDS = 12;
 /** What waits for nothing but the thread itself; files, timers, workers and sockets have other kinds. */
@@ -45,7 +46,7 @@ describe('a store on a disk that loses power', () => {
       if (calls % 20 === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
     };
     for (const faults of [{}, { onCall: stalls }]) {
-      const { counts } = await runCampaign({ seed: 14, seconds: Infinity, workloads: 2, ...faults });
+      const { counts } = await runCampaign({ seed: 14, seconds: Infinity, workloads: shortOrLong(1, 2), ...faults });
       traces.push(counts.trace);
     }
     assert.ok(calls > 200);

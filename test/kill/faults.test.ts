@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import { whyNoShim } from '../support/fault-shim.ts';
 import { anyFault, checkStopped, failOperation, FAULT_KINDS, FAULT_WORKLOADS, ruleOf } from './fault-campaign.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 
 test('late operations fail as often as early ones, of every kind that there is', () => {
@@ -40,7 +41,9 @@ const skip = whyNoShim() ?? false;
 test('a process whose disk fails stops, keeps reading, and leaves all that it was told', { skip }, async () => {
   const random = new SeededRandom(SEED);
   // Only the recovery of a torn manifest truncates a file.
-  const kinds = FAULT_KINDS.filter(({ operation }) => operation !== 'truncate');
+  const all = FAULT_KINDS.filter(({ operation }) => operation !== 'truncate');
+  const oneForEachOperation = all.filter((kind) => kind === all.find(({ operation }) => operation === kind.operation));
+  const kinds = shortOrLong(oneForEachOperation, all);
   let compressed = 0;
   for (const [index, kind] of kinds.entries()) {
     // After the store's creation, each step of which `test/store/writer/fail-stop.test.ts` fails.

@@ -4,11 +4,16 @@ import { test } from 'node:test';
 import { AFTER_EACH_STEP, runCampaign } from './campaign.ts';
 import { chooseWeapon, whyNoTracer } from './moment.ts';
 import { workloadNamed, WORKLOADS } from './workloads.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 
 const WITH_FEEDS = Object.keys(WORKLOADS).filter((name) => workloadNamed(name).feeds === true);
-const OTHERS = Object.keys(WORKLOADS).filter((name) => !WITH_FEEDS.includes(name));
-/** Two of every workload; `npm run test:kill` goes on for longer. */
+/** The short form has the actors of the narrower workloads in `everything`. */
+const OTHERS = shortOrLong(
+  ['everything', 'lanes', 'births', 'no WAL', 'transfers', 'large transfers'],
+  Object.keys(WORKLOADS).filter((name) => !WITH_FEEDS.includes(name)),
+);
+/** Two of each workload; `npm run test:kill` goes on for longer. */
 const KILLS_PER_STORE = 2;
 const KILLS: number = KILLS_PER_STORE * OTHERS.length;
 

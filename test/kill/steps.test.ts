@@ -1,17 +1,18 @@
 /**
  * Kills at one file operation after the other, until the work is done before the kill comes; in an ordinary run at
- * every thirteenth one, with `MILLRACE_EVERY_STEP` set at each.
+ * a sample of them, with `MILLRACE_EVERY_STEP` set at each.
  */
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { Faults, type FaultRule, whyNoShim } from '../support/fault-shim.ts';
+import { shortOrLong } from '../support/length.ts';
 import { StoreProcess } from '../support/store-process.ts';
 import { numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const skip = whyNoShim() ?? false;
-const STRIDE = process.env['MILLRACE_EVERY_STEP'] === undefined ? 13 : 1;
+const STRIDE = process.env['MILLRACE_EVERY_STEP'] === undefined ? shortOrLong(29, 13) : 1;
 
 /** What a process was told to be durable before it was killed. */
 interface Told {

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { SeededRandom } from '../../src/base/random.ts';
 import { backups, type BackupTarget, restore } from '../../src/index.ts';
 import { s3, type S3Options } from '../../src/s3/index.ts';
+import { shortOrLong } from '../support/length.ts';
 import type { StoreFolder } from '../support/test-store.ts';
 import { stepsOf } from './model.ts';
 
@@ -30,7 +31,7 @@ export async function loseDisks(
     const [ended, errors] = [once(child, 'close'), child.stderr.toArray()];
     const [pause = 0, lines = 0] = random.bytes(2);
     const isEarly = round % 4 === 0;
-    let left = isEarly ? 1 : 80 + lines;
+    let left = isEarly ? 1 : 80 + shortOrLong(lines % 32, lines);
     try {
       for await (const line of createInterface(child.stdout)) {
         const [what, steps] = [line.split(' ')[0], Number(line.split(' ')[1])];

@@ -11,6 +11,7 @@ import type { OpenOptions, Store, Stream, StreamRecord } from '../../src/index.t
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { anyShare } from '../support/any-share.ts';
 import { assertReached, stepsDuring, watchSteps } from '../support/job-steps.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { openReader, type SteppedReader } from '../support/stepped-reader.ts';
@@ -404,8 +405,8 @@ class Run {
 }
 
 for (const [kind, diskless, numRuns] of [
-  ['a store', false, 15],
-  ['a diskless store', true, 6],
+  ['a store', false, shortOrLong(4, 15)],
+  ['a diskless store', true, shortOrLong(2, 6)],
 ] as const) {
   test(`any history of ${kind} reads as plain lists would, before and after kills`, async (t) => {
     const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 26 }), async (steps) => {

@@ -24,3 +24,11 @@ test('an interrupt ends the running stages', () => {
   const beside = `start_stage beside sh -c "touch $logs/up; sleep 150"; until [ -e $logs/up ]; do sleep 0.01; done`;
   assert.equal(runStages(`${beside}; stage front sh -c "sleep 150 & kill -INT $$; wait"`, 150).status, 130);
 });
+
+test('a stage that fails beside others fails the run, and each is reported', () => {
+  const beside = `start_stage bad sh -c 'echo why; exit 3'; start_stage good true`;
+  const { status, stdout } = runStages(`${beside}; stage front true; finish_stages`, 150);
+  assert.equal(status, 1);
+  assert.match(stdout, /^why$/m);
+  assert.match(stdout, /: front \d+s, bad FAILED \d+s, good \d+s\nfailed: bad\n$/);
+});

@@ -7,6 +7,7 @@ import { postgres } from '../../src/postgres.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { ACCOUNTS, audit, type Book, checkFates, type Fate, lineOf, readBooks } from '../support/ledger.ts';
+import { shortOrLong } from '../support/length.ts';
 import { findPostgres } from '../support/postgres-server.ts';
 import { SEED } from '../support/seed.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -18,9 +19,9 @@ const skip = 'missing' in programs && programs.missing;
 /** By teller: processes with and without the option share a store. */
 const INLINE = [true, true, false];
 /** The teller that is killed at each step. */
-const STEPS = [0, 2, 'failover', 1] as const;
+const STEPS = shortOrLong<readonly (number | 'failover')[]>([0, 'failover'], [0, 2, 'failover', 1]);
 /** Acknowledged between two steps. */
-const TRANSFERS = 30;
+const TRANSFERS = shortOrLong(10, 30);
 /** What must have happened before the failover. */
 const EVIDENCE = [
   'SELECT FROM millrace.inline_objects',

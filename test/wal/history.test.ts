@@ -13,6 +13,7 @@ import { readFrameHeader } from '../../src/record/frame-reader.ts';
 import type { WalCompression } from '../../src/wal/compression-state.ts';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { shortOrLong } from '../support/length.ts';
 import {
   DIRECTORY,
   NOTHING_FLUSHED,
@@ -226,8 +227,8 @@ describe('a lane that keeps losing power', () => {
   before(loadChecksum);
 
   for (const [compression, numRuns] of [
-    ['never', 300],
-    ['always', 100],
+    ['never', shortOrLong(100, 300)],
+    ['always', shortOrLong(40, 100)],
   ] as const) {
     it(`brings back all that was acknowledged, and of the rest whole blocks in order: compression ${compression}`, async () => {
       let torn = 0;

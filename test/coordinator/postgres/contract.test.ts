@@ -1,6 +1,7 @@
 import { after, before, describe, test } from 'node:test';
 import fc from 'fast-check';
 import { coordinatorContract } from '../../../src/testing/coordinator-contract.ts';
+import { shortOrLong } from '../../support/length.ts';
 import { overtakenContract } from '../../support/overtaken-contract.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
@@ -8,7 +9,7 @@ import { optionalCalls } from '../optional-calls.ts';
 import { streamFilters } from '../stream-filters.ts';
 
 /** A step of a history takes a hundred times longer here than in memory. */
-const HISTORIES = 6;
+const HISTORIES = shortOrLong(2, 6);
 
 /** Lets the rest of a property's runs pass unseen; whoever has failed once goes on, so as to find a smaller failure. */
 const firstRuns: fc.UniversalPlugin = () => {

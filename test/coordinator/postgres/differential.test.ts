@@ -9,10 +9,11 @@ import { Moves, moves } from '../../support/coordinator-moves.ts';
 import { CoordinatorPair } from '../../support/coordinator-pair.ts';
 import { makeFeedMove } from '../../support/feed-moves.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
+import { shortOrLong } from '../../support/length.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 
-const HISTORIES = 10;
+const HISTORIES = shortOrLong(4, 10);
 /** Moves between two comparisons of everything. */
 const COMPARE_EVERY = 12;
 

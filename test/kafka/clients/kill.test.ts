@@ -9,10 +9,11 @@ import { open } from '../../../src/index.ts';
 import type { CliProcess } from '../../cli/cli-process.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
+import { shortOrLong } from '../../support/length.ts';
 import { StoreFolder, texts } from '../../support/test-store.ts';
 import { kcat, kill, serve, startPython, whyNoKafkaClients } from './programs.ts';
 
-const KILLS = 4;
+const KILLS = shortOrLong(2, 4);
 const STREAMS = ['numbers', 'numbers@1', 'numbers@2'];
 
 interface ClientEvent {

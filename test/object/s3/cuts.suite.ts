@@ -6,6 +6,7 @@ import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
 import { close, first, type Fixture, isAny, isPut, open, THE_FUTURE } from './fault-fixture.ts';
 import { keysIn, largeBytes } from './s3-fixture.ts';
+import { shortOrLong } from '../../support/length.ts';
 
 /** Bytes between two cuts of answers that are not cut at each byte. Of uploads the server keeps each part for hours. */
 const STEP = Number(process.env['MILLRACE_CUT_STEP'] ?? 61);
@@ -76,7 +77,7 @@ export function cutTests(fixture: Fixture): void {
     await putObject(store, 'measure', patternBytes(10));
     const answerBytes = fixture.proxy.lastAnswerBytes;
     const keys: string[] = ['measure'];
-    for (let at = 0; at < answerBytes; at += 1) {
+    for (let at = 0; at < answerBytes; at += shortOrLong(7, 1)) {
       const key = `cut/${at}`;
       fixture.proxy.plan(first(1, { kind: 'cut', at }, isPut));
       assert.equal(await putObject(store, key, patternBytes(10, at)), 10);

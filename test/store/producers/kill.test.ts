@@ -4,13 +4,14 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { open, type Store } from '../../../src/index.ts';
+import { shortOrLong } from '../../support/length.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { STREAMS } from './kill-report.ts';
 import { SEED } from '../../support/seed.ts';
 import { SAME_WORKERS } from '../../support/child-options.ts';
 
 const CHILD = join(import.meta.dirname, 'kill-process.js');
-const ROUNDS = 4;
+const ROUNDS = shortOrLong(2, 4);
 const APPENDS_MAX = 60;
 
 /** By stream and offset, the beginning of the value that was acknowledged there. */

@@ -1,0 +1,7 @@
+/** Campaigns have a short form for the merge gate, and a long one that `MILLRACE_LONG=1` selects. */
+const IS_LONG = process.env['MILLRACE_LONG'] === '1';
+
+/** For how far a search goes. The load that a regression test needs to show its fault has only one form. */
+export function shortOrLong<T>(short: T, long: T): T {
+  return IS_LONG ? long : short;
+}
