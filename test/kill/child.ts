@@ -10,7 +10,9 @@ import { type ErrorData, unpackError } from '../../src/errors/millrace-error.ts'
 import type { MillraceError, WalOptions } from '../../src/index.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { openIn } from '../../src/store/open/open.ts';
+import { setWorkerFiles } from '../../src/thread/worker-files.ts';
 import { watchSteps } from '../support/job-steps.ts';
+import { POOL_WORKER } from '../support/pool-worker-file.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { Actors, type Cast } from './actors.ts';
 import { useFeeds } from './feeds.ts';
@@ -59,6 +61,7 @@ function produce({ store, random, workload, signal }: Cast): Promise<void>[] {
 
 /** Run as a program, and not when its types are imported. */
 if (process.argv[1] === import.meta.filename) {
+  setWorkerFiles({ pool: POOL_WORKER });
   await loadChecksum();
   const task = JSON.parse(process.argv[2] ?? '') as Task;
   const workload = workloadNamed(task.workload);

@@ -3,11 +3,12 @@
  * from one file a WAL worker starts with a sixth less of a processor than from its modules, a pool worker with a third.
  */
 import { setWorkerFiles } from '../../src/thread/worker-files.ts';
+import { POOL_WORKER } from './pool-worker-file.ts';
 
 const BUNDLE = new URL('../../bundle/', import.meta.url);
 
 setWorkerFiles({
   wal: new URL('wal.worker.js', BUNDLE),
-  pool: new URL('pool.worker.js', BUNDLE),
+  pool: POOL_WORKER,
   load: new URL('load.worker.js', BUNDLE),
 });

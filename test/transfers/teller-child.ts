@@ -7,6 +7,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { isMillraceError, open } from '../../src/index.ts';
 import { postgres, type PostgresOptions } from '../../src/postgres.ts';
 import type { Fate } from '../support/ledger.ts';
+import { shortOrLong } from '../support/length.ts';
 import { drawTransfer, prepareTransfer } from '../support/teller.ts';
 
 export interface TellerTask {
@@ -61,7 +62,8 @@ function transfer(desk: number): Promise<void> {
 
 async function tidy(): Promise<void> {
   await sleep(500);
-  await store.compact();
+  // The test waits for a merge of merges, which takes long to become due.
+  await store.compact({ force: shortOrLong(true, false) });
   await store.removeOrphans();
 }
 
