@@ -11,7 +11,9 @@ import { SHORT_DEADLINE_TESTS } from './short-deadline.ts';
 
 test('with a WAL, any history erases what is overdue, keeps what is live, frees space and rests', async () => {
   const compressedBlocks: number[] = [];
-  await checkHistories(shortOrLong(12, 30), async (history) => compressedBlocks.push(await playHistory(history, { hasWal: true })));
+  await checkHistories(shortOrLong(12, 30), async (history) =>
+    compressedBlocks.push(await playHistory(history, { hasWal: true })),
+  );
   assert.ok(compressedBlocks.includes(0) && Math.max(...compressedBlocks) > 1, 'some histories compress the WAL');
 });
 

@@ -36,7 +36,9 @@ test('on PostgreSQL, any history erases what is overdue, keeps what is live, fre
   }
   const server = await PostgresServer.start(postgres.bin);
   t.after(() => server.stop());
-  await checkHistories(shortOrLong(2, 8), (history) => playOn(server, (connect) => playHistory(history, { hasWal: false, connect })));
+  await checkHistories(shortOrLong(2, 8), (history) =>
+    playOn(server, (connect) => playHistory(history, { hasWal: false, connect })),
+  );
   for (const history of LATE_DEADLINES)
     await playOn(server, (connect) => playHistory(history, { hasWal: false, connect }));
   for (const [name, play] of [...futureRecordTests(false), ...SHORT_DEADLINE_TESTS])

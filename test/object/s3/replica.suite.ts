@@ -9,5 +9,10 @@ import { freshOptions } from './s3-fixture.ts';
 
 export function s3ReplicaSuite(server: () => S3Server): void {
   test('a replica in S3 brings back a state that the store had, and every retained point is whole', (t) =>
-    loseDisks(new StoreFolder(t), freshOptions(server()), Number(process.env['MILLRACE_REPLICA_KILLS'] ?? shortOrLong(4, 5)), SEED));
+    loseDisks(
+      new StoreFolder(t),
+      freshOptions(server()),
+      Number(process.env['MILLRACE_REPLICA_KILLS'] ?? shortOrLong(4, 5)),
+      SEED,
+    ));
 }
