@@ -69,7 +69,7 @@ const USE_EVENT_LOOP = 'Fake timers replace it: import it from src/base/event-lo
 /** The library also runs inside its users' tests: in another realm, with fake timers. */
 const library = {
   files: ['src/**/*.ts'],
-  ignores: ['src/cli/**', 'src/base/any-error.ts'],
+  ignores: ['src/{cli,client,command,load}/**', 'src/base/any-error.ts'],
   rules: {
     'no-restricted-globals': [
       'error',

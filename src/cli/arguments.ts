@@ -1,6 +1,5 @@
 /** Arguments as typed values. What cannot be one is a usage error that says what can. */
 import { InvalidArgumentError } from 'commander';
-import { isDirectoryPath } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { isExactNumber } from '../lines/exact-number.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
@@ -11,28 +10,12 @@ import { checkStreamName } from '../stream/name.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
-import { usageError } from './failure.ts';
 
-export const SERVER_URL: RegExp = /^https?:\/\//i;
 const PORT_MAX = 65_535;
 const WHOLE = /^\d+$/;
 /** The tokens of valid JSON that can hold digits. */
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
-export function parseDirectory(text: string): string {
-  if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Use a directory path.');
-  if (isDirectoryPath(text)) return text;
-  // An error of the argument would repeat it, and a URL may hold a password.
-  if (/^https?:/i.test(text)) {
-    throw usageError(
-      'a directory path is required, not a URL: only ingest, batch, read, ls, info, offsets, configure, trim ' +
-        'and load take the URL of a server',
-    );
-  }
-  throw usageError(
-    '<dir> must be a directory path, not a URL: use --coordinator for a database and --objects for a bucket',
-  );
-}
 
 export function parseStreamName(text: string): string {
   checked(() => checkStreamName(text));

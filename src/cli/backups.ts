@@ -2,10 +2,10 @@
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
 import { describeSpared } from '../backup/retention.ts';
+import { EXIT } from '../command/usage.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';

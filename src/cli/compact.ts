@@ -1,5 +1,6 @@
 /** `millrace compact`: does now what compaction would do in time. */
 import { Command, Option } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
 import type { CompactSummary } from '../compaction/agent.ts';
 import type { Store } from '../store/store.ts';
 import { parseStreamName } from './arguments.ts';
@@ -7,15 +8,7 @@ import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
-import {
-  openPlace,
-  type Place,
-  PLACE_EXAMPLE,
-  placeOf,
-  type PlaceOptions,
-  requireOwnerOption,
-  withPlace,
-} from './place.ts';
+import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
 import { bytes, counted } from './text.ts';
 

@@ -1,8 +1,8 @@
 /** `millrace configure`: changes what a stream keeps, and how. */
 import type { Command } from 'commander';
+import { usageError } from '../command/usage.ts';
 import { parseStreamName } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';

@@ -1,4 +1,6 @@
 /** A store that the command opens itself. */
+import { objectsGiven, openShared } from '../command/open-place.ts';
+import { asUsage } from '../command/usage.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
@@ -14,13 +16,11 @@ import type { Feed } from '../stream/feed/feed.ts';
 import { changeOffsets } from '../stream/offset-changes.ts';
 import type { Stream } from '../stream/stream.ts';
 import { open } from './engine.ts';
-import { asUsage } from './failure.ts';
 import { noteFailures } from './failure-notes.ts';
 import { inspectLog, NO_LOG } from './log-inspection.ts';
 import { refuseMisplaced } from './misplaced-objects.ts';
 import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
-import { objectsGiven, openShared } from './place.ts';
 import type {
   FeedAccess,
   FeedLinesRequest,

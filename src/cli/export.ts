@@ -1,6 +1,7 @@
 /** `millrace export`: records as a file for analysis tools. */
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
+import { usageError } from '../command/usage.ts';
 import { printable } from '../errors/quote.ts';
 import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseStreamName, parseTo } from './arguments.ts';
@@ -8,7 +9,6 @@ import { copyRecords, type Exported, type Selection } from './export/copy.ts';
 import { NdjsonEncoder } from './export/ndjson.ts';
 import { type Write, writeOutput } from './export/output-file.ts';
 import { parquetEncoder } from './export/parquet.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';

@@ -1,5 +1,6 @@
 /** How a command ends: one line on standard error, and an exit code that scripts can rely on. */
 import { CommanderError } from 'commander';
+import { EXIT } from '../command/usage.ts';
 import { asAccessDenied } from '../errors/access-denied.ts';
 import { type ErrorCode, type ErrorKind } from '../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -8,7 +9,6 @@ import { printable } from '../errors/quote.ts';
 import { BrokenPipe } from './output.ts';
 import { forShell } from './shell-words.ts';
 
-export const EXIT = { ok: 0, failed: 1, usage: 2, conflict: 3, missed: 4 } as const;
 
 /** The parser quotes a misplaced argument or a mistyped `--option=value`, and a database's URL may hold a password. */
 const QUOTED_DATABASE = /\b((?:postgres|postgresql|socket):\/+)(?:[^@]*@)?\S*(?=['"])/gi;
@@ -23,19 +23,7 @@ interface Failure {
   readonly exit: number;
 }
 
-/** Wrong usage that no single argument is to blame for. */
-export function usageError(message: string): CommanderError {
-  return new CommanderError(EXIT.usage, 'millrace.usage', message);
-}
 
-/** What the library refuses of the arguments is wrong usage here. */
-export async function asUsage<T>(work: () => T | Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    throw isMillraceError(error, 'ERR_MILLRACE_INVALID_ARGUMENT') ? usageError(error.message) : error;
-  }
-}
 
 /** Errors of the system that say that the path is no directory one can work in. */
 const UNUSABLE: ReadonlySet<unknown> = new Set(['ENOTDIR', 'EACCES', 'EPERM', 'ELOOP', 'ENAMETOOLONG']);

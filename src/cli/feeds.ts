@@ -1,9 +1,9 @@
 /** `millrace feeds`: lists, shows, declares and deletes feeds. */
 import { type Command, Option } from 'commander';
+import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkFeedName, prefixOf, warnOfPattern } from '../store/feed-rules.ts';
 import { checked } from './arguments.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';

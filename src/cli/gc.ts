@@ -1,5 +1,6 @@
 /** `millrace gc`: deletes objects that the store does not know. */
 import { Command } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
 import type { OrphanOptions, OrphanReport } from '../store/maintenance/orphans.ts';
 import { bareDurationWarning } from '../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
@@ -7,7 +8,7 @@ import { warnOfBareNumbers } from './bare-numbers.ts';
 import { judgeDeletion } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, requireOwnerOption, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';
 import { bytes, counted, time } from './text.ts';
 

@@ -1,6 +1,7 @@
 /** Ctrl-C and SIGTERM end every command: at once, or in order for as long as it makes progress. */
 import { constants } from 'node:os';
 import { LOOK_INTERVAL, noteProgress, StallWatch } from '../base/stall-watch.ts';
+import { isOutcomeAwaited } from '../command/awaited-outcomes.ts';
 import { unwrittenBytes } from './output.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
@@ -9,8 +10,6 @@ const SIGNAL_EXIT_BASE = 128;
 
 /** Calls of `interruptible` that are running. */
 let listening = 0;
-/** Calls of `awaitOutcome` that are running. */
-let awaited = 0;
 
 /**
  * The first process of a container is not ended by signals that it does not handle. Others are left to the system,
@@ -60,22 +59,13 @@ export async function withCleanup<T>(cleanup: () => void, work: () => Promise<T>
   }
 }
 
-/** For work that has its own time limit, and whose outcome is unknown if it is cut off: it never counts as a stall. */
-export async function awaitOutcome<T>(work: Promise<T>): Promise<T> {
-  awaited += 1;
-  try {
-    return await work;
-  } finally {
-    awaited -= 1;
-  }
-}
 
 /** An object store, a server or a reader of the output may never answer. This lasts until the process ends. */
 function endWhenStalled(name: NodeJS.Signals): void {
   const watch = new StallWatch();
   let unwritten = unwrittenBytes();
   setInterval(() => {
-    if (awaited > 0 || unwrittenBytes() !== unwritten) noteProgress();
+    if (isOutcomeAwaited() || unwrittenBytes() !== unwritten) noteProgress();
     unwritten = unwrittenBytes();
     watch.look();
     if (watch.isStalled) endBy(name);

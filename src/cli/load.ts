@@ -1,8 +1,10 @@
 /** `millrace load`: what a store can take, and how long it takes for it. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { parseBytes, parseLimit, parsePositive, parsePositiveSeconds, parseSeconds, SERVER_URL } from './arguments.ts';
-import { asUsage, EXIT } from './failure.ts';
+import { SERVER_URL } from '../command/addresses.ts';
+import { PLACES } from '../command/open-place.ts';
+import { asUsage, EXIT } from '../command/usage.ts';
+import { parseBytes, parseLimit, parsePositive, parsePositiveSeconds, parseSeconds } from './arguments.ts';
 import { examples } from './help.ts';
 import { withFormatOptions } from './input-format.ts';
 import { interruptible } from './interruption.ts';
@@ -10,7 +12,6 @@ import type { LoadOptions } from './load/options.ts';
 import type { LoadResult } from './load/result.ts';
 import { DEFAULTS, PROFILES } from './load/settings.ts';
 import { BrokenPipe, note, print, printJson, warn } from './output.ts';
-import { PLACES } from './place.ts';
 import { type Progress, startProgress } from './progress.ts';
 import { inlineOption } from './store-command.ts';
 import { storeCommand, type StoreLocation } from './store-location.ts';

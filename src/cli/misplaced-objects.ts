@@ -1,8 +1,8 @@
 /** A writer with a mistyped `--objects` would commit records that no other process of its shared store can read. */
+import { openShared, type PlaceOptions } from '../command/open-place.ts';
 import { isInlineKey } from '../coordinator/object-key.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { Store } from '../store/store.ts';
-import { openShared, type PlaceOptions } from './place.ts';
 
 /** So many objects are looked for. One that is there proves the location. */
 const SAMPLE = 16;

@@ -1,11 +1,12 @@
 /** `millrace objects`: the objects of a store as its metadata knows them. */
 import { Command, Option } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
 import type { ObjectDescription, ObjectState } from '../coordinator/coordinator.ts';
 import type { DescribedObject } from '../store/maintenance/describe-object.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
 import { bytes, pairs, table, time } from './text.ts';
 
 interface ObjectsOptions extends PlaceOptions {

@@ -1,24 +1,13 @@
 /** Which store a command works on: the one in a directory, or one that several processes share. */
 import { type Command, Option } from 'commander';
-import type { CoordinatorComponent } from '../coordinator/component.ts';
-import { parseConnectionString } from '../coordinator/postgres/connection-string.ts';
-import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import type { ObjectStoreComponent } from '../object/object-store.ts';
+import { parseDirectory } from '../command/addresses.ts';
+import { objectsGiven, openShared, type PlaceOptions, PLACES } from '../command/open-place.ts';
+import { usageError } from '../command/usage.ts';
 import { open } from './engine.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
-import { parseDirectory } from './arguments.ts';
-import { asUsage, usageError } from './failure.ts';
 import { openExisting } from './open-existing.ts';
-import { s3Parameters } from './s3-parameters.ts';
 
-export interface PlaceOptions {
-  readonly coordinator?: string | undefined;
-  readonly objects?: string | undefined;
-  readonly requireOwner?: boolean;
-  /** No flag: a command sets it once it has found that it needs a newer schema. */
-  readonly upgrades?: boolean;
-}
 
 /** A store, as the command line names it. */
 export interface Place extends PlaceOptions {
@@ -27,7 +16,6 @@ export interface Place extends PlaceOptions {
 
 export const PLACE_EXAMPLE = '--coordinator postgresql://db/events --objects s3://bucket/millrace/';
 
-export const PLACES = 'a directory, or s3://bucket/prefix/?endpoint=url&region=name';
 
 /** Where the objects of a store in a directory are, when not in the directory. */
 export function objectsOption(): Option {
@@ -78,77 +66,8 @@ export async function openPlace(
   return openShared({ coordinator, objects }, { ...more, readOnly, compaction: false });
 }
 
-/**
- * Creates a missing store only if there is a `made` to call then. Upgrades a schema only for `diskless.inline` or a
- * feed, because other processes may still run older code.
- */
-export async function openShared(
-  { coordinator = '', objects = '', upgrades = false, requireOwner = false }: PlaceOptions,
-  options: Partial<OpenOptions>,
-  made?: (schema: string) => void,
-): Promise<Store> {
-  const attempt = async (migrate: boolean): Promise<Store> =>
-    open({
-      requireOwner,
-      ...options,
-      wal: false,
-      coordinator: await coordinatorAt(coordinator, migrate),
-      objects: await objectsAt(objects),
-    });
-  try {
-    return await attempt(upgrades);
-  } catch (error) {
-    const { schema, version } = isMillraceError(error, 'ERR_MILLRACE_REFUSED') ? error.details : ({} as ErrorDetails);
-    const mayMigrate = version === 0 ? made !== undefined : version !== undefined && options.diskless?.inline === true;
-    if (!mayMigrate) throw version === 0 ? noStore(error as MillraceError) : error;
-    const store = await attempt(true);
-    if (version === 0) made?.(String(schema));
-    return store;
-  }
-}
 
-function noStore({ code, details }: MillraceError): MillraceError {
-  const advice =
-    'check the parameter schema of --coordinator, or create a store with "millrace ingest" or "millrace serve"';
-  return new MillraceError(code, `schema ${String(details.schema)} holds no store: ${advice}`, { details });
-}
 
-export async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
-  const url = await asUsage(() => parseConnectionString(text, '--coordinator'));
-  const schema = url.searchParams.get('schema');
-  const { describePostgres } = await loaded('pg', () => import('../coordinator/postgres/postgres-coordinator.ts'));
-  return describePostgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
-}
 
-/** The option of `open`, if the command line has it. */
-export async function objectsGiven(text: string | undefined): Promise<Pick<OpenOptions, 'objects'>> {
-  return text === undefined ? {} : { objects: await objectsAt(text) };
-}
 
-/** Errors give the `name` of the argument and not its text, which may hold a password. */
-export async function objectsAt(text: string, name: string = '--objects'): Promise<ObjectStoreComponent | string> {
-  if (!text.startsWith('s3:')) return parseDirectory(text);
-  if (!URL.canParse(text)) throw usageError(`${name} must be ${PLACES}`);
-  const url = new URL(text);
-  if (url.username !== '' || url.password !== '') {
-    throw usageError(`${name} must not contain credentials: set them in the environment, as for AWS tools`);
-  }
-  const options = { bucket: url.hostname, prefix: url.pathname.slice(1), ...s3Parameters(url.searchParams, name) };
-  // What the SDK thinks of the version of Node, once in each thread, is no error: those are one line.
-  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-  await (await import('../object/s3/sdk.ts')).loadSdk();
-  const { describeS3Store } = await import('../object/s3/s3-object-store.ts');
-  return asUsage(() => describeS3Store(options));
-}
 
-export async function loaded<T>(peer: string, load: () => Promise<T>): Promise<T> {
-  try {
-    return await load();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error;
-    throw new MillraceError(
-      'ERR_MILLRACE_UNSUPPORTED',
-      `this command requires the package ${peer}: npm install ${peer}`,
-    );
-  }
-}

@@ -1,8 +1,8 @@
 /** `millrace read --feed`: the records of a feed on standard output. */
 import { systemClock } from '../base/clock.ts';
+import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { End, Place } from '../units/place.ts';
-import { usageError } from './failure.ts';
 import { print, warn } from './output.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { existingFeed } from './store-access.ts';

@@ -1,9 +1,9 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
+import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, warn } from './output.ts';

@@ -1,12 +1,13 @@
 /** `millrace recover`: moves what a crash left in the write-ahead log into segments, where every command reads it. */
 import { Command } from 'commander';
+import { parseDirectory } from '../command/addresses.ts';
+import { objectsGiven } from '../command/open-place.ts';
 import type { Store } from '../store/store.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
-import { parseDirectory } from './arguments.ts';
 import { examples } from './help.ts';
 import { openExisting } from './open-existing.ts';
 import { print, printJson } from './output.ts';
-import { objectsGiven, objectsOption } from './place.ts';
+import { objectsOption } from './place.ts';
 import { counted } from './text.ts';
 
 interface RecoverOptions {

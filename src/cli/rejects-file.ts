@@ -16,10 +16,10 @@ import { dirname, join, sep } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
 import { realPath, syncDirectory } from '../base/node-file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
+import { usageError } from '../command/usage.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { KIB } from '../limits/limits.ts';
-import { usageError } from './failure.ts';
 
 const LINE_END: Buffer = Buffer.from('\n');
 const NOTHING: Buffer = Buffer.alloc(0);

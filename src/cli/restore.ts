@@ -2,23 +2,16 @@
 import { Command, Option } from 'commander';
 import { describeSpared } from '../backup/retention.ts';
 import { systemClock } from '../base/clock.ts';
+import { parseDirectory } from '../command/addresses.ts';
+import { coordinatorAt, objectsAt, objectsGiven, PLACES } from '../command/open-place.ts';
+import { usageError } from '../command/usage.ts';
 import type { Time } from '../units/place.ts';
-import { parseDirectory, parsePositive, parseTime } from './arguments.ts';
+import { parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
-import {
-  coordinatorAt,
-  coordinatorOption,
-  objectsAt,
-  objectsGiven,
-  PLACE_EXAMPLE,
-  placeOf,
-  PLACES,
-  SHARED_HELP,
-} from './place.ts';
+import { coordinatorOption, PLACE_EXAMPLE, placeOf, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
 import { bytes, counted, time } from './text.ts';
 import { warnOfReadings } from './time-options.ts';

@@ -3,13 +3,13 @@ import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import { LRUCache } from 'lru-cache';
 import { isError, messageOf } from '../base/any-error.ts';
+import { asUsage, usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { silence } from '../errors/warnings.ts';
 import type { KafkaBroker, KafkaListenerOptions, KafkaOptions } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
 import type { Store } from '../store/store.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
-import { asUsage, usageError } from './failure.ts';
 import { note, warn } from './output.ts';
 import type { StoreOptions } from './store-command.ts';
 

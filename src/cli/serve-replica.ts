@@ -1,5 +1,6 @@
 /** `millrace serve --replica`. */
 import type { Command } from 'commander';
+import { asUsage, usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { silence } from '../errors/warnings.ts';
 import type { OpenOptions } from '../store/config/options.ts';
@@ -9,7 +10,6 @@ import { bareDurationWarning } from '../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
-import { asUsage, usageError } from './failure.ts';
 import { openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
 

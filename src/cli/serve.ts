@@ -1,5 +1,8 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
 import type { Command } from 'commander';
+import { parseDirectory } from '../command/addresses.ts';
+import { objectsGiven } from '../command/open-place.ts';
+import { asUsage } from '../command/usage.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { KafkaBroker } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
@@ -7,9 +10,8 @@ import { PORT_DEFAULT } from '../server/options.ts';
 import { serve } from '../server/server.ts';
 import { open } from './engine.ts';
 import type { Store } from '../store/store.ts';
-import { parseBytes, parseDirectory, parseLimit, parsePort } from './arguments.ts';
+import { parseBytes, parseLimit, parsePort } from './arguments.ts';
 import { openSharedFor } from './directory-access.ts';
-import { asUsage } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
@@ -17,7 +19,7 @@ import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKaf
 import { isOutdated, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
 import { openOrMake } from './open-existing.ts';
 import { note, print, printJson } from './output.ts';
-import { objectsGiven, objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
+import { objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
 interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags {

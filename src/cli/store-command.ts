@@ -1,8 +1,9 @@
 /** Commands whose first argument names a store, and is left out where `--coordinator` does that. */
 import { type Argument, Command, Option, type ParseOptionsResult } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
+import { usageError } from '../command/usage.ts';
 import { MOVE_ADVICE } from '../errors/advice.ts';
-import { usageError } from './failure.ts';
-import { coordinatorOption, type PlaceOptions, placeOf, SHARED_HELP } from './place.ts';
+import { coordinatorOption, placeOf, SHARED_HELP } from './place.ts';
 
 export interface StoreOptions extends PlaceOptions {
   readonly inline?: true;

@@ -1,8 +1,8 @@
 /** How the everyday commands name a store: by its directory, the URL of its server, or its coordinator. */
 import type { Command } from 'commander';
-import { parseDirectory, SERVER_URL } from './arguments.ts';
+import { parseDirectory, SERVER_URL } from '../command/addresses.ts';
+import { usageError } from '../command/usage.ts';
 import { type AccessMode, openDirectory, openSharedFor, storeAccessOf } from './directory-access.ts';
-import { usageError } from './failure.ts';
 import { warnIgnored } from './ignored-options.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreCommand, type StoreOptions } from './store-command.ts';

@@ -1,5 +1,6 @@
 /** The settings of a stream as options of a command, and as lines for people. */
 import { type Command, InvalidArgumentError } from 'commander';
+import { usageError } from '../command/usage.ts';
 import { printable } from '../errors/quote.ts';
 import { KEY_TIMES, type KeyCompaction } from '../record/key-compaction.ts';
 import type { Cleanup, Compression, Retention, StreamConfig } from '../record/stream-config.ts';
@@ -8,7 +9,6 @@ import type { StreamOptions } from '../stream/stream-options.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../units/quantities.ts';
 import { parseBytes, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
-import { usageError } from './failure.ts';
 import { type Cell, duration, size } from './text.ts';
 
 /** `none` takes a limit away. */

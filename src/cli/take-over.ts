@@ -1,9 +1,10 @@
 /** `millrace take-over`: makes a copy of a store the owner of the objects that it shares with the original. */
 import { Command } from 'commander';
-import { usageError } from './failure.ts';
+import type { PlaceOptions } from '../command/open-place.ts';
+import { usageError } from '../command/usage.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
 
 interface TakeOverOptions extends PlaceOptions {
   readonly salvage?: true;

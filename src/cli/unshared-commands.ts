@@ -1,6 +1,6 @@
 /** Commands that cannot work on a shared store say why, instead of calling `--coordinator` unknown. */
 import { type Command, Option } from 'commander';
-import { usageError } from './failure.ts';
+import { usageError } from '../command/usage.ts';
 
 const BACKUP = "back up and restore a shared store with PostgreSQL's own tools and a copy of its objects";
 

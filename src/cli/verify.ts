@@ -1,12 +1,13 @@
 /** `millrace verify`: every invariant and every byte. */
 import { Command } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
+import { EXIT } from '../command/usage.ts';
 import { silence } from '../errors/warnings.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../store/maintenance/verify.ts';
-import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
 import { inspectLog, type LogInspection, NO_LOG, unflushedTotal } from './log-inspection.ts';
 import { print, printJson } from './output.ts';
-import { openPlace, type Place, PLACE_EXAMPLE, placeOf, type PlaceOptions, withPlace } from './place.ts';
+import { openPlace, type Place, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
 import { interruptible } from './interruption.ts';
 import { withProgress } from './progress.ts';
 import { forShell } from './shell-words.ts';

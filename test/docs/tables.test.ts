@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { EXIT } from '../../src/cli/failure.ts';
+import { EXIT } from '../../src/command/usage.ts';
 import { ROUTES } from '../../src/server/routes.ts';
 import { ROOT } from './snippets.ts';
 

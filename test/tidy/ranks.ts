@@ -13,6 +13,9 @@ const RANKS: readonly (readonly string[])[] = [
   ['stream'],
   ['store', 'lines'],
   ['index', 's3', 'server', 'kafka', 'testing', 'report'],
+  ['command'],
+  ['client'],
+  ['load'],
   ['cli'],
 ];
 
@@ -57,7 +60,7 @@ const FILE_SYSTEM_MODULES = /^(node:)?fs(\/promises)?$/;
 const FILE_SYSTEM_USERS = new RegExp(
   [
     String.raw`^src\/base\/(address-space|journal|node-file-system|thread-priority)\.ts$`,
-    String.raw`^src\/cli\/`,
+    String.raw`^src\/(cli|command|load)\/`,
     String.raw`^src\/base\/(descriptors|pinned-files|remove|platform)\.ts$`,
     String.raw`^src\/server\/assets\.ts$`,
     String.raw`^src\/store\/directory\/lock`,

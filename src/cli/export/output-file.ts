@@ -7,9 +7,9 @@ import { messageOf } from '../../base/any-error.ts';
 import { syncDirectory } from '../../base/node-file-system.ts';
 import { removeFileSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
+import { usageError } from '../../command/usage.ts';
 import { deniedOr } from '../../errors/access-denied.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { usageError } from '../failure.ts';
 import { withCleanup } from '../interruption.ts';
 
 export type Write = (bytes: Uint8Array) => Promise<void>;

@@ -1,6 +1,6 @@
 /** Rows as a Parquet file, a row group at a time. */
 import type * as Library from 'hyparquet-writer';
-import { loaded } from '../place.ts';
+import { loaded } from '../../command/open-place.ts';
 import { type Content, isDate, type Row, type RowEncoder } from './row.ts';
 
 type Element = Library.SchemaElement;

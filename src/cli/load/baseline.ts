@@ -1,8 +1,8 @@
 /** An earlier result, of any release, beside that of this test. */
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../base/any-error.ts';
+import { usageError } from '../../command/usage.ts';
 import { printable } from '../../errors/quote.ts';
-import { usageError } from '../failure.ts';
 import { LOAD_RESULT_VERSION, type LoadComparison, type LoadResult } from './result.ts';
 import type { LoadSettings } from './settings.ts';
 import { METRICS, valueOf } from './thresholds.ts';

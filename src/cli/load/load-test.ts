@@ -5,11 +5,11 @@ import { closeSync, existsSync, openSync, statSync, writeFileSync } from 'node:f
 import { messageOf } from '../../base/any-error.ts';
 import { removeFileSync, removeTreeSync } from '../../base/remove.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
+import { awaitOutcome } from '../../command/awaited-outcomes.ts';
+import { usageError } from '../../command/usage.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Warn } from '../../lines/input-forms.ts';
 import { isInFeed } from '../../record/feed-definition.ts';
-import { usageError } from '../failure.ts';
-import { awaitOutcome } from '../interruption.ts';
 import { compare, readBaseline } from './baseline.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import { Ledger } from './ledger.ts';

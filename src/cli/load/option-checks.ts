@@ -1,4 +1,7 @@
 /** Checks the options of a test, and applies their defaults. Messages about combinations name the flags. */
+import { parseDirectory, SERVER_URL } from '../../command/addresses.ts';
+import { checkFormat, type FormatOptions, parseSeparator } from '../../command/format-options.ts';
+import { usageError } from '../../command/usage.ts';
 import { checkFunction, checkSignal, flag, invalid, optional } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
@@ -8,9 +11,6 @@ import type { Warn } from '../../lines/input-forms.ts';
 import { LINE_FORMATS } from '../../lines/line-reader.ts';
 import { keyField } from '../../record/header-input.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
-import { parseDirectory, SERVER_URL } from '../arguments.ts';
-import { usageError } from '../failure.ts';
-import { checkFormat, type FormatOptions, parseSeparator } from '../input-format.ts';
 import { Client } from '../remote/client.ts';
 import type { LoadOptions, PayloadOptions } from './options.ts';
 import { DEFAULTS, type LoadSettings, PROFILES, STAMP_BYTES } from './settings.ts';

@@ -4,6 +4,7 @@ import { addAbortSignal } from 'node:stream';
 import { messageOf } from '../../base/any-error.ts';
 import { Signal } from '../../base/signal.ts';
 import { lineMemory } from '../../codec/line-memory.ts';
+import { type FormatOptions, lineOptionsOf } from '../../command/format-options.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
@@ -13,7 +14,6 @@ import { appendLines } from '../../lines/line-input.ts';
 import type { LineRecord } from '../../lines/record-line.ts';
 import { PackedValues } from '../../record/packed-values.ts';
 import type { RecordInput } from '../../record/record-input.ts';
-import { type FormatOptions, lineOptionsOf } from '../input-format.ts';
 import type { PayloadPart } from './makers.ts';
 
 const CHUNK_BYTES: number = 64 * KIB;

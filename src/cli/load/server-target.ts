@@ -11,7 +11,7 @@ import type { OffsetRange } from '../../server/append-tally.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
 import { type Call as Request, type Client, objectIn } from '../remote/client.ts';
 import { notMillrace, problemFailure, readOnlyServer } from '../remote/failures.ts';
-import { RecordEvents } from '../remote/remote-reader.ts';
+import { RecordEvents } from '../remote/record-events.ts';
 import { encodeRecords, PLAIN_LINES } from '../remote/request-lines.ts';
 import { decoded, type WireRecord } from '../remote/wire-records.ts';
 import type { ConnectionPool } from './connection-pool.ts';

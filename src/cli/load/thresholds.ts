@@ -1,6 +1,6 @@
 /** The figures that a test is judged and compared by, and the limits on them. Pure. */
+import { usageError } from '../../command/usage.ts';
 import { quote } from '../../errors/quote.ts';
-import { usageError } from '../failure.ts';
 import type { LoadFigures, LoadMetric, LoadThreshold } from './result.ts';
 import { achievedRateOf } from './verdict.ts';
 

@@ -8,11 +8,11 @@ import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import { systemClock } from '../../base/clock.ts';
 import { noteProgress } from '../../base/stall-watch.ts';
+import { awaitOutcome } from '../../command/awaited-outcomes.ts';
+import { usageError } from '../../command/usage.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { MIB } from '../../limits/limits.ts';
 import { HISTORY_HEADER, NO_HISTORY } from '../../server/history.ts';
-import { usageError } from '../failure.ts';
-import { awaitOutcome } from '../interruption.ts';
 import { answerFailure, ConnectionLost, connectionFailure, notMillrace, type Stage } from './failures.ts';
 
 /** The value of `Millrace-History`; `undefined` before an answer, and after one of a server that has none. */

@@ -18,11 +18,11 @@ import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
 import { type Call, type Client, type HistoryToken, objectIn } from './client.ts';
 import { ConnectionLost, notMillrace, problemFailure } from './failures.ts';
+import { RecordEvents } from './record-events.ts';
 import type { WireRecord } from './wire-records.ts';
 
 const RETRY_FIRST = 100;
 const RETRY_MAX = 2_000;
-const DATA = 'data: ';
 /** The server is away, stopping or busy. */
 const PASSING: ReadonlySet<ErrorCode> = new Set([
   'ERR_MILLRACE_UNAVAILABLE',
@@ -202,38 +202,6 @@ export class RemoteReader {
   }
 }
 
-/** Server-sent events as the server writes them: the data of each is one line. */
-export class RecordEvents {
-  /** The data of the event that ends the answer with an error. */
-  problem: string | undefined;
-  /** Whether the server has sent all that was asked for. */
-  hasEnded: boolean = false;
-  readonly #history: HistoryToken;
-  readonly #skipped: (gap: object) => void;
-  #event = '';
-  /** Of the event that is arriving: it counts only together with its record. */
-  #token: string | undefined;
-
-  constructor(history: HistoryToken, skipped: (gap: object) => void) {
-    this.#skipped = skipped;
-    this.#history = history;
-  }
-
-  recordsIn(lines: readonly string[]): string[] {
-    const records: string[] = [];
-    for (const line of lines) {
-      if (line.startsWith('id: ')) this.#token = line.split(':')[2];
-      else if (this.#token !== undefined) this.#history.token = this.#token;
-      if (line === '' || line.startsWith('event: ')) this.#event = line;
-      else if (!line.startsWith(DATA)) continue;
-      else if (this.#event === '') records.push(line.slice(DATA.length));
-      else if (this.#event === 'event: end') this.hasEnded = true;
-      else if (this.#event === 'event: problem') this.problem = line.slice(DATA.length);
-      else if (this.#event === 'event: skipped') this.#skipped(objectIn(line.slice(DATA.length)));
-    }
-    return records;
-  }
-}
 
 function textOf(from: ReadFrom): string | number {
   if (typeof from !== 'object') return from;
