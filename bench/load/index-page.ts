@@ -1,7 +1,7 @@
 /** The page that leads to those of the load tests. */
-import type { LoadResult } from '../../src/cli/load/result.ts';
-import { machineText } from '../../src/cli/machine.ts';
-import { bytes } from '../../src/cli/text.ts';
+import type { LoadResult } from '../../src/load/result.ts';
+import { machineText } from '../../src/command/machine.ts';
+import { bytes } from '../../src/command/text.ts';
 import { scaled, significant } from '../../src/report/format.ts';
 import { escape, htmlTable } from '../../src/report/html.ts';
 import { htmlPage } from '../../src/report/page.ts';

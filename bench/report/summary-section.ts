@@ -1,5 +1,5 @@
 /** The top of the report: what a reader in a hurry takes away, and what the figures depend on. */
-import { type Machine, machineText } from '../../src/cli/machine.ts';
+import { type Machine, machineText } from '../../src/command/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets, type JudgedBudget } from '../peers/budgets.ts';

@@ -2,7 +2,7 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
-import { recordGroups, recordPool } from '../../src/cli/load/records.ts';
+import { recordGroups, recordPool } from '../../src/load/records.ts';
 import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
 import { fileInput } from '../../src/cli/file-input.ts';
 import { LineAppender } from '../../src/lines/line-appender.ts';

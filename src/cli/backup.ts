@@ -9,7 +9,7 @@ import { isMillraceError } from '../errors/millrace-error.ts';
 import { silence } from '../errors/warnings.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
-import { open } from './engine.ts';
+import { open } from '../command/engine.ts';
 import { parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { noteRemaining } from './deletion-note.ts';
@@ -17,11 +17,11 @@ import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { inspectLog, unflushedTotal } from './log-inspection.ts';
-import { openExisting } from './open-existing.ts';
+import { openExisting } from '../command/open-existing.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted } from './text.ts';
+import { bytes, counted } from '../command/text.ts';
 import { noteOn } from './unflushed-note.ts';
 
 interface BackupOptions {

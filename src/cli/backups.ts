@@ -11,7 +11,7 @@ import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted, table, time } from './text.ts';
+import { bytes, counted, table, time } from '../command/text.ts';
 import { problemLine } from './verify.ts';
 
 interface BackupsOptions {

@@ -10,7 +10,7 @@ import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
-import { bytes, counted } from './text.ts';
+import { bytes, counted } from '../command/text.ts';
 
 interface CompactOptions extends PlaceOptions {
   readonly stream?: string;

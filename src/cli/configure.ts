@@ -10,7 +10,7 @@ import { existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { describeConfig, type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
-import { pairs } from './text.ts';
+import { pairs } from '../command/text.ts';
 
 type ConfigureOptions = StreamSettings & StoreOptions;
 

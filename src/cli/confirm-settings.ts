@@ -8,7 +8,7 @@ import type { StreamInfo } from '../read/stream-info.ts';
 import { DURATION_UNITS } from '../units/quantities.ts';
 import { interruptible } from './interruption.ts';
 import type { StreamSettings } from './stream-settings.ts';
-import { bytes, count, counted, duration, size, time } from './text.ts';
+import { bytes, count, counted, duration, size, time } from '../command/text.ts';
 
 interface SeenRecord {
   readonly offset: number;

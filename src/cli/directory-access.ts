@@ -15,11 +15,11 @@ import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts
 import type { Feed } from '../stream/feed/feed.ts';
 import { changeOffsets } from '../stream/offset-changes.ts';
 import type { Stream } from '../stream/stream.ts';
-import { open } from './engine.ts';
+import { open } from '../command/engine.ts';
 import { noteFailures } from './failure-notes.ts';
 import { inspectLog, NO_LOG } from './log-inspection.ts';
-import { refuseMisplaced } from './misplaced-objects.ts';
-import { openExisting, openOrMake } from './open-existing.ts';
+import { refuseMisplaced } from '../command/misplaced-objects.ts';
+import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { note } from './output.ts';
 import type {
   FeedAccess,

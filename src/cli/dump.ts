@@ -18,7 +18,7 @@ import { openInput, type InputFile } from './dump/input-file.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
-import { pairs, table } from './text.ts';
+import { pairs, table } from '../command/text.ts';
 
 const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
 

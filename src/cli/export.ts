@@ -15,7 +15,7 @@ import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { bytes, counted } from './text.ts';
+import { bytes, counted } from '../command/text.ts';
 import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
 
 interface ExportOptions extends StoreOptions, TimeFlags {

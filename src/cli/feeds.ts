@@ -10,7 +10,7 @@ import { objectsOption } from './place.ts';
 import { existingFeed, type FeedAccess, noFeed, type StoreAccess, unflushedOfFeed } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
-import { bytes, pairs, table } from './text.ts';
+import { bytes, pairs, table } from '../command/text.ts';
 
 interface FeedsOptions extends StoreOptions {
   readonly prefix?: string;

@@ -10,7 +10,7 @@ import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';
-import { bytes, counted, time } from './text.ts';
+import { bytes, counted, time } from '../command/text.ts';
 
 interface GcOptions extends PlaceOptions {
   readonly dryRun?: true;

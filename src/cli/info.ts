@@ -9,7 +9,7 @@ import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { describeConfig } from './stream-settings.ts';
-import { bytes, type Cell, count, counted, pairs, ratio, time } from './text.ts';
+import { bytes, type Cell, count, counted, pairs, ratio, time } from '../command/text.ts';
 
 export function infoCommand(): Command {
   return storeCommand('info')

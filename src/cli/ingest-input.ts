@@ -16,7 +16,7 @@ import { parseLine, withFormatOptions } from './input-format.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
-import { counted } from './text.ts';
+import { counted } from '../command/text.ts';
 
 export interface InputOptions extends FormatOptions {
   readonly expectedOffset?: number;

@@ -17,7 +17,7 @@ import { existingStream, type StoreAccess, type StreamAccess } from './store-acc
 import { inlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
 import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
-import { bytes, counted } from './text.ts';
+import { bytes, counted } from '../command/text.ts';
 
 interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {}
 

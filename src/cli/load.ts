@@ -8,9 +8,9 @@ import { parseBytes, parseLimit, parsePositive, parsePositiveSeconds, parseSecon
 import { examples } from './help.ts';
 import { withFormatOptions } from './input-format.ts';
 import { interruptible } from './interruption.ts';
-import type { LoadOptions } from './load/options.ts';
-import type { LoadResult } from './load/result.ts';
-import { DEFAULTS, PROFILES } from './load/settings.ts';
+import type { LoadOptions } from '../load/options.ts';
+import type { LoadResult } from '../load/result.ts';
+import { DEFAULTS, PROFILES } from '../load/settings.ts';
 import { BrokenPipe, note, print, printJson, warn } from './output.ts';
 import { type Progress, startProgress } from './progress.ts';
 import { inlineOption } from './store-command.ts';
@@ -118,9 +118,9 @@ function withResults(command: Command): void {
 
 async function load({ threshold: thresholds, header: headers, json = false, ...flags }: Flags): Promise<void> {
   // Loaded here: no other command needs them.
-  const { loadTest } = await import('./load/load-test.ts');
-  const { sampleText, loadText } = await import('./load/text.ts');
-  const { trialText } = await import('./load/findings.ts');
+  const { loadTest } = await import('../load/load-test.ts');
+  const { sampleText, loadText } = await import('../load/text.ts');
+  const { trialText } = await import('../load/findings.ts');
   let line: Progress | undefined;
   const clear = (): void => {
     line?.end();

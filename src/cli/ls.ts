@@ -10,7 +10,7 @@ import { note, print } from './output.ts';
 import { objectsOption } from './place.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { bytes, type Cell, ratio, table } from './text.ts';
+import { bytes, type Cell, ratio, table } from '../command/text.ts';
 
 const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio', 'segments'] as const;
 /** Rows that are held back, so that their columns can be aligned. */

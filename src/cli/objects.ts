@@ -7,7 +7,7 @@ import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
-import { bytes, pairs, table, time } from './text.ts';
+import { bytes, pairs, table, time } from '../command/text.ts';
 
 interface ObjectsOptions extends PlaceOptions {
   readonly state?: ObjectState;

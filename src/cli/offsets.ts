@@ -8,7 +8,7 @@ import { objectsOption } from './place.ts';
 import { existingFeed, existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
-import { table } from './text.ts';
+import { table } from '../command/text.ts';
 
 interface OffsetsOptions extends StoreOptions {
   readonly feed?: true;

@@ -3,10 +3,10 @@ import { type Command, Option } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { objectsGiven, openShared, type PlaceOptions, PLACES } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
-import { open } from './engine.ts';
+import { open } from '../command/engine.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
-import { openExisting } from './open-existing.ts';
+import { openExisting } from '../command/open-existing.ts';
 
 
 /** A store, as the command line names it. */

@@ -3,7 +3,7 @@
  * that cannot move its cursor.
  */
 import { type Options, type Params, SingleBar } from 'cli-progress';
-import { bytes } from './text.ts';
+import { bytes } from '../command/text.ts';
 
 export interface Progress {
   /** `text` follows the figures. */

@@ -5,10 +5,10 @@ import { objectsGiven } from '../command/open-place.ts';
 import type { Store } from '../store/store.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
 import { examples } from './help.ts';
-import { openExisting } from './open-existing.ts';
+import { openExisting } from '../command/open-existing.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
-import { counted } from './text.ts';
+import { counted } from '../command/text.ts';
 
 interface RecoverOptions {
   readonly salvage?: true;

@@ -13,7 +13,7 @@ import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { coordinatorOption, PLACE_EXAMPLE, placeOf, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted, time } from './text.ts';
+import { bytes, counted, time } from '../command/text.ts';
 import { warnOfReadings } from './time-options.ts';
 
 interface RestoreCommandOptions {

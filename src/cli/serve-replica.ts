@@ -10,7 +10,7 @@ import { bareDurationWarning } from '../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
-import { openOrMake } from './open-existing.ts';
+import { openOrMake } from '../command/open-existing.ts';
 import { note } from './output.ts';
 
 export interface ReplicaFlags {

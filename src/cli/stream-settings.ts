@@ -9,7 +9,7 @@ import type { StreamOptions } from '../stream/stream-options.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../units/quantities.ts';
 import { parseBytes, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
-import { type Cell, duration, size } from './text.ts';
+import { type Cell, duration, size } from '../command/text.ts';
 
 /** `none` takes a limit away. */
 type Limit = number | 'none';

@@ -8,7 +8,7 @@ import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
-import { counted } from './text.ts';
+import { counted } from '../command/text.ts';
 
 interface TrimFlags extends StoreOptions {
   readonly wait: boolean;

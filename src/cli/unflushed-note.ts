@@ -1,5 +1,5 @@
 /** What a backup lacks that could not read the WAL, told in a sentence. */
-import { counted } from './text.ts';
+import { counted } from '../command/text.ts';
 
 /** `what`: the stream, or what holds `records` that are in no segment. */
 export function noteOn(dir: string | undefined, what: string, records: number): string | undefined {

@@ -11,7 +11,7 @@ import { openPlace, type Place, PLACE_EXAMPLE, placeOf, withPlace } from './plac
 import { interruptible } from './interruption.ts';
 import { withProgress } from './progress.ts';
 import { forShell } from './shell-words.ts';
-import { bytes, counted } from './text.ts';
+import { bytes, counted } from '../command/text.ts';
 
 /** Of a segment with many streams, so many are named; --json names all. */
 const NAMED_MAX = 8;

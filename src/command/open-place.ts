@@ -5,10 +5,10 @@ import type { CoordinatorComponent } from '../coordinator/component.ts';
 import { parseConnectionString } from '../coordinator/postgres/connection-string.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
-import { open } from '../cli/engine.ts';
+import { open } from './engine.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
-import { s3Parameters } from '../cli/s3-parameters.ts';
+import { s3Parameters } from './s3-parameters.ts';
 
 export interface PlaceOptions {
   readonly coordinator?: string | undefined;

@@ -1,6 +1,6 @@
 /** What a soak has seen, as text, and as one HTML file with its plots. */
-import { machineText } from '../../src/cli/machine.ts';
-import { table } from '../../src/cli/text.ts';
+import { machineText } from '../../src/command/machine.ts';
+import { table } from '../../src/command/text.ts';
 import { short, significant } from '../../src/report/format.ts';
 import { escape, htmlTable } from '../../src/report/html.ts';
 import { linePlot, type Line, type LinePlot } from '../../src/report/line-plot.ts';

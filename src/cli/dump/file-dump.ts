@@ -1,5 +1,5 @@
 /** What every kind of file is turned into before it is printed. */
-import type { Cell } from '../text.ts';
+import type { Cell } from '../../command/text.ts';
 import type { InputFile } from './input-file.ts';
 
 export interface DumpOptions {

@@ -18,7 +18,7 @@ import {
 import { readBatch } from '../../coordinator/manifest/log-reader.ts';
 import { snapshotRow } from '../../coordinator/manifest/snapshot-rows.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import { type Cell, time } from '../text.ts';
+import { type Cell, time } from '../../command/text.ts';
 import type { Dumper, FileDump } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 

@@ -4,7 +4,7 @@ import { type ChunkDescription, describeChunk, describeSegment } from '../../seg
 import { type FooterRun, HEADER_FIELD, SEGMENT_HEADER_BYTES, SEGMENT_MAGIC } from '../../segment/format.ts';
 import { parseSegmentHeader } from '../../segment/header.ts';
 import { SegmentReader } from '../../segment/reader.ts';
-import { time } from '../text.ts';
+import { time } from '../../command/text.ts';
 import type { Dumper, DumpTable, FileDump } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 

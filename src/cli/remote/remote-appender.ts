@@ -9,10 +9,10 @@ import type { AppendTarget, Kept } from '../../lines/bounded-appender.ts';
 import { PackedValues } from '../../record/packed-values.ts';
 import type { RecordInput } from '../../record/record-input.ts';
 import type { OffsetRange } from '../../server/append-tally.ts';
-import { counted } from '../text.ts';
-import type { Client } from './client.ts';
-import { RequestFailure, UnknownOutcome } from './failures.ts';
-import { type Encoded, encodeRecords, encodeValues } from './request-lines.ts';
+import { counted } from '../../command/text.ts';
+import type { Client } from '../../client/client.ts';
+import { RequestFailure, UnknownOutcome } from '../../client/failures.ts';
+import { type Encoded, encodeRecords, encodeValues } from '../../client/request-lines.ts';
 
 interface Batch extends Encoded {
   /** How many of its records are durable. */

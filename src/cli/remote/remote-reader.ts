@@ -16,10 +16,10 @@ import { timestampsOf } from '../../read/time-order.ts';
 import { fingerprintOf } from '../../server/evidence.ts';
 import { note } from '../output.ts';
 import type { LinesRequest } from '../store-access.ts';
-import { type Call, type Client, type HistoryToken, objectIn } from './client.ts';
-import { ConnectionLost, notMillrace, problemFailure } from './failures.ts';
-import { RecordEvents } from './record-events.ts';
-import type { WireRecord } from './wire-records.ts';
+import { type Call, type Client, type HistoryToken, objectIn } from '../../client/client.ts';
+import { ConnectionLost, notMillrace, problemFailure } from '../../client/failures.ts';
+import { RecordEvents } from '../../client/record-events.ts';
+import type { WireRecord } from '../../client/wire-records.ts';
 
 const RETRY_FIRST = 100;
 const RETRY_MAX = 2_000;

@@ -24,12 +24,12 @@ import type {
   StreamAccess,
 } from '../store-access.ts';
 import type { TrimOptions } from '../../stream/trim-options.ts';
-import { type Call, Client, type HistoryToken } from './client.ts';
-import { readOnlyServer, RequestFailure, UnknownOutcome } from './failures.ts';
+import { type Call, Client, type HistoryToken } from '../../client/client.ts';
+import { readOnlyServer, RequestFailure, UnknownOutcome } from '../../client/failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
-import { encodeRecords } from './request-lines.ts';
-import { decoded, linesOf, type WireRecord } from './wire-records.ts';
+import { encodeRecords } from '../../client/request-lines.ts';
+import { decoded, linesOf, type WireRecord } from '../../client/wire-records.ts';
 
 /** Older servers have no metadata. */
 type Described = Omit<StreamInfo, 'metadata'> & Partial<StreamInfo> & { readonly consumers: unknown };

@@ -1,14 +1,14 @@
 /** Thresholds, outcomes and the search, on the figures of a store that is only a formula. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compare, readBaseline } from '../../../src/cli/load/baseline.ts';
-import { findingsOf, outcomeText } from '../../../src/cli/load/findings.ts';
-import { settingsOf } from '../../../src/cli/load/option-checks.ts';
-import { outcomeOf } from '../../../src/cli/load/outcome.ts';
-import type { LoadResult, LoadVerification } from '../../../src/cli/load/result.ts';
-import { findMax } from '../../../src/cli/load/search.ts';
-import { judge, parseThreshold } from '../../../src/cli/load/thresholds.ts';
-import { verdictOf } from '../../../src/cli/load/verdict.ts';
+import { compare, readBaseline } from '../../../src/load/baseline.ts';
+import { findingsOf, outcomeText } from '../../../src/load/findings.ts';
+import { settingsOf } from '../../../src/load/option-checks.ts';
+import { outcomeOf } from '../../../src/load/outcome.ts';
+import type { LoadResult, LoadVerification } from '../../../src/load/result.ts';
+import { findMax } from '../../../src/load/search.ts';
+import { judge, parseThreshold } from '../../../src/load/thresholds.ts';
+import { verdictOf } from '../../../src/load/verdict.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 
 function times(p99: number, count = 1) {

@@ -5,7 +5,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
-import { type Call, Client } from '../../../src/cli/remote/client.ts';
+import { type Call, Client } from '../../../src/client/client.ts';
 import { RemoteStore } from '../../../src/cli/remote/remote-store.ts';
 import { serve } from '../../../src/server.ts';
 import { served } from '../../server/server-fixture.ts';
