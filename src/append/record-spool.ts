@@ -98,3 +98,9 @@ export class RecordSpool {
     }
   }
 }
+
+/** Makes spools that share their memory. Each must be filled before the next one is made. */
+export function spoolMaker(): () => RecordSpool {
+  const arena = new StagingArena(0);
+  return () => new RecordSpool(arena);
+}

@@ -44,7 +44,7 @@ export function backupsCommand(): Command {
 }
 
 async function list(target: string, json: boolean): Promise<void> {
-  const { backups } = await import('../store/backup/backup.ts');
+  const { backups } = await import('../index.ts');
   const found = await backups(await targetOf(target));
   if (found.length === 0 && !isBucket(target) && !existsSync(target)) throw noSuchDirectory(target);
   if (json) {
@@ -71,7 +71,7 @@ function noSuchDirectory(target: string): MillraceError {
 }
 
 async function verify(target: string, { backup, json }: BackupsOptions): Promise<void> {
-  const { verifyBackup } = await import('../store/backup/backup.ts');
+  const { verifyBackup } = await import('../index.ts');
   const place = await targetOf(target);
   const report = await interruptible((signal) =>
     withProgress('verify', (progress) =>

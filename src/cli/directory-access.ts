@@ -5,15 +5,15 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
-import { OrderCheck, reliesOnOrder } from '../read/time-order.ts';
+import { reliesOnOrder } from '../read/time-order.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { Store } from '../store/store.ts';
 import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import { changeOffsets } from '../stream/offset-changes.ts';
+import { type CheckOrder, orderCheckOf, type ReadStart } from '../stream/order-check.ts';
 import type { Stream } from '../stream/stream.ts';
 import { open } from '../command/engine.ts';
 import { noteFailures } from './failure-notes.ts';
@@ -139,13 +139,13 @@ async function* batches(
   stream: Stream,
   { onDisorder, ...options }: ReadOptions & RecordRange,
 ): AsyncGenerator<RecordBatch> {
-  let check: OrderCheck | undefined;
-  const started = (start: CursorStart): void => {
+  let check: CheckOrder | undefined;
+  const started = (start: ReadStart): void => {
     if (onDisorder && reliesOnOrder(options))
-      check = new OrderCheck(stream.readParts().context, stream, start, options);
+      check = orderCheckOf(stream, stream.name, start, options);
   };
   const tell = async (): Promise<void> => {
-    const warning = await check?.ofRange();
+    const warning = await check?.();
     if (warning === undefined) return;
     check = undefined;
     onDisorder?.(warning);

@@ -5,6 +5,7 @@ import { systemClock } from '../base/clock.ts';
 import { parseDirectory } from '../command/addresses.ts';
 import { coordinatorAt, objectsAt, objectsGiven, PLACES } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
+import { sparedBackupsOf } from '../store/spared-backups.ts';
 import type { Time } from '../units/place.ts';
 import { parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
@@ -73,8 +74,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
     dir === undefined
       ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(location) }
       : { dir, ...(await objectsGiven(options.objects)) };
-  const { restore } = await import('../store/backup/restore.ts');
-  const { sparedBackups } = await import('../store/backup/backup.ts');
+  const { restore } = await import('../index.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;
   const chosen = {
@@ -88,7 +88,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
   const report = await interruptible((signal) =>
     withProgress('restore', (progress) => restore(place, { ...home, ...chosen, signal, progress })),
   );
-  const spared = backup === undefined ? await sparedBackups(place).catch(() => []) : [];
+  const spared = backup === undefined ? await sparedBackupsOf(place).catch(() => []) : [];
   if (spared.length > 0) note(`${describeSpared(spared)}. Restore one of them with --backup`, json === true);
   if (json === true) {
     await printJson(report);

@@ -6,6 +6,6 @@ import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
 
 export async function open(options: OpenOptions): Promise<Store> {
-  const engine = await import('../store/open/open.ts');
+  const engine = await import('../index.ts');
   return engine.open(options);
 }

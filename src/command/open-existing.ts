@@ -2,12 +2,8 @@
  * Opens a store for writing as it was made, with a WAL or without. `open` alone would make one of a directory that was
  * mistyped.
  */
-import { resolve } from 'node:path';
-import { NodeFileSystem } from '../base/node-file-system.ts';
-import { loadChecksum } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { openFailure, refuseRestoring } from '../store/directory/birth.ts';
-import { hasLog, readIdentity } from '../store/directory/identity.ts';
+import { hasWal, holdsStore, refuseUnfinishedRestore } from '../store/directory/facts.ts';
 import { open } from './engine.ts';
 import type { OpenOptions } from '../store/config/options.ts';
 import type { Store } from '../store/store.ts';
@@ -19,7 +15,7 @@ export async function openExisting(options: DirectoryOptions): Promise<Store> {
   const store = await openAsMade(options);
   if (store !== undefined) return store;
   const { dir } = options;
-  refuseRestoring(new NodeFileSystem(), resolve(dir));
+  refuseUnfinishedRestore(dir);
   throw new MillraceError('ERR_MILLRACE_STORE_NOT_FOUND', `${dir} holds no store: check the path`, {
     details: { directory: dir },
   });
@@ -36,13 +32,6 @@ export async function openOrMake(options: DirectoryOptions, made?: (store: Store
 
 /** `undefined` where there is no store. */
 async function openAsMade(options: DirectoryOptions): Promise<Store | undefined> {
-  await loadChecksum();
-  const fileSystem = new NodeFileSystem();
-  const root = resolve(options.dir);
-  try {
-    if (readIdentity(fileSystem, root) === undefined) return undefined;
-  } catch (error) {
-    throw openFailure(root, error);
-  }
-  return open(hasLog(fileSystem, root) ? options : { ...options, wal: false });
+  if (!(await holdsStore(options.dir))) return undefined;
+  return open(hasWal(options.dir) ? options : { ...options, wal: false });
 }

@@ -1,4 +1,5 @@
 /** Opens the shared store, the coordinator or the objects that `--coordinator` and `--objects` name. */
+import { loadS3 } from '../object/s3/on-demand.ts';
 import { parseDirectory } from './addresses.ts';
 import { asUsage, usageError } from './usage.ts';
 import type { CoordinatorComponent } from '../coordinator/component.ts';
@@ -58,8 +59,8 @@ function noStore({ code, details }: MillraceError): MillraceError {
 export async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
   const url = await asUsage(() => parseConnectionString(text, '--coordinator'));
   const schema = url.searchParams.get('schema');
-  const { describePostgres } = await loaded('pg', () => import('../coordinator/postgres/postgres-coordinator.ts'));
-  return describePostgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
+  const { postgres } = await loaded('pg', () => import('../postgres.ts'));
+  return postgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
 }
 
 /** The option of `open`, if the command line has it. */
@@ -78,9 +79,8 @@ export async function objectsAt(text: string, name: string = '--objects'): Promi
   const options = { bucket: url.hostname, prefix: url.pathname.slice(1), ...s3Parameters(url.searchParams, name) };
   // What the SDK thinks of the version of Node, once in each thread, is no error: those are one line.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-  await (await import('../object/s3/sdk.ts')).loadSdk();
-  const { describeS3Store } = await import('../object/s3/s3-object-store.ts');
-  return asUsage(() => describeS3Store(options));
+  const s3 = await loadS3();
+  return asUsage(() => s3(options));
 }
 
 export async function loaded<T>(peer: string, load: () => Promise<T>): Promise<T> {

@@ -3,12 +3,11 @@
  * stream's end is the fencing token. The holder renews by changing the stream's metadata, which uploads no object.
  * Each process measures time on its own monotonic clock.
  */
-import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { LEASE_STREAM } from '../record/lease-stream.ts';
 import type { Batch } from '../stream/batch.ts';
+import { committedEndOf, rangeOf } from '../stream/stream-range.ts';
 import type { Stream } from '../stream/stream.ts';
-import { rangeOf } from '../stream/stream-range.ts';
 import type { BrokerContext } from './api.ts';
 
 const RENEWALS_PER_DURATION = 5;
@@ -125,9 +124,7 @@ class LeasedTerm implements Term {
   }
 
   async #isLatest(): Promise<boolean> {
-    // `rangeOf` would wait for the lookups of other streams.
-    const { coordinator } = this.#stream.readParts().context;
-    return (await coordinator.findRuns(this.#stream.streamId, 0, ONE_RUN)).nextOffset === this.#term;
+    return (await committedEndOf(this.#stream)) === this.#term;
   }
 
   #lose(reason: string): void {

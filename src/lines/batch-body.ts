@@ -5,8 +5,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
-import { RecordSpool } from '../append/record-spool.ts';
-import { StagingArena } from '../append/staging-arena.ts';
+import { spoolMaker } from '../append/record-spool.ts';
 import { required } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
@@ -98,7 +97,7 @@ async function addAppends(
   appends: readonly Append[],
   streamOf: (name: string) => Stream,
 ): Promise<string[]> {
-  const arena = new StagingArena(0);
+  const nextSpool = spoolMaker();
   let items = 0;
   let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;
@@ -106,7 +105,7 @@ async function addAppends(
   let ignored: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
-    const spool = new RecordSpool(arena);
+    const spool = nextSpool();
     for (const json of elementsOf(records, ITEMS_MAX + 1)) {
       const where = `appends[${part}].records[${spool.length}]`;
       const record = recordOf(json, where, '', (what) => (ignored ??= `${where}: ${what}`));

@@ -1,14 +1,12 @@
 /** A store that this process opens: in a directory, or shared. */
-import { resolve } from 'node:path';
 import { finishesWithin } from '../base/bounded-wait.ts';
-import { NodeFileSystem } from '../base/node-file-system.ts';
 import { systemTimers } from '../base/timers.ts';
 import { openShared, type PlaceOptions } from '../command/open-place.ts';
 import type { CompactionOptions } from '../compaction/common/settings.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 import type { Warn } from '../lines/input-forms.ts';
-import { hasLog } from '../store/directory/identity.ts';
+import { hasWal } from '../store/directory/facts.ts';
 import type { Store } from '../store/store.ts';
 import type { Stream } from '../stream/stream.ts';
 import { refuseMisplaced } from '../command/misplaced-objects.ts';
@@ -32,7 +30,7 @@ export async function openDirectoryTarget(dir: string, settings: LoadSettings, w
   const store = await openOrMake({ dir, wal, ...(eagerCompaction && { compaction: EAGER_COMPACTION }) });
   try {
     await refuseOthers(store, dir);
-    if (!hasLog(new NodeFileSystem(), resolve(dir))) {
+    if (!hasWal(dir)) {
       const ignored = 'is ignored because the store is diskless';
       if (slots !== undefined) warn(`--slots ${ignored}`);
       if (slotBytes !== undefined) warn(`--slot-bytes ${ignored}`);

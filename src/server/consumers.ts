@@ -1,8 +1,8 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import { MillraceError } from '../errors/millrace-error.ts';
 import { LAG_SERIES_MAX } from '../store/stats/lag-gauge.ts';
-import { Feed } from '../stream/feed/feed.ts';
-import { changeOffsets, trackingStreamOf } from '../stream/offset-changes.ts';
+import type { Feed } from '../stream/feed/feed.ts';
+import { changeOffsets, isFeed, trackingStreamOf } from '../stream/offset-changes.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { objectOf } from './body.ts';
@@ -95,6 +95,6 @@ function sourceOf({ context: { store }, parameters: { feed, stream = '' } }: Exc
 }
 
 function consumersOf(exchange: Exchange, source: Stream | Feed): Promise<ConsumerOffset[]> {
-  if (source instanceof Feed) return exchange.patiently(source.offsets());
+  if (isFeed(source)) return exchange.patiently(source.offsets());
   return exchange.context.store.externalConsumers.listWithStored(source);
 }

@@ -1,9 +1,9 @@
 /** Where a follower stands, as the event id that brings it back there. */
 import { systemClock } from '../base/clock.ts';
 import { quote } from '../errors/quote.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadFrom } from '../read/read-options.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import type { ReadStart } from '../stream/order-check.ts';
 import { RETRY } from './events.ts';
 import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
 import { type History, NO_HISTORY } from './history.ts';
@@ -104,7 +104,7 @@ export class FollowPosition {
   }
 
   /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
-  start({ offset, timestamp }: CursorStart): void {
+  start({ offset, timestamp }: ReadStart): void {
     if (this.#progress === 'skipped') return;
     this.#progress = 'started';
     if (timestamp === undefined) this.#startAt(offset);

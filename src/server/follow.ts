@@ -2,9 +2,9 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import { notCheckedInTime, reliesOnOrder } from '../read/time-order.ts';
+import type { ReadStart } from '../stream/order-check.ts';
 import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import {
@@ -107,7 +107,7 @@ async function send(
       return skips && position.isChosen ? 'skip' : options.onTrimmed;
     },
   } as ReadOptions;
-  let begun: CursorStart | undefined;
+  let begun: ReadStart | undefined;
   const { batches, first, started } = startReading(stream, reading, position, (start) => {
     begun = start;
     tell();
@@ -131,7 +131,7 @@ function startReading(
   stream: Stream,
   options: ReadOptions,
   position: FollowPosition,
-  onStart?: (start: CursorStart) => void,
+  onStart?: (start: ReadStart) => void,
 ): Reading {
   let resolve: (completed?: Promise<void>) => void;
   const started = new Promise<void>((settle) => (resolve = settle));

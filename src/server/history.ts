@@ -3,14 +3,12 @@
  * token: `<store>-<stream id>.<epoch>-<copy>`, and then its `Evidence` if it has any.
  */
 import { createHash } from 'node:crypto';
-import { join } from 'node:path';
-import { fileIdentity } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
-import { STORE_FILE } from '../store/directory/identity.ts';
+import { directoryIdentityOf } from '../store/directory/facts.ts';
 import type { Store } from '../store/store.ts';
+import type { ReadStart } from '../stream/order-check.ts';
 import type { Stream } from '../stream/stream.ts';
 import { describes, type Evidence, evidenceBelow, firstRecord, GONE, isCeiling } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
@@ -77,7 +75,7 @@ export class History {
   }
 
   /** A reading notices truncations from its start on, so none may lie between the look and that. */
-  checkStart({ epoch }: CursorStart): void {
+  checkStart({ epoch }: ReadStart): void {
     if (epoch <= this.#epoch) return;
     throw new MillraceError('ERR_MILLRACE_ABORTED', 'the stream was truncated as the read began: ask again');
   }
@@ -135,7 +133,7 @@ function endOf({ gone, response }: Exchange): AbortSignal {
 
 /** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
 export function copyOf({ directory }: Store): string {
-  const facts = directory === undefined ? {} : fileIdentity(join(directory, STORE_FILE));
+  const facts = directory === undefined ? {} : directoryIdentityOf(directory);
   return createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, COPY_DIGITS);
 }
 

@@ -6,9 +6,9 @@ import { KIB, MIB } from '../limits/limits.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
-import { isTime, OrderCheck, reliesOnOrder } from '../read/time-order.ts';
+import { isTime, reliesOnOrder } from '../read/time-order.ts';
+import { orderCheckOf, type ReadStart } from '../stream/order-check.ts';
 import type { Stream } from '../stream/stream.ts';
 import { DATE_LENGTH_MAX } from '../units/dates.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../units/place.ts';
@@ -56,8 +56,8 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  let begun: CursorStart | undefined;
-  const started = (start: CursorStart): void => {
+  let begun: ReadStart | undefined;
+  const started = (start: ReadStart): void => {
     history?.checkStart(start);
     begun = start;
   };
@@ -84,12 +84,12 @@ export async function warnOfLateRecords(
   exchange: Exchange,
   stream: Stream,
   range: ReadOptions,
-  start: CursorStart | undefined,
+  start: ReadStart | undefined,
 ): Promise<void> {
   if (start === undefined || !reliesOnOrder(range)) return;
   // A header cannot hold every name.
-  const target = { streamId: stream.streamId, name: 'the stream' };
-  const warning = await new OrderCheck(stream.readParts().context, target, start, range).ofRange();
+  const check = orderCheckOf(stream, 'the stream', start, range);
+  const warning = await check();
   if (warning !== undefined && !exchange.response.headersSent) exchange.warn(warning);
 }
 

@@ -44,6 +44,12 @@ type Parts = Pick<
   'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings' | 'background'
 >;
 
+/** What a product may do with the streams of a store, mostly without opening them. */
+export type StreamCatalogue = Pick<
+  OpenStreams,
+  'opened' | 'describe' | 'sizes' | 'create' | 'change' | 'deleteExactly' | 'compaction' | 'settingsRevision'
+>;
+
 export class OpenStreams {
   readonly #parts: Parts;
   readonly #segments: SegmentAccess;

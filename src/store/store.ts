@@ -25,6 +25,7 @@ import type { Stream } from '../stream/stream.ts';
 import type { StreamOptions } from '../stream/stream-options.ts';
 import { backUp } from './backup/backup.ts';
 import type { BackupTarget } from './backup/backup-target.ts';
+import { OpenStreams, type StreamCatalogue } from './open-streams.ts';
 import { CatalogueGauge } from './stats/catalogue-gauge.ts';
 import { ExternalConsumers } from './stats/external-consumers.ts';
 import { LagGauge } from './stats/lag-gauge.ts';
@@ -35,7 +36,6 @@ import { OpenFeeds } from './open-feeds.ts';
 import { type DescribedObject, describeObject } from './maintenance/describe-object.ts';
 import { ExitFlush } from '../tracking/exit-flush.ts';
 import { checkObjectFilter } from './maintenance/object-filter.ts';
-import { OpenStreams } from './open-streams.ts';
 import type { StoreParts } from './parts.ts';
 import { metricsOf } from './stats/metric-table.ts';
 import { type OrphanOptions, type OrphanReport, removeOrphans } from './maintenance/orphans.ts';
@@ -63,7 +63,7 @@ const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
  */
 export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable {
   /** @internal For the Kafka listener, which manages streams without opening them. */
-  declare readonly catalogue: OpenStreams;
+  declare readonly catalogue: StreamCatalogue;
   /** @internal */
   declare readonly externalConsumers: ExternalConsumers;
   /** @internal */

@@ -42,3 +42,7 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
 export function trackingStreamOf(source: Stream | Feed): Stream {
   return source instanceof Feed ? source.target : source;
 }
+
+export function isFeed(source: Stream | Feed): source is Feed {
+  return source instanceof Feed;
+}

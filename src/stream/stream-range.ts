@@ -14,7 +14,8 @@ export interface StreamRange {
   readonly durableOffset: number;
   readonly nextOffset: number;
   readonly epoch: number;
-  readonly stored: FoundRuns;
+  /** Only for the engine: it spares a `RangeRead` the lookup. */
+  readonly storedRuns: FoundRuns;
 }
 
 /**
@@ -34,7 +35,24 @@ export async function rangeOf(stream: Stream, position: number = 0): Promise<Str
     if (assigned.epoch !== epoch) continue;
     state.committedEnd = Math.max(state.committedEnd, durableOffset);
     const nextOffset = Math.max(durableOffset, assigned.nextOffset);
-    return { firstOffset: stored.firstOffset, durableOffset, nextOffset, epoch: Math.max(epoch, stored.epoch), stored };
+    const { firstOffset } = stored;
+    return { firstOffset, durableOffset, nextOffset, epoch: Math.max(epoch, stored.epoch), storedRuns: stored };
+  }
+}
+
+/** The offset behind the last committed record. Unlike `rangeOf`, it never waits for the lookups of other streams. */
+export async function committedEndOf(stream: Stream): Promise<number> {
+  const { coordinator } = stream.readParts().context;
+  return (await coordinator.findRuns(stream.streamId, 0, ONE_RUN)).nextOffset;
+}
+
+/** Whether a read could begin now. It cannot once the stream is deleted or its store is closed. */
+export function isReadable(stream: Stream): boolean {
+  try {
+    stream.checkReadable();
+    return true;
+  } catch {
+    return false;
   }
 }
 
@@ -71,7 +89,7 @@ export class RangeWatch extends Follower implements Watched {
     const { watcher, removals } = this.#context;
     const { own } = removals;
     const range = await rangeOf(this.stream, position);
-    this.seen = watcher && sightingOf({ streamId: this.streamId, fromOffset: position }, range.stored, own);
+    this.seen = watcher && sightingOf({ streamId: this.streamId, fromOffset: position }, range.storedRuns, own);
     return range;
   }
 

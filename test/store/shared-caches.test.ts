@@ -10,6 +10,7 @@ import { recordsIn } from '../kafka/fetch/decode.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { type RawClient, simulatedKafka } from '../support/kafka.ts';
+import { openStreamsOf } from '../support/open-streams.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -157,7 +158,7 @@ suite('settings in a shared store', { skip }, () => {
       await held.configure({ cleanup: 'compact' });
       return older;
     });
-    await here.catalogue.takeOverConfigs();
+    await openStreamsOf(here).takeOverConfigs();
     assert.deepEqual([held.config.cleanup, held.config.compression], ['compact', 'none']);
   });
 

@@ -1,31 +1,21 @@
 /** A read of one partition that can go on in the connection's next fetch. It holds memory, but no object or file. */
-import { alignUp } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { FRAME_BYTES_TARGET, MIB } from '../../limits/limits.ts';
-import { readBatchesFrom } from '../../read/batch-cursor.ts';
-import { Halt } from '../../read/halt.ts';
+import { FRAME_BYTES_TARGET } from '../../limits/limits.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
+import { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ } from '../../stream/range-read.ts';
 import type { StreamRange } from '../../stream/stream-range.ts';
-import type { Stream } from '../../stream/stream.ts';
 import type { FetchMemory } from './memory.ts';
 
 /** A batch counts this many times: as frames, as their index, and as the compressed chunk. */
 const BATCH_COPIES = 3;
 
-export interface CursorPlace {
-  readonly stream: Stream;
-  readonly range: StreamRange;
-  readonly offset: number;
+export interface CursorPlace extends RangePlace {
   /** What one fetch takes at most. */
   readonly maxBytes: number;
   /** Whether other consumers fetch the partition too. */
   readonly hasOthers: boolean;
 }
 
-interface Sizes {
-  readonly readBytes: number;
-  readonly prefetchBytes: number;
-}
 
 interface FirstRead {
   readonly offset: number;
@@ -51,8 +41,8 @@ export class Cursor {
   /** Not a promise, on which every fetch that passes a hanging read would leave a reaction. */
   onLoaded: (() => void) | undefined;
   readonly #place: CursorPlace;
-  readonly #sizes: Sizes;
-  #read: { readonly batches: AsyncGenerator<RecordBatch>; readonly halt: Halt } | undefined;
+  readonly #sizes: ReadSizes;
+  #read: RangeRead | undefined;
   #isClosed = false;
   readonly #memory: FetchMemory;
   readonly #clock: Clock;
@@ -64,13 +54,13 @@ export class Cursor {
     this.#place = place;
     this.#memory = memory;
     this.#clock = clock;
-    this.#sizes = Cursor.fits(place, memory) ? sizes(place) : { readBytes: FRAME_BYTES_TARGET, prefetchBytes: 0 };
+    this.#sizes = Cursor.fits(place, memory) ? readSizesOf(place, place.maxBytes) : SMALLEST_READ;
     this.#charge(FRAME_BYTES_TARGET);
   }
 
   /** Whether there is memory to read ahead. Otherwise a cursor reads one chunk at a time. */
   static fits(place: CursorPlace, memory: FetchMemory): boolean {
-    const { readBytes, prefetchBytes } = sizes(place);
+    const { readBytes, prefetchBytes } = readSizesOf(place, place.maxBytes);
     return (2 + BATCH_COPIES) * readBytes + prefetchBytes <= memory.cursorRoom;
   }
 
@@ -92,10 +82,9 @@ export class Cursor {
   close(): void {
     this.onLoaded = undefined;
     this.#isClosed = true;
-    this.#read?.halt.set();
     this.#memory.cursorBytes -= this.#chargedBytes;
     this.#chargedBytes = 0;
-    this.#read?.batches.return(undefined).catch(() => undefined);
+    this.#read?.close();
   }
 
   async #load(end: number): Promise<void> {
@@ -124,22 +113,8 @@ export class Cursor {
   /** `reuse`, in the first call: whether a batch may overwrite the one before it. */
   async #next(reuse: boolean): Promise<RecordBatch | undefined> {
     if (this.#isClosed) return undefined;
-    if (this.#read === undefined) {
-      const { stream, range, offset } = this.#place;
-      const { readBytes, prefetchBytes } = this.#sizes;
-      const target = { streamId: stream.streamId, name: stream.name, readBytes };
-      const { context } = stream.readParts();
-      // A consumer that keeps up then needs no query for each partition.
-      const isFound =
-        context.shared && this.offset === offset && range.stored.runs[0]?.endOffset === range.durableOffset;
-      const found = isFound ? range.stored : undefined;
-      const start = { offset: this.offset, epoch: range.epoch, firstOffset: range.firstOffset, exact: true, found };
-      // At this level, the limit only bounds what is prefetched.
-      const options = { reuse, limit: prefetchBytes === 0 ? 0 : Infinity };
-      const halt = new Halt();
-      this.#read = { batches: readBatchesFrom(context, target, start, options, halt), halt };
-    }
-    const next = await this.#read.batches.next();
+    this.#read ??= new RangeRead(this.#place, this.offset, this.#sizes, reuse);
+    const next = await this.#read.next();
     return next.done === true ? undefined : next.value;
   }
 
@@ -152,13 +127,3 @@ export class Cursor {
   }
 }
 
-/** A consumer near the end needs neither large reads nor a prefetch. */
-function sizes({ stream, range, maxBytes }: CursorPlace): Sizes {
-  const { runs, nextOffset } = range.stored;
-  const isFar = runs[0] !== undefined && runs[0].endOffset < nextOffset;
-  const wanted = Math.min(MIB, maxBytes, isFar ? Infinity : (runs[0]?.byteLength ?? MIB / 4));
-  return {
-    readBytes: alignUp(Math.max(1, wanted), FRAME_BYTES_TARGET),
-    prefetchBytes: isFar ? stream.readParts().context.segments.prefetchBytes : 0,
-  };
-}

@@ -1,6 +1,6 @@
 /** The partitions that consumers fetch. Each has one watch, however many consumers and requests name it. */
 import type { Clock } from '../../base/clock.ts';
-import { RangeWatch, type StreamRange } from '../../stream/stream-range.ts';
+import { isReadable, RangeWatch, type StreamRange } from '../../stream/stream-range.ts';
 import type { Stream } from '../../stream/stream.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { type LedPartition, NO_EPOCH, type OpenPartition, partitionsOf } from './leader.ts';
@@ -47,14 +47,6 @@ class PartitionWatch extends RangeWatch {
   }
 }
 
-function isReadable(stream: Stream): boolean {
-  try {
-    stream.readParts();
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 export class WatchedPartition {
   readonly key: string;

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { postgres } from '../../../src/postgres.ts';
 import { atEnd } from '../../support/at-end.ts';
+import { openStreamsOf } from '../../support/open-streams.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { coded, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -25,8 +26,8 @@ test(
     const client = await server.connect();
     atEnd(t, () => client.end());
     // Only the deletion below may wait for the lock.
-    const deleteEmptied = cleaner.catalogue.deleteEmptied.bind(cleaner.catalogue);
-    for (const { catalogue } of [writer, cleaner]) t.mock.method(catalogue, 'deleteEmptied', () => Promise.resolve());
+    const deleteEmptied = openStreamsOf(cleaner).deleteEmptied.bind(openStreamsOf(cleaner));
+    for (const store of [writer, cleaner]) t.mock.method(openStreamsOf(store), 'deleteEmptied', () => Promise.resolve());
 
     for (const order of [
       ['append', 'delete'],

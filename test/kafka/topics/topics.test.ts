@@ -7,6 +7,7 @@ import { CODES } from '../../../src/kafka/errors.ts';
 import { Topics } from '../../../src/kafka/topics/topics.ts';
 import { SimulatedDisk } from '../../../src/testing/index.ts';
 import { brokerContext } from '../../support/kafka.ts';
+import { openStreamsOf } from '../../support/open-streams.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { coded, numbered, openStore, texts } from '../../support/test-store.ts';
 
@@ -194,7 +195,7 @@ test('on a shared store, repeated lookups cost no query, and other processes are
       topics.findById(`${topic.id.slice(0, -2)}ff`),
     ]);
   const [first] = await look();
-  const spies = [t.mock.method(store.catalogue, 'describe'), t.mock.method(store.catalogue, 'find')];
+  const spies = [t.mock.method(store.catalogue, 'describe'), t.mock.method(openStreamsOf(store), 'find')];
   await look();
   await topics.findById('f'.repeat(32));
   assert.deepEqual(
@@ -228,5 +229,5 @@ test('many streams are listed in pages, and none is opened', async (t) => {
   const topics = await started(store);
   const pages = t.mock.method(store, 'streams');
   assert.equal((await topics.list()).length, 2_100);
-  assert.deepEqual([pages.mock.callCount(), [...store.catalogue.recent()].length], [3, 0]);
+  assert.deepEqual([pages.mock.callCount(), [...openStreamsOf(store).recent()].length], [3, 0]);
 });

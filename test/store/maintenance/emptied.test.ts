@@ -13,6 +13,7 @@ import {
 } from '../../../src/testing/index.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
+import { openStreamsOf } from '../../support/open-streams.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { coded, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -96,7 +97,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
           const stream = await dueStream(store, `order${lead}`);
           let isStored: boolean | undefined;
           const racing = Promise.all([
-            after(-lead).then(() => store.catalogue.deleteEmptied([stream])),
+            after(-lead).then(() => openStreamsOf(store).deleteEmptied([stream])),
             after(lead)
               .then(() => append(stream, store))
               .then(
@@ -124,7 +125,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
       await Promise.all([stream.append('new'), store.flush()]);
-      await Promise.all([store.catalogue.deleteEmptied([stream]), stream.append('newer'), store.flush()]);
+      await Promise.all([openStreamsOf(store).deleteEmptied([stream]), stream.append('newer'), store.flush()]);
       assert.deepEqual(await texts(stream.read()), ['new', 'newer']);
     });
 
@@ -132,7 +133,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
       const opening = store.stream('order', { ...ENDING, metadata: { state: 'reopened' } });
-      const [anew] = await Promise.all([opening, store.catalogue.deleteEmptied([stream])]);
+      const [anew] = await Promise.all([opening, openStreamsOf(store).deleteEmptied([stream])]);
       assert.notEqual(anew.streamId, stream.streamId);
       assert.deepEqual(anew.config.metadata, { state: 'reopened' });
     });
@@ -140,7 +141,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
     test('an opening during the deletion gets a new stream', async (t) => {
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
-      const [, anew] = await Promise.all([store.catalogue.deleteEmptied([stream]), store.stream('order', ENDING)]);
+      const [, anew] = await Promise.all([openStreamsOf(store).deleteEmptied([stream]), store.stream('order', ENDING)]);
       assert.equal((await anew.info()).nextOffset, 0);
     });
   });
@@ -196,7 +197,7 @@ test('an append that waits for room keeps the stream', async (t) => {
   const stream = await dueStream(store);
   fill();
   const queued = stream.append('new');
-  await store.catalogue.deleteEmptied([stream]);
+  await openStreamsOf(store).deleteEmptied([stream]);
   recover();
   await queued;
   assert.deepEqual(await texts(stream.read()), ['new']);
@@ -222,7 +223,7 @@ test('a deletion whose write fails acknowledges no append that waited for it', a
     disk.onCall = ({ path }) => (path.endsWith('.log') ? { error } : undefined);
     const failed = { code: /^ERR_MILLRACE_/ };
     await Promise.all([
-      assert.rejects(store.catalogue.deleteEmptied([stream]), failed),
+      assert.rejects(openStreamsOf(store).deleteEmptied([stream]), failed),
       assert.rejects(stream.append('new'), failed),
     ]);
   }
@@ -253,7 +254,7 @@ test('deletions go in steps that share a write, and describe no idle stream', as
   const streams = await Promise.all(numbered(4_200, 'order').map((name) => store.stream(name, ENDING)));
   await Promise.all(streams.map((stream) => stream.append('old', { timestamp: 1 })));
   await store.flush();
-  const steps = t.mock.method(store.catalogue, 'deleteEmptied');
+  const steps = t.mock.method(openStreamsOf(store), 'deleteEmptied');
   let writes = 0;
   disk.onCall = ({ operation, path }) => void (writes += Number(operation === 'write' && path.endsWith('.log')));
   await store.compact();
@@ -280,10 +281,10 @@ test('a deletion by another process refuses an append under way, but no opening'
   const folder = new StoreFolder(t);
   const [one, other] = [await folder.open(options), await folder.open(options)];
   const first = await dueStream(one, 'first');
-  await Promise.all([assert.rejects(first.append('new'), GONE), other.catalogue.deleteEmptied([first])]);
+  await Promise.all([assert.rejects(first.append('new'), GONE), openStreamsOf(other).deleteEmptied([first])]);
   assert.equal(await (await one.stream('first')).append('new'), 0);
   const second = await dueStream(one, 'second');
-  onLookup = () => one.catalogue.deleteEmptied([second]);
+  onLookup = () => openStreamsOf(one).deleteEmptied([second]);
   assert.equal(await (await other.stream('second')).append('new'), 0);
 });
 

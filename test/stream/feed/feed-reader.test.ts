@@ -7,6 +7,7 @@ import { Slicer } from '../../../src/base/slices.ts';
 import type { RunsAnswer } from '../../../src/coordinator/coordinator.ts';
 import { StandbyLag } from '../../../src/coordinator/postgres/standby-lag.ts';
 import { FeedWindow } from '../../../src/stream/feed/feed-window.ts';
+import { openStreamsOf } from '../../support/open-streams.ts';
 import { type Steer, steered } from '../../support/steered-object-store.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -184,11 +185,11 @@ test('thousands of runs take few requests and no stream handles', async (t) => {
     objects: steered(`${folder.parent}/objects`, steer),
   });
   const feed = await reopened.feed('all');
-  const before = [...reopened.catalogue.recent()].length;
+  const before = [...openStreamsOf(reopened).recent()].length;
   reads = 0;
   assert.deepEqual(await texts(feed.read()), numbered(8_000, ''));
   assert.ok(reads > 0 && reads <= 20, `${reads} requests`);
-  assert.deepEqual([...reopened.catalogue.recent()].length, before);
+  assert.deepEqual([...openStreamsOf(reopened).recent()].length, before);
 });
 
 test('a million trimmed positions take few lookups', async (t) => {
