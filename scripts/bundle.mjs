@@ -6,6 +6,7 @@
  */
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { NARROW_BARRELS } from './bundle-barrels.mjs';
 import { inLayers } from './bundle-layers.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
 
@@ -142,7 +143,7 @@ async function buildGroup(entryPoints, outdir, folder, { plugins = [], ...option
     outdir,
     // Beside their entry, whose modules name each other's files.
     chunkNames: `${dirname(Object.keys(entryPoints)[0])}/[name]-[hash]`,
-    plugins: [filesIn(folder), DECLARATIONS, ...plugins],
+    plugins: [filesIn(folder), NARROW_BARRELS, DECLARATIONS, ...plugins],
   });
 }
 

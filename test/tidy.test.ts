@@ -6,7 +6,7 @@ import { importCycles } from './tidy/cycles.ts';
 import { undocumentedExports, unusedExports } from './tidy/exports.ts';
 import { brokenLinks } from './tidy/links.ts';
 import { missingFiles, missingScripts } from './tidy/mentions.ts';
-import { foldersWithoutRank, rankViolations } from './tidy/ranks.ts';
+import { boundaryViolations, foldersWithoutRank, rankViolations } from './tidy/ranks.ts';
 import { entriesOf, type PackageEntries, unreachedFiles } from './tidy/reachability.ts';
 import { parseSources, projectPaths, textFiles, type Violation } from './tidy/repository.ts';
 import { packagesBeforeInstall } from './tidy/scripts.ts';
@@ -38,6 +38,7 @@ function textOf(path: string): string {
 suite('structure', () => {
   test('every source folder has a rank', () => expectNone(foldersWithoutRank(paths)));
   test('imports go to lower ranks only', () => expectNone(rankViolations(sources)));
+  test('products reach the engine only through its boundary', () => expectNone(boundaryViolations(sources)));
   test('imports form no cycle', () => expectNone(importCycles(engine)));
   test('what installs the packages needs none', () => {
     assert.ok(paths.includes('scripts/prepare.mjs'));

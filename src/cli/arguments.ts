@@ -1,13 +1,10 @@
 /** Arguments as typed values. What cannot be one is a usage error that says what can. */
 import { InvalidArgumentError } from 'commander';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import type { Compression, StreamMetadata } from '../index.ts';
+import { checkReference, checkStreamName, keyField, metadataText } from '../internal.ts';
 import { isExactNumber } from '../lines/exact-number.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
-import { keyField } from '../record/header-input.ts';
-import type { Compression } from '../record/stream-config.ts';
-import { metadataText, type StreamMetadata } from '../record/stream-metadata.ts';
-import { checkStreamName } from '../stream/name.ts';
-import { checkReference } from '../tracking/reference.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../units/quantities.ts';
 
@@ -15,7 +12,6 @@ const PORT_MAX = 65_535;
 const WHOLE = /^\d+$/;
 /** The tokens of valid JSON that can hold digits. */
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
-
 
 export function parseStreamName(text: string): string {
   checked(() => checkStreamName(text));

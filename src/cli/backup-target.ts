@@ -1,7 +1,7 @@
 /** A backup target as an argument: a directory, or a bucket. */
 import { InvalidArgumentError } from 'commander';
 import { objectsAt } from '../command/open-place.ts';
-import type { BackupTarget } from '../store/backup/backup-target.ts';
+import type { BackupTarget } from '../index.ts';
 
 export const TARGET_HELP = 'directory, or s3://bucket/prefix/?endpoint=url&region=name';
 const BUCKET = /^s3:\/\/[^/]/;

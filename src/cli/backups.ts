@@ -1,9 +1,10 @@
 /** `millrace backups`: what backups a target holds, and whether they are intact. */
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
-import { describeSpared } from '../backup/retention.ts';
+import { bytes, counted, table, time } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { describeSpared } from '../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { examples } from './help.ts';
@@ -11,7 +12,6 @@ import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted, table, time } from '../command/text.ts';
 import { problemLine } from './verify.ts';
 
 interface BackupsOptions {

@@ -1,8 +1,8 @@
 /** `millrace compact`: does now what compaction would do in time. */
 import { Command, Option } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
-import type { CompactSummary } from '../compaction/agent.ts';
-import type { Store } from '../store/store.ts';
+import { bytes, counted } from '../command/text.ts';
+import type { CompactSummary, Store } from '../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
@@ -10,7 +10,6 @@ import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
-import { bytes, counted } from '../command/text.ts';
 
 interface CompactOptions extends PlaceOptions {
   readonly stream?: string;

@@ -2,13 +2,12 @@
 import { openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { ReadStream } from 'node:tty';
+import { bytes, count, counted, duration, size, time } from '../command/text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { ReadFrom } from '../read/read-options.ts';
-import type { StreamInfo } from '../read/stream-info.ts';
+import type { ReadFrom, StreamInfo } from '../index.ts';
 import { DURATION_UNITS } from '../units/quantities.ts';
 import { interruptible } from './interruption.ts';
 import type { StreamSettings } from './stream-settings.ts';
-import { bytes, count, counted, duration, size, time } from '../command/text.ts';
 
 interface SeenRecord {
   readonly offset: number;

@@ -141,8 +141,7 @@ async function* batches(
 ): AsyncGenerator<RecordBatch> {
   let check: CheckOrder | undefined;
   const started = (start: ReadStart): void => {
-    if (onDisorder && reliesOnOrder(options))
-      check = orderCheckOf(stream, stream.name, start, options);
+    if (onDisorder && reliesOnOrder(options)) check = orderCheckOf(stream, stream.name, start, options);
   };
   const tell = async (): Promise<void> => {
     const warning = await check?.();

@@ -2,8 +2,8 @@
 import type { EventEmitter } from 'node:events';
 import { messageOf } from '../base/any-error.ts';
 import type { ErrorMessage } from '../base/channels.ts';
-import { isRetryable } from '../object/retry.ts';
-import type { StoreEvents } from '../store/store-events.ts';
+import type { StoreEvents } from '../index.ts';
+import { isRetryable } from '../internal.ts';
 import { note } from './output.ts';
 import { forShell } from './shell-words.ts';
 

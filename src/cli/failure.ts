@@ -9,7 +9,6 @@ import { printable } from '../errors/quote.ts';
 import { BrokenPipe } from './output.ts';
 import { forShell } from './shell-words.ts';
 
-
 /** The parser quotes a misplaced argument or a mistyped `--option=value`, and a database's URL may hold a password. */
 const QUOTED_DATABASE = /\b((?:postgres|postgresql|socket):\/+)(?:[^@]*@)?\S*(?=['"])/gi;
 
@@ -22,8 +21,6 @@ interface Failure {
   readonly details: ErrorDetails;
   readonly exit: number;
 }
-
-
 
 /** Errors of the system that say that the path is no directory one can work in. */
 const UNUSABLE: ReadonlySet<unknown> = new Set(['ENOTDIR', 'EACCES', 'EPERM', 'ELOOP', 'ENAMETOOLONG']);

@@ -1,8 +1,9 @@
 /** `millrace feeds`: lists, shows, declares and deletes feeds. */
 import { type Command, Option } from 'commander';
+import { bytes, pairs, table } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { checkFeedName, prefixOf, warnOfPattern } from '../store/feed-rules.ts';
+import { checkFeedName, prefixOf, warnOfPattern } from '../internal.ts';
 import { checked } from './arguments.ts';
 import { examples } from './help.ts';
 import { print, printJson, warn } from './output.ts';
@@ -10,7 +11,6 @@ import { objectsOption } from './place.ts';
 import { existingFeed, type FeedAccess, noFeed, type StoreAccess, unflushedOfFeed } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
-import { bytes, pairs, table } from '../command/text.ts';
 
 interface FeedsOptions extends StoreOptions {
   readonly prefix?: string;

@@ -1,7 +1,8 @@
 /** `millrace gc`: deletes objects that the store does not know. */
 import { Command } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
-import type { OrphanOptions, OrphanReport } from '../store/maintenance/orphans.ts';
+import { bytes, counted, time } from '../command/text.ts';
+import type { OrphanOptions, OrphanReport } from '../index.ts';
 import { bareDurationWarning } from '../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
@@ -10,7 +11,6 @@ import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';
-import { bytes, counted, time } from '../command/text.ts';
 
 interface GcOptions extends PlaceOptions {
   readonly dryRun?: true;

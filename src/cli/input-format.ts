@@ -6,8 +6,6 @@ import { LINE_FORMATS } from '../lines/line-reader.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { parseHeader } from './arguments.ts';
 
-
-
 export function withFormatOptions(command: Command): Command {
   const format = new Option(
     '--format <format>',
@@ -46,11 +44,7 @@ export function withFormatOptions(command: Command): Command {
     .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings');
 }
 
-
-
 export function parseLine(text: string): number {
   if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Use the number of a line, counted from 1.');
   return Number(text);
 }
-
-

@@ -59,7 +59,6 @@ export async function withCleanup<T>(cleanup: () => void, work: () => Promise<T>
   }
 }
 
-
 /** An object store, a server or a reader of the output may never answer. This lasts until the process ends. */
 function endWhenStalled(name: NodeJS.Signals): void {
   const watch = new StallWatch();

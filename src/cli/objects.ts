@@ -1,13 +1,12 @@
 /** `millrace objects`: the objects of a store as its metadata knows them. */
 import { Command, Option } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
-import type { ObjectDescription, ObjectState } from '../coordinator/coordinator.ts';
-import type { DescribedObject } from '../store/maintenance/describe-object.ts';
+import { bytes, pairs, table, time } from '../command/text.ts';
+import type { DescribedObject, ObjectDescription, ObjectState } from '../index.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
-import { bytes, pairs, table, time } from '../command/text.ts';
 
 interface ObjectsOptions extends PlaceOptions {
   readonly state?: ObjectState;

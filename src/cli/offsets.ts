@@ -1,6 +1,7 @@
 /** `millrace offsets`: how far the consumers of a stream or a feed are. */
 import type { Command } from 'commander';
-import type { ConsumerOffset } from '../tracking/consumers.ts';
+import { table } from '../command/text.ts';
+import type { ConsumerOffset } from '../index.ts';
 import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
@@ -8,7 +9,6 @@ import { objectsOption } from './place.ts';
 import { existingFeed, existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
-import { table } from '../command/text.ts';
 
 interface OffsetsOptions extends StoreOptions {
   readonly feed?: true;

@@ -1,13 +1,11 @@
 /** Which store a command works on: the one in a directory, or one that several processes share. */
 import { type Command, Option } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
+import { open } from '../command/engine.ts';
+import { openExisting } from '../command/open-existing.ts';
 import { objectsGiven, openShared, type PlaceOptions, PLACES } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
-import { open } from '../command/engine.ts';
-import type { OpenOptions } from '../store/config/options.ts';
-import type { Store } from '../store/store.ts';
-import { openExisting } from '../command/open-existing.ts';
-
+import type { OpenOptions, Store } from '../index.ts';
 
 /** A store, as the command line names it. */
 export interface Place extends PlaceOptions {
@@ -15,7 +13,6 @@ export interface Place extends PlaceOptions {
 }
 
 export const PLACE_EXAMPLE = '--coordinator postgresql://db/events --objects s3://bucket/millrace/';
-
 
 /** Where the objects of a store in a directory are, when not in the directory. */
 export function objectsOption(): Option {
@@ -65,9 +62,3 @@ export async function openPlace(
   }
   return openShared({ coordinator, objects }, { ...more, readOnly, compaction: false });
 }
-
-
-
-
-
-

@@ -1,5 +1,5 @@
 /** What `--from`, `--to`, `--since` and `--until` say that was hardly meant. */
-import { timestampOf } from '../read/read-options.ts';
+import { timestampOf } from '../internal.ts';
 import type { End, Place } from '../units/place.ts';
 import { warn } from './output.ts';
 import { type TimeFlags, warnOfReadings } from './time-options.ts';

@@ -1,14 +1,13 @@
 /** `millrace recover`: moves what a crash left in the write-ahead log into segments, where every command reads it. */
 import { Command } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
-import { objectsGiven } from '../command/open-place.ts';
-import type { Store } from '../store/store.ts';
-import type { RecoveryReport } from '../wal/recovery.ts';
-import { examples } from './help.ts';
 import { openExisting } from '../command/open-existing.ts';
+import { objectsGiven } from '../command/open-place.ts';
+import { counted } from '../command/text.ts';
+import type { RecoveryReport, Store } from '../index.ts';
+import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
-import { counted } from '../command/text.ts';
 
 interface RecoverOptions {
   readonly salvage?: true;

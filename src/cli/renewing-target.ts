@@ -2,11 +2,10 @@
  * Appends to a stream that retention may delete while the input is quiet. A pipe cannot be read again, so the batches
  * that were refused go to a new stream. They are sent in rounds, so that no later one overtakes them.
  */
-import type { GroupSplit } from '../append/durability.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import type { RecordInput } from '../index.ts';
+import { type GroupSplit, PackedValues } from '../internal.ts';
 import type { AppendTarget } from '../lines/bounded-appender.ts';
-import { PackedValues } from '../record/packed-values.ts';
-import type { RecordInput } from '../record/record-input.ts';
 
 interface Batch {
   readonly records: readonly RecordInput[] | PackedValues;

@@ -1,11 +1,11 @@
 /** `millrace restore`: makes a store of a backup. */
 import { Command, Option } from 'commander';
-import { describeSpared } from '../backup/retention.ts';
 import { systemClock } from '../base/clock.ts';
 import { parseDirectory } from '../command/addresses.ts';
 import { coordinatorAt, objectsAt, objectsGiven, PLACES } from '../command/open-place.ts';
+import { bytes, counted, time } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
-import { sparedBackupsOf } from '../store/spared-backups.ts';
+import { describeSpared, sparedBackupsOf } from '../internal.ts';
 import type { Time } from '../units/place.ts';
 import { parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
@@ -14,7 +14,6 @@ import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { coordinatorOption, PLACE_EXAMPLE, placeOf, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted, time } from '../command/text.ts';
 import { warnOfReadings } from './time-options.ts';
 
 interface RestoreCommandOptions {

@@ -1,16 +1,15 @@
 /** `millrace serve --replica`. */
 import type { Command } from 'commander';
+import { openOrMake } from '../command/open-existing.ts';
 import { asUsage, usageError } from '../command/usage.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { silence } from '../errors/warnings.ts';
-import type { OpenOptions } from '../store/config/options.ts';
-import { type ReplicaOptions, replicaSettings } from '../store/config/replica-options.ts';
-import type { Store } from '../store/store.ts';
+import type { OpenOptions, ReplicaOptions, Store } from '../index.ts';
+import { replicaSettings } from '../internal.ts';
 import { bareDurationWarning } from '../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
-import { openOrMake } from '../command/open-existing.ts';
 import { note } from './output.ts';
 
 export interface ReplicaFlags {

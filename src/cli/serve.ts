@@ -1,25 +1,25 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
 import type { Command } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
+import { open } from '../command/engine.ts';
+import { openOrMake } from '../command/open-existing.ts';
 import { objectsGiven } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import type { Store } from '../index.ts';
 import type { KafkaBroker } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
 import { PORT_DEFAULT } from '../server/options.ts';
 import { serve } from '../server/server.ts';
-import { open } from '../command/engine.ts';
-import type { Store } from '../store/store.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
 import { openSharedFor } from './directory-access.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
-import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
-import { isOutdated, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
-import { openOrMake } from '../command/open-existing.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
+import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
+import { isOutdated, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
 interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags {

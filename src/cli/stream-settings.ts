@@ -1,15 +1,21 @@
 /** The settings of a stream as options of a command, and as lines for people. */
 import { type Command, InvalidArgumentError } from 'commander';
+import { type Cell, duration, size } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { printable } from '../errors/quote.ts';
-import { KEY_TIMES, type KeyCompaction } from '../record/key-compaction.ts';
-import type { Cleanup, Compression, Retention, StreamConfig } from '../record/stream-config.ts';
-import type { StreamMetadata } from '../record/stream-metadata.ts';
-import type { StreamOptions } from '../stream/stream-options.ts';
+import type {
+  Cleanup,
+  Compression,
+  KeyCompaction,
+  Retention,
+  StreamConfig,
+  StreamMetadata,
+  StreamOptions,
+} from '../index.ts';
+import { KEY_TIMES } from '../internal.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../units/quantities.ts';
 import { parseBytes, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { warnOfBareNumbers } from './bare-numbers.ts';
-import { type Cell, duration, size } from '../command/text.ts';
 
 /** `none` takes a limit away. */
 type Limit = number | 'none';

@@ -1,6 +1,6 @@
 /** `--since` and `--until`, and what any option that takes a time was read as. */
 import { Option } from 'commander';
-import type { TimeOptions } from '../read/time-filter.ts';
+import type { TimeOptions } from '../internal.ts';
 import type { Place, Time } from '../units/place.ts';
 import { parseTime } from './arguments.ts';
 import { warn } from './output.ts';

@@ -1,6 +1,6 @@
 /** Records as the body of an append. */
-import type { PackedValues } from '../record/packed-values.ts';
-import { type AppendOptions, isBareValue, type RecordInput, type RecordValue } from '../record/record-input.ts';
+import type { AppendOptions, RecordInput, RecordValue } from '../index.ts';
+import { isBareValue, type PackedValues } from '../internal.ts';
 
 /** Records as the lines of a request. */
 export interface Encoded {

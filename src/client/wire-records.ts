@@ -1,5 +1,5 @@
 /** Records as the server sends them, and what commands make of them. */
-import type { StreamRecord } from '../record/record-batch.ts';
+import type { StreamRecord } from '../index.ts';
 
 type Content = string | { readonly base64: string } | null;
 

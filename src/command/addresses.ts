@@ -1,7 +1,7 @@
 /** Tells the directory of a store from the URL of a server. */
 import { InvalidArgumentError } from 'commander';
-import { usageError } from './usage.ts';
 import { isDirectoryPath } from '../errors/argument-checks.ts';
+import { usageError } from './usage.ts';
 
 export const SERVER_URL: RegExp = /^https?:\/\//i;
 

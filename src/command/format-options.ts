@@ -1,6 +1,5 @@
 /** How an input becomes records, for `ingest` and for the payload file of `load`. */
 import { InvalidArgumentError } from 'commander';
-import { usageError } from './usage.ts';
 import { quote } from '../errors/quote.ts';
 import { LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
 import type { TimestampUnit } from '../lines/event-time.ts';
@@ -9,6 +8,7 @@ import type { LineHeaders } from '../lines/json-content.ts';
 import type { LineInputOptions } from '../lines/line-input.ts';
 import type { LineFormat } from '../lines/line-reader.ts';
 import type { DateOrder } from '../units/calendar-day.ts';
+import { usageError } from './usage.ts';
 
 export interface FormatOptions {
   readonly format: LineFormat;

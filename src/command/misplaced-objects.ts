@@ -1,8 +1,7 @@
 /** A writer with a mistyped `--objects` would commit records that no other process of its shared store can read. */
-import { missingObjectOf } from '../store/missing-object.ts';
-import { openShared, type PlaceOptions } from './open-place.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-
+import { missingObjectOf } from '../internal.ts';
+import { openShared, type PlaceOptions } from './open-place.ts';
 
 /** Opens the store read-only, because a writer would at once move inline objects to the wrong location. */
 export async function refuseMisplaced(place: PlaceOptions): Promise<void> {
@@ -19,4 +18,3 @@ export async function refuseMisplaced(place: PlaceOptions): Promise<void> {
     { details: { objectKey } },
   );
 }
-

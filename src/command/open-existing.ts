@@ -3,10 +3,9 @@
  * mistyped.
  */
 import { MillraceError } from '../errors/millrace-error.ts';
-import { hasWal, holdsStore, refuseUnfinishedRestore } from '../store/directory/facts.ts';
+import type { OpenOptions, Store } from '../index.ts';
+import { hasWal, holdsStore, refuseUnfinishedRestore } from '../internal.ts';
 import { open } from './engine.ts';
-import type { OpenOptions } from '../store/config/options.ts';
-import type { Store } from '../store/store.ts';
 
 type DirectoryOptions = OpenOptions & { readonly dir: string };
 

@@ -1,15 +1,13 @@
 /** Opens the shared store, the coordinator or the objects that `--coordinator` and `--objects` name. */
-import { loadS3 } from '../object/s3/on-demand.ts';
-import { parseDirectory } from './addresses.ts';
-import { asUsage, usageError } from './usage.ts';
-import type { CoordinatorComponent } from '../coordinator/component.ts';
-import { parseConnectionString } from '../coordinator/postgres/connection-string.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import type { ObjectStoreComponent } from '../object/object-store.ts';
+import type { OpenOptions, Store } from '../index.ts';
+import { loadS3, parseConnectionString } from '../internal.ts';
+import type { ObjectStoreComponent } from '../objects.ts';
+import type { CoordinatorComponent } from '../postgres.ts';
+import { parseDirectory } from './addresses.ts';
 import { open } from './engine.ts';
-import type { OpenOptions } from '../store/config/options.ts';
-import type { Store } from '../store/store.ts';
 import { s3Parameters } from './s3-parameters.ts';
+import { asUsage, usageError } from './usage.ts';
 
 export interface PlaceOptions {
   readonly coordinator?: string | undefined;

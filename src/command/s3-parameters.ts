@@ -1,6 +1,6 @@
 /** The parameters of an `s3://` URL as options of `s3()`, which checks their ranges. */
+import type { S3Options } from '../s3/index.ts';
 import { usageError } from './usage.ts';
-import type { S3Options } from '../object/s3/options.ts';
 
 type Parameter = Exclude<keyof S3Options, 'bucket' | 'prefix' | 'credentials' | 'proxy'>;
 

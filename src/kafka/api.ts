@@ -2,8 +2,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { Random } from '../base/random.ts';
 import type { Timers } from '../base/timers.ts';
-import type { Store } from '../store/store.ts';
-import type { Batch } from '../stream/batch.ts';
+import type { Batch, Store } from '../index.ts';
 import type { KafkaSettings } from './options.ts';
 import type { Draft, Type } from './wire/schema.ts';
 

@@ -4,10 +4,8 @@
  * Each process measures time on its own monotonic clock.
  */
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { LEASE_STREAM } from '../record/lease-stream.ts';
-import type { Batch } from '../stream/batch.ts';
-import { committedEndOf, rangeOf } from '../stream/stream-range.ts';
-import type { Stream } from '../stream/stream.ts';
+import type { Batch, Stream } from '../index.ts';
+import { committedEndOf, LEASE_STREAM, rangeOf } from '../internal.ts';
 import type { BrokerContext } from './api.ts';
 
 const RENEWALS_PER_DURATION = 5;

@@ -7,7 +7,7 @@ import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
-import type { Store } from '../store/store.ts';
+import type { Store } from '../index.ts';
 import { Lease, type Term } from './lease.ts';
 import { Acceptor } from './network/acceptor.ts';
 import { type KafkaOptions, kafkaSettings } from './options.ts';

@@ -5,14 +5,11 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
-import { spoolMaker } from '../append/record-spool.ts';
 import { required } from '../base/assert.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import type { Batch } from '../stream/batch.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import type { Stream } from '../stream/stream.ts';
-import { checkStreamName } from '../stream/name.ts';
+import type { Batch, Feed, Stream } from '../index.ts';
+import { checkStreamName, spoolMaker } from '../internal.ts';
 import { expiredWarning } from './expired-warning.ts';
 import { refuse } from './json-line.ts';
 import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';

@@ -1,10 +1,9 @@
 /** Appends batch after batch with a bounded number of bytes on the way, and counts what is durable. */
-import type { GroupSplit } from '../append/durability.ts';
 import { Signal } from '../base/signal.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import type { RecordInput } from '../index.ts';
+import { exactValueRoom, type GroupSplit, isBareValue, PackedValues } from '../internal.ts';
 import { MIB } from '../limits/limits.ts';
-import { PackedValues } from '../record/packed-values.ts';
-import { exactValueRoom, isBareValue, type RecordInput } from '../record/record-input.ts';
 
 /** Enough to keep the WAL worker busy with full writes. */
 const IN_FLIGHT_BYTES_MAX: number = 16 * MIB;

@@ -2,8 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { invalid } from '../errors/argument-checks.ts';
 import { quote } from '../errors/quote.ts';
+import type { PackedValues } from '../internal.ts';
 import { MIB } from '../limits/limits.ts';
-import type { PackedValues } from '../record/packed-values.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
 import { reorderedTest } from './csv-reordered.ts';

@@ -1,6 +1,6 @@
 /** The records of a feed as lines, many at a time. */
+import type { FeedRecord } from '../index.ts';
 import { KIB } from '../limits/limits.ts';
-import type { FeedRecord } from '../stream/feed/read-options.ts';
 import { jsonContentOf } from './record-lines.ts';
 
 const GROUP_RECORDS = 1_024;

@@ -2,7 +2,7 @@
  * Finds values that were meant as JSON and would stop a JSON reader. They are stored all the same. Scanning them all
  * would take longer than storing them, so most are judged by their ends.
  */
-import type { PackedValues } from '../record/packed-values.ts';
+import type { PackedValues } from '../internal.ts';
 import { isJson, type Warn } from './input-forms.ts';
 import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, QUOTE, scanJson, TO_CLOSING } from './json-scanner.ts';
 

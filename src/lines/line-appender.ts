@@ -1,9 +1,8 @@
 /** Lines of a byte stream become records: cut, appended as they arrive, and bounded on the way. */
 import { required } from '../base/assert.ts';
 import type { LineMemory } from '../codec/line-memory.ts';
+import { NO_HEADERS, PackedValues } from '../internal.ts';
 import { MIB } from '../limits/limits.ts';
-import { NO_HEADERS } from '../record/header-format.ts';
-import { PackedValues } from '../record/packed-values.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormWatch } from './input-forms.ts';
 import type { JsonLinesWatch } from './json-doubts.ts';

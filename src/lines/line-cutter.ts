@@ -2,7 +2,7 @@
 import { assert } from '../base/assert.ts';
 import type { LineMemory } from '../codec/line-memory.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { PackedValues } from '../record/packed-values.ts';
+import { PackedValues } from '../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { beginsLikeArray, JSON_ARRAY } from './input-forms.ts';
 

@@ -1,7 +1,6 @@
 /** How lines that are parsed become records. */
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { keyField } from '../record/header-input.ts';
-import { recordTooLarge } from '../record/record-input.ts';
+import { keyField, recordTooLarge } from '../internal.ts';
 import { expiredWarning } from './expired-warning.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { LineHeaders } from './json-content.ts';

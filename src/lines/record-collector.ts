@@ -1,9 +1,8 @@
 /** Keeps the records of an input in memory, to be appended all at once or not at all. */
-import { RecordSpool } from '../append/record-spool.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import type { RecordInput } from '../index.ts';
+import { isBareValue, PackedValues, RecordSpool } from '../internal.ts';
 import { LINE_BYTES_DEFAULT } from '../limits/limits.ts';
-import { PackedValues } from '../record/packed-values.ts';
-import { isBareValue, type RecordInput } from '../record/record-input.ts';
 import type { AppendTarget } from './bounded-appender.ts';
 
 /** Records and headers together. They are placed without a pause, and an input's size says little about how many. */

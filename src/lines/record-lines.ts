@@ -1,6 +1,6 @@
 /** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
 import { isUtf8 } from 'node:buffer';
-import type { RecordBatch } from '../record/record-batch.ts';
+import type { RecordBatch } from '../index.ts';
 import type { LineHeaders } from './json-content.ts';
 
 const NEWLINE = 10;

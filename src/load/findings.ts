@@ -1,6 +1,6 @@
 /** Thresholds, verification, search and baseline in words and rows, for both the terminal and the report. */
-import { significant } from '../report/format.ts';
 import { count, counted } from '../command/text.ts';
+import { significant } from '../report/format.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadComparison, LoadResult, LoadSearch, LoadThreshold, LoadTrial, LoadVerification } from './result.ts';
 import { unitOf } from './thresholds.ts';

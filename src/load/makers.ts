@@ -2,9 +2,9 @@
 import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import type { AppendOptions, RecordInput } from '../index.ts';
+import { isBareValue, keyField } from '../internal.ts';
 import { MIB } from '../limits/limits.ts';
-import { keyField } from '../record/header-input.ts';
-import { type AppendOptions, isBareValue, type RecordInput } from '../record/record-input.ts';
 import { keyNumberOf, sendersOf } from './plan.ts';
 import { recordPool } from './records.ts';
 import type { LoadSettings } from './settings.ts';

@@ -1,17 +1,17 @@
 /** Checks the options of a test, and applies their defaults. Messages about combinations name the flags. */
+import { Client } from '../client/client.ts';
 import { parseDirectory, SERVER_URL } from '../command/addresses.ts';
 import { checkFormat, type FormatOptions, parseSeparator } from '../command/format-options.ts';
 import { usageError } from '../command/usage.ts';
 import { checkFunction, checkSignal, flag, invalid, optional } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { keyField } from '../internal.ts';
 import { MIB, RECORD_BYTES_DEFAULT } from '../limits/limits.ts';
 import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
 import type { Warn } from '../lines/input-forms.ts';
 import { LINE_FORMATS } from '../lines/line-reader.ts';
-import { keyField } from '../record/header-input.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
-import { Client } from '../client/client.ts';
 import type { LoadOptions, PayloadOptions } from './options.ts';
 import { DEFAULTS, type LoadSettings, PROFILES, STAMP_BYTES } from './settings.ts';
 import { STREAM_PREFIX } from './targets.ts';

@@ -1,5 +1,5 @@
 /** The options of a load test. They are the flags of `millrace load`. */
-import type { RecordInput } from '../record/record-input.ts';
+import type { RecordInput } from '../index.ts';
 import type { LoadResult, LoadSample, LoadTrial } from './result.ts';
 import type { ProfileName } from './settings.ts';
 

@@ -1,11 +1,11 @@
 /** The report of a load test: one HTML file with its plots. */
+import { machineText } from '../command/machine.ts';
+import { bytes, count } from '../command/text.ts';
 import { scaled, short, shortScaled, significant } from '../report/format.ts';
 import { escape, htmlTable } from '../report/html.ts';
 import { type Line, linePlot, type LinePlot } from '../report/line-plot.ts';
 import { htmlPage } from '../report/page.ts';
 import { percentileScale } from '../report/scale.ts';
-import { machineText } from '../command/machine.ts';
-import { bytes, count } from '../command/text.ts';
 import { byRate, type Finding, findingsOf, outcomeText, timeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';

@@ -7,13 +7,13 @@ import { lineMemory } from '../codec/line-memory.ts';
 import { type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import type { RecordInput } from '../index.ts';
+import { PackedValues } from '../internal.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import { type AppendTarget, BoundedAppender } from '../lines/bounded-appender.ts';
 import type { Warn } from '../lines/input-forms.ts';
 import { appendLines } from '../lines/line-input.ts';
 import type { LineRecord } from '../lines/record-line.ts';
-import { PackedValues } from '../record/packed-values.ts';
-import type { RecordInput } from '../record/record-input.ts';
 import type { PayloadPart } from './makers.ts';
 
 const CHUNK_BYTES: number = 64 * KIB;

@@ -1,9 +1,9 @@
 /** Runs a load test on a store: streams, followers, senders and samples, from the first record to the last answer. */
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { machineFacts } from '../command/machine.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import type { Warn } from '../lines/input-forms.ts';
-import { machineFacts } from '../command/machine.ts';
 import { awaitFollowers, connect } from './connecting.ts';
 import { Follower } from './follower.ts';
 import type { LoadOptions } from './options.ts';

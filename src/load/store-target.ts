@@ -1,16 +1,14 @@
 /** A store that this process opens: in a directory, or shared. */
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { systemTimers } from '../base/timers.ts';
-import { openShared, type PlaceOptions } from '../command/open-place.ts';
-import type { CompactionOptions } from '../compaction/common/settings.ts';
-import { invalid } from '../errors/argument-checks.ts';
-import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
-import type { Warn } from '../lines/input-forms.ts';
-import { hasWal } from '../store/directory/facts.ts';
-import type { Store } from '../store/store.ts';
-import type { Stream } from '../stream/stream.ts';
 import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openOrMake } from '../command/open-existing.ts';
+import { openShared, type PlaceOptions } from '../command/open-place.ts';
+import { invalid } from '../errors/argument-checks.ts';
+import type { CompactionOptions, Store, Stream } from '../index.ts';
+import { hasWal } from '../internal.ts';
+import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
+import type { Warn } from '../lines/input-forms.ts';
 import type { LoadSettings } from './settings.ts';
 import { idOf } from './stamp.ts';
 import { type Appender, appending, STREAM_PREFIX, type Target, type TargetStream } from './targets.ts';

@@ -1,8 +1,6 @@
 /** What a test needs of a store, wherever that is, and how producers share its streams. */
+import type { ProducerStream, Store, StreamOptions } from '../index.ts';
 import type { OffsetRange } from '../server/append-tally.ts';
-import type { ProducerStream } from '../store/producers/guest.ts';
-import type { Store } from '../store/store.ts';
-import type { StreamOptions } from '../stream/stream-options.ts';
 import type { Connections } from './connection-pool.ts';
 import type { Call } from './makers.ts';
 import type { ThreadAccess } from './thread-messages.ts';

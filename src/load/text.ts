@@ -1,6 +1,6 @@
 /** The result of a load test for a terminal. */
-import { scaled, significant } from '../report/format.ts';
 import { bytes, count, counted, pairs, table } from '../command/text.ts';
+import { scaled, significant } from '../report/format.ts';
 import { findingsOf, outcomeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';

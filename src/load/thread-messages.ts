@@ -1,5 +1,5 @@
 /** What the command and its threads say to each other. Types only: importing this runs nothing. */
-import type { ProducerHandle } from '../store/producers/handle.ts';
+import type { ProducerHandle } from '../index.ts';
 import type { PayloadPart } from './makers.ts';
 import type { Phase } from './plan.ts';
 import type { LoadSettings } from './settings.ts';

@@ -1,5 +1,5 @@
 /** A thread that sends a share of the records, through its own producer or connections. Runs in the load worker. */
-import { attachProducer } from '../store/producers/guest.ts';
+import { attachProducer } from '../index.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import { Ledger } from './ledger.ts';
 import { makerOf, type PayloadPart, recordsOfParts } from './makers.ts';

@@ -1,6 +1,6 @@
 /** Whether a load test kept up with its schedule, and if not, why. Pure. */
-import { scaled, significant } from '../report/format.ts';
 import { count, counted } from '../command/text.ts';
+import { scaled, significant } from '../report/format.ts';
 import { recordsDue, segmentsOf } from './profile.ts';
 import type { LoadFigures, LoadVerdict } from './result.ts';
 

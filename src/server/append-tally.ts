@@ -1,12 +1,8 @@
 /** Appends batches of one request, as a publisher or not, and keeps account of where the records went. */
-import type { GroupSplit } from '../append/durability.ts';
-import type { RecordSpool } from '../append/record-spool.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import type { PublishedInput, Publisher, RecordInput, Stream } from '../index.ts';
+import { type GroupSplit, isBareValue, PackedValues, type RecordSpool } from '../internal.ts';
 import type { AppendTarget } from '../lines/bounded-appender.ts';
-import { PackedValues } from '../record/packed-values.ts';
-import { isBareValue, type RecordInput } from '../record/record-input.ts';
-import type { PublishedInput, Publisher } from '../tracking/publisher.ts';
-import type { Stream } from '../stream/stream.ts';
 
 /** Records with consecutive offsets. */
 export interface OffsetRange {

@@ -1,7 +1,8 @@
 /** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. Answered when all of it is durable. */
-import { type AppendCondition, offsetConflict } from '../append/expected-offset.ts';
 import { MillraceError, isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
+import type { AppendCondition, AppendOptions, Stream } from '../index.ts';
+import { offsetConflict } from '../internal.ts';
 import { LARGE_BODY_BYTES, MIB } from '../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
 import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
@@ -10,8 +11,6 @@ import { singleBodyWarning } from '../lines/json-doubts.ts';
 import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
 import { headersOfText, type LineRecord } from '../lines/record-line.ts';
 import { secondsWarning } from '../lines/seconds-warning.ts';
-import type { AppendOptions } from '../record/record-input.ts';
-import type { Stream } from '../stream/stream.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
 import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';

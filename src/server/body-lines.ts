@@ -1,5 +1,5 @@
 /** The lines of a request's body as records: appended as they arrive, or collected for one atomic append. */
-import type { RecordSpool } from '../append/record-spool.ts';
+import type { RecordSpool } from '../internal.ts';
 import { type AppendTarget, BoundedAppender } from '../lines/bounded-appender.ts';
 import type { OptionNames } from '../lines/input-forms.ts';
 import { appendLines, type LineInputOptions } from '../lines/line-input.ts';

@@ -1,12 +1,11 @@
 /** Notices clients that go away, and bounds what they leave behind. Their writes go on, except in an outage. */
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
-import { clearInterval, setInterval } from '../base/event-loop.ts';
 import { required } from '../base/assert.ts';
+import { clearInterval, setInterval } from '../base/event-loop.ts';
 import { LOOK_INTERVAL, StallWatch } from '../base/stall-watch.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import type { StoreStats } from '../store/stats/stats.ts';
-import type { Store } from '../store/store.ts';
+import type { Store, StoreStats } from '../index.ts';
 import { PipelinedAppends } from './pipelined-appends.ts';
 
 /** Writes whose clients have gone. Each holds a small body at most: the ring's queue and large bodies have bounds. */

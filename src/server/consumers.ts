@@ -1,10 +1,7 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import { MillraceError } from '../errors/millrace-error.ts';
-import { LAG_SERIES_MAX } from '../store/stats/lag-gauge.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import { changeOffsets, isFeed, trackingStreamOf } from '../stream/offset-changes.ts';
-import type { Stream } from '../stream/stream.ts';
-import type { ConsumerOffset } from '../tracking/consumers.ts';
+import type { ConsumerOffset, Feed, Stream } from '../index.ts';
+import { changeOffsets, isFeed, LAG_SERIES_MAX, trackingStreamOf } from '../internal.ts';
 import { objectOf } from './body.ts';
 import { feedOf, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';

@@ -1,18 +1,15 @@
 /** What all requests of a server share. */
 import type { Semaphore } from '../base/semaphore.ts';
 import type { LineMemory } from '../codec/line-memory.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
-import type { Store } from '../store/store.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import type { Stream } from '../stream/stream.ts';
-import { checkStreamName } from '../stream/name.ts';
+import type { Feed, Store, Stream } from '../index.ts';
+import { checkStreamName, unlessGone } from '../internal.ts';
 import type { BodyMemory } from './body-memory.ts';
 import type { Connections } from './connections.ts';
-import type { RequestMetrics } from './request-metrics.ts';
-import { HttpError } from './problem.ts';
-import type { ServerSettings } from './options.ts';
 import type { Layout } from './layout.ts';
+import type { ServerSettings } from './options.ts';
+import { HttpError } from './problem.ts';
 import type { PublisherOrder } from './publisher-order.ts';
+import type { RequestMetrics } from './request-metrics.ts';
 import type { Sampler } from './sampler.ts';
 
 export interface ServerContext {

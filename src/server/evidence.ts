@@ -4,10 +4,8 @@
  */
 import { systemClock } from '../base/clock.ts';
 import { xxh64 } from '../codec/checksum.ts';
+import type { ReadFrom, RecordBatch, Stream } from '../index.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
-import type { ReadFrom } from '../read/read-options.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import type { Stream } from '../stream/stream.ts';
 
 /** In place of the fingerprint of a record that was removed before the reader began. */
 export const GONE = 'gone';

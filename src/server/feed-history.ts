@@ -4,9 +4,8 @@
  */
 import { loadChecksum } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import type { Feed, FeedReadFrom } from '../index.ts';
 import { feedLineOf } from '../lines/feed-lines.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import type { FeedReadFrom } from '../stream/feed/read-options.ts';
 import { fingerprintOf } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { copyOf, HISTORY_HEADER, NO_HISTORY, partsOfToken } from './history.ts';

@@ -1,9 +1,8 @@
 /** `GET /v1/feeds/{feed}/records`: a range of a feed as lines. */
 import { quote } from '../errors/quote.ts';
+import type { Feed, FeedReadFrom } from '../index.ts';
 import { MIB } from '../limits/limits.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import type { FeedReadFrom } from '../stream/feed/read-options.ts';
 import { feedOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedFeedToken } from './feed-history.ts';

@@ -1,9 +1,8 @@
 /** Where a follower stands, as the event id that brings it back there. */
 import { systemClock } from '../base/clock.ts';
 import { quote } from '../errors/quote.ts';
-import type { ReadFrom } from '../read/read-options.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import type { ReadStart } from '../stream/order-check.ts';
+import type { ReadFrom, RecordBatch } from '../index.ts';
+import type { ReadStart } from '../internal.ts';
 import { RETRY } from './events.ts';
 import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
 import { type History, NO_HISTORY } from './history.ts';

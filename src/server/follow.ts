@@ -1,11 +1,8 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
 import { isMillraceError } from '../errors/millrace-error.ts';
+import type { ReadOptions, RecordBatch, Stream } from '../index.ts';
+import { notCheckedInTime, type ReadStart, reliesOnOrder } from '../internal.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import type { ReadOptions } from '../read/read-options.ts';
-import { notCheckedInTime, reliesOnOrder } from '../read/time-order.ts';
-import type { ReadStart } from '../stream/order-check.ts';
-import type { Stream } from '../stream/stream.ts';
 import { streamOf } from './context.ts';
 import {
   type Begun,

@@ -1,6 +1,6 @@
 /** How the objects of a store lie: what the dashboard shows of generations. */
-import { isCompacted } from '../compaction/common/generation.ts';
-import type { Store } from '../store/store.ts';
+import type { Store } from '../index.ts';
+import { isCompacted } from '../internal.ts';
 
 /** Milliseconds for which the look at all objects is good: there may be many, and several pages may be open. */
 const LAYOUT_AGE_MAX = 2_000;

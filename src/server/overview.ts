@@ -1,9 +1,8 @@
 /** `GET /v1/overview`: what the dashboard shows of the store as a whole. */
 import { PACKAGE_VERSION } from '../base/package-version.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { FeedDescription } from '../record/feed-definition.ts';
-import type { Store } from '../store/store.ts';
-import { STREAMS_LISTED } from '../tracking/tracking-totals.ts';
+import type { FeedDescription, Store } from '../index.ts';
+import { STREAMS_LISTED } from '../internal.ts';
 import type { Exchange } from './exchange.ts';
 
 const PAGE_FEEDS = 10;

@@ -1,11 +1,7 @@
 /** One response of a range read. A header tells whether more records follow, so its beginning is read ahead. */
+import type { ReadOptions, RecordBatch, Stream } from '../index.ts';
+import { hasTimeFilter, rangeOf, type StartWatch } from '../internal.ts';
 import { MIB } from '../limits/limits.ts';
-import type { ReadOptions } from '../read/read-options.ts';
-import { hasTimeFilter } from '../read/time-filter.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import { rangeOf } from '../stream/stream-range.ts';
-import type { StartWatch } from '../stream/read-target.ts';
-import type { Stream } from '../stream/stream.ts';
 
 /** Reading ahead stops after this much text, or this many stored bytes. */
 const AHEAD_BYTES: number = MIB;

@@ -1,6 +1,6 @@
 /** The appending requests of one connection. A trim in the same pipeline could otherwise reach the store first. */
-import { PendingAppends } from '../append/pending-appends.ts';
 import { Signal } from '../base/signal.ts';
+import { PendingAppends } from '../internal.ts';
 
 interface Batch {
   readonly written: Promise<void>;

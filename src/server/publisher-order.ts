@@ -5,7 +5,7 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { systemClock } from '../base/clock.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { Publisher } from '../tracking/publisher.ts';
+import type { Publisher } from '../index.ts';
 
 /** Bounds the memory of an outage; the oldest are forgotten first. */
 const UNREPORTED_MAX = 4_096;

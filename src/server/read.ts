@@ -2,14 +2,11 @@
 import { isUtf8 } from 'node:buffer';
 import { messageOf } from '../base/any-error.ts';
 import { quote } from '../errors/quote.ts';
+import type { ReadFrom, ReadOptions, RecordBatch, Stream } from '../index.ts';
+import { isTime, orderCheckOf, type ReadStart, reliesOnOrder } from '../internal.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import type { ReadFrom, ReadOptions } from '../read/read-options.ts';
-import { isTime, reliesOnOrder } from '../read/time-order.ts';
-import { orderCheckOf, type ReadStart } from '../stream/order-check.ts';
-import type { Stream } from '../stream/stream.ts';
 import { DATE_LENGTH_MAX } from '../units/dates.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../units/place.ts';
 import { streamOf } from './context.ts';

@@ -1,8 +1,8 @@
 /** Takes figures of the store at an interval and keeps the last few minutes, so that a page has a past as it opens. */
 import { systemClock } from '../base/clock.ts';
 import { clearInterval, setInterval } from '../base/event-loop.ts';
+import type { Store } from '../index.ts';
 import { quantileOf } from '../metrics/latency-histogram.ts';
-import type { Store } from '../store/store.ts';
 
 /** Milliseconds between samples. */
 const SAMPLE_INTERVAL = 1_000;

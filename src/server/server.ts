@@ -1,23 +1,23 @@
 /** The HTTP server of a store. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { systemClock } from '../base/clock.ts';
 import { finishesWithin } from '../base/bounded-wait.ts';
+import { systemClock } from '../base/clock.ts';
 import { clearTimeout, setTimeout } from '../base/event-loop.ts';
 import { Semaphore } from '../base/semaphore.ts';
 import { systemTimers } from '../base/timers.ts';
 import { lineMemory } from '../codec/line-memory.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import type { Store } from '../index.ts';
 import { KIB } from '../limits/limits.ts';
-import type { Store } from '../store/store.ts';
 import { Access } from './access.ts';
 import { BodyMemory } from './body-memory.ts';
 import { ClientGone, Connections } from './connections.ts';
 import type { ServerContext } from './context.ts';
+import { Exchange, SAFE_HEADERS } from './exchange.ts';
 import { Layout } from './layout.ts';
 import { listen, listeningAddress } from './listen.ts';
-import { Exchange, SAFE_HEADERS } from './exchange.ts';
 import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
 import { routePasses } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';

@@ -2,8 +2,8 @@
 import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
-import { KEY_TIMES } from '../record/key-compaction.ts';
-import type { StreamOptions } from '../stream/stream-options.ts';
+import type { StreamOptions } from '../index.ts';
+import { KEY_TIMES } from '../internal.ts';
 import { bareDurationWarning, bareSizeWarning, isNoLimit, readDuration, readSize } from '../units/quantities.ts';
 
 export interface Settings {

@@ -1,10 +1,8 @@
 /** Streams over HTTP: list, tell, make, configure, delete, trim. */
 import { MillraceError } from '../errors/millrace-error.ts';
+import type { Stream, StreamDescription } from '../index.ts';
+import { namingWayOut, streamPages } from '../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
-import type { StreamDescription } from '../record/stream-config.ts';
-import { streamPages } from '../store/stream-listing.ts';
-import type { Stream } from '../stream/stream.ts';
-import { namingWayOut } from '../stream/trim-options.ts';
 import { objectOf } from './body.ts';
 import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';

@@ -1,6 +1,7 @@
 /** Who may import whom: the rank rule of docs/internals/architecture.md. */
+import ts from 'typescript';
 import { importsOf } from './imports.ts';
-import { type SourceFile, type Violation, violationAt } from './repository.ts';
+import { type SourceFile, type Violation, violationAt, walk } from './repository.ts';
 
 const RANKS: readonly (readonly string[])[] = [
   ['base', 'errors', 'limits', 'metrics', 'units'],
@@ -11,13 +12,45 @@ const RANKS: readonly (readonly string[])[] = [
   ['append', 'read'],
   ['tracking'],
   ['stream'],
-  ['store', 'lines'],
-  ['index', 's3', 'server', 'kafka', 'testing', 'report'],
+  ['store'],
+  ['index', 's3', 'testing'],
+  ['lines', 'report'],
+  ['server', 'kafka'],
   ['command'],
   ['client'],
   ['load'],
   ['cli'],
 ];
+
+/** What is built on the engine. `src/server.ts` is the entry of `src/server`. */
+const PRODUCTS = /^src\/(server\.ts$|(cli|client|command|kafka|lines|load|report|server)\/)/;
+
+/** `millrace dump` prints the stored formats, so it has to know them. */
+const BOUNDARY_EXCEPTION = /^src\/cli\/dump(\.ts$|\/)/;
+
+/** All that products may import of the engine. A path that ends in a slash is a folder. */
+const BOUNDARY: readonly string[] = [
+  // The public entries, and the operations that only products have.
+  'src/index.ts',
+  'src/objects.ts',
+  'src/postgres.ts',
+  'src/s3/index.ts',
+  'src/internal.ts',
+  // Basic utilities, which know nothing of a store.
+  'src/base/',
+  'src/errors/',
+  'src/limits/',
+  'src/metrics/',
+  'src/units/',
+  'src/codec/checksum.ts',
+  'src/codec/foreign-checksums.ts',
+  'src/codec/line-memory.ts',
+  'src/thread/worker-files.ts',
+  'src/thread/worker-options.ts',
+];
+
+/** Members that would lead a product to the coordinator, to runs or to cursors without an import. */
+const ENGINE_MEMBERS: readonly string[] = ['readParts', 'stateIn', 'storedRuns', 'findRuns'];
 
 /** The folders of `src/store`, lowest first. `.` stands for the files directly in it. */
 const STORE_ORDER: readonly string[] = [
@@ -43,7 +76,7 @@ const COMPACTION_ORDER: readonly string[] = ['common', 'rewrite', 'view', 'plan'
 
 const INNER_ORDERS: Readonly<Record<string, readonly string[]>> = { store: STORE_ORDER, compaction: COMPACTION_ORDER };
 
-/** The ground and what the package offers are one layer each: its folders may know each other, but form no cycle. */
+/** The ground and the entries of the engine are one layer each: its folders may know each other, but form no cycle. */
 const RANKS_OF_ONE_LAYER: readonly number[] = [0, RANKS.findIndex((folders) => folders.includes('index'))];
 
 /** What lies outside `src`, and what each may import there. */
@@ -77,6 +110,27 @@ export function rankViolations(files: readonly SourceFile[]): Violation[] {
       return reason === undefined ? [] : [violationAt(file, node, `imports ${target ?? specifier}: ${reason}`)];
     }),
   );
+}
+
+/** Where a product reaches the engine past its boundary. */
+export function boundaryViolations(files: readonly SourceFile[]): Violation[] {
+  const products = files.filter(({ path }) => PRODUCTS.test(path) && !BOUNDARY_EXCEPTION.test(path));
+  return products.flatMap((file) => {
+    const found = importsOf(file).flatMap(({ node, target }) =>
+      target === undefined || PRODUCTS.test(target) || isAtBoundary(target)
+        ? []
+        : [violationAt(file, node, `imports ${target}: use a public entry, or an operation of src/internal.ts`)],
+    );
+    walk(file, (node) => {
+      if (!(ts.isIdentifier(node) || ts.isStringLiteralLike(node)) || !ENGINE_MEMBERS.includes(node.text)) return;
+      found.push(violationAt(file, node, `${node.text} is the engine's own: add an operation to src/internal.ts`));
+    });
+    return found;
+  });
+}
+
+function isAtBoundary(target: string): boolean {
+  return BOUNDARY.some((path) => (path.endsWith('/') ? target.startsWith(path) : target === path));
 }
 
 /** Source folders that have no rank yet. */
@@ -127,8 +181,9 @@ function rankOf(folder: string): number {
   return RANKS.findIndex((folders) => folders.includes(folder));
 }
 
-/** A file directly in `src` is an entry of the package, like the index. */
+/** A file directly in `src` is an entry of the package, like the index. That of the server belongs to it. */
 function folderOf(path: string): string {
+  if (path === 'src/server.ts') return 'server';
   const parts = path.split('/');
   return parts.length > 2 ? (parts[1] ?? '') : 'index';
 }

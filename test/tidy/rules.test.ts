@@ -6,7 +6,7 @@ import { importCycles } from './cycles.ts';
 import { undocumentedExports, unusedExports } from './exports.ts';
 import { brokenLinks } from './links.ts';
 import { missingFiles, missingScripts } from './mentions.ts';
-import { foldersWithoutRank, rankViolations } from './ranks.ts';
+import { boundaryViolations, foldersWithoutRank, rankViolations } from './ranks.ts';
 import { entriesOf, unreachedFiles } from './reachability.ts';
 import { parseSource, type TextFile } from './repository.ts';
 import { packagesBeforeInstall } from './scripts.ts';
@@ -60,6 +60,37 @@ suite('ranks', () => {
     assert.equal(rankCheck('src/cli/serve.ts', '../server/server.ts'), 0);
     assert.equal(rankCheck('src/server/append.ts', '../cli/ingest.ts'), 1);
     assert.equal(rankCheck('src/lines/line-reader.ts', '../store/open.ts'), 1);
+  });
+
+  test('the library millrace/load knows nothing of the command line', () => {
+    for (const folder of ['load', 'client', 'command']) assert.equal(rankCheck(`src/${folder}/a.ts`, '../cli/a.ts'), 1);
+    assert.equal(rankCheck('src/cli/load.ts', '../load/load-test.ts'), 0);
+    assert.equal(rankCheck('src/internal.ts', './lines/a.ts'), 1);
+  });
+
+  test('a product reaches the engine through its entries, its operations and the utilities', () => {
+    const found = (text: string, path = 'src/kafka/a.ts'): number =>
+      boundaryViolations([parseSource(path, text)]).length;
+    const allowed = ['index', 'internal', 'base/clock', 'codec/checksum', 'lines/a'];
+    assert.equal(found(allowed.map((name) => `import { a } from '../${name}.ts';`).join('\n')), 0);
+    const refused = [
+      `import { a } from '../stream/stream.ts';`,
+      `import type { a } from '../coordinator/coordinator.ts';`,
+      `export { a } from '../codec/lz4.ts';`,
+      `await import('../store/open/open.ts');`,
+      `type A = import('../read/halt.ts').Halt;`,
+      'stream.readParts().context.coordinator;',
+      `stream['readParts']();`,
+      'const { storedRuns } = range;',
+    ];
+    for (const text of refused) {
+      const paths = ['src/kafka/a.ts', 'src/cli/dumped.ts', 'src/cli/dump.ts', 'src/store/a.ts'];
+      assert.deepEqual(
+        paths.map((path) => found(text, path)),
+        [1, 1, 0, 0],
+        text,
+      );
+    }
   });
 
   test('a type import or a dynamic import is an import', () => {

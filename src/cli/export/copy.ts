@@ -1,10 +1,10 @@
 /** Takes the selected records through an encoder to the output. */
+import { counted } from '../../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { StreamInfo } from '../../read/stream-info.ts';
-import { hasTimeFilter } from '../../read/time-filter.ts';
+import type { StreamInfo } from '../../index.ts';
+import { hasTimeFilter } from '../../internal.ts';
 import { startProgress } from '../progress.ts';
 import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
-import { counted } from '../../command/text.ts';
 import type { Write } from './output-file.ts';
 import { deletedMeanwhile, remainingPages, type Source } from './remaining-pages.ts';
 import { bytesOf, type RowEncoder, rowOf } from './row.ts';

@@ -3,16 +3,16 @@
  * share the next one. A request is repeated only if it was refused whole, for its size.
  */
 import { required } from '../../base/assert.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
-import { MIB } from '../../limits/limits.ts';
-import type { AppendTarget, Kept } from '../../lines/bounded-appender.ts';
-import { PackedValues } from '../../record/packed-values.ts';
-import type { RecordInput } from '../../record/record-input.ts';
-import type { OffsetRange } from '../../server/append-tally.ts';
-import { counted } from '../../command/text.ts';
 import type { Client } from '../../client/client.ts';
 import { RequestFailure, UnknownOutcome } from '../../client/failures.ts';
 import { type Encoded, encodeRecords, encodeValues } from '../../client/request-lines.ts';
+import { counted } from '../../command/text.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { RecordInput } from '../../index.ts';
+import { PackedValues } from '../../internal.ts';
+import { MIB } from '../../limits/limits.ts';
+import type { AppendTarget, Kept } from '../../lines/bounded-appender.ts';
+import type { OffsetRange } from '../../server/append-tally.ts';
 
 interface Batch extends Encoded {
   /** How many of its records are durable. */

@@ -6,20 +6,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '../../base/assert.ts';
 import { backoff } from '../../base/backoff.ts';
-import { loadChecksum } from '../../codec/checksum.ts';
-import { throwIfAborted } from '../../errors/aborted.ts';
-import type { ErrorCode } from '../../errors/codes.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
-import { type ReadFrom, timestampOf } from '../../read/read-options.ts';
-import type { StreamInfo } from '../../read/stream-info.ts';
-import { timestampsOf } from '../../read/time-order.ts';
-import { fingerprintOf } from '../../server/evidence.ts';
-import { note } from '../output.ts';
-import type { LinesRequest } from '../store-access.ts';
 import { type Call, type Client, type HistoryToken, objectIn } from '../../client/client.ts';
 import { ConnectionLost, notMillrace, problemFailure } from '../../client/failures.ts';
 import { RecordEvents } from '../../client/record-events.ts';
 import type { WireRecord } from '../../client/wire-records.ts';
+import { loadChecksum } from '../../codec/checksum.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import type { ErrorCode } from '../../errors/codes.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { ReadFrom, StreamInfo } from '../../index.ts';
+import { timestampOf, timestampsOf } from '../../internal.ts';
+import { fingerprintOf } from '../../server/evidence.ts';
+import { note } from '../output.ts';
+import type { LinesRequest } from '../store-access.ts';
 
 const RETRY_FIRST = 100;
 const RETRY_MAX = 2_000;
@@ -201,7 +200,6 @@ export class RemoteReader {
     if (records.length > 0) yield records;
   }
 }
-
 
 function textOf(from: ReadFrom): string | number {
   if (typeof from !== 'object') return from;

@@ -1,18 +1,23 @@
 /** A store behind its HTTP server. */
-import type { RecordSpool } from '../../append/record-spool.ts';
-import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { type Call, Client, type HistoryToken } from '../../client/client.ts';
+import { readOnlyServer, RequestFailure, UnknownOutcome } from '../../client/failures.ts';
+import { encodeRecords } from '../../client/request-lines.ts';
+import { decoded, linesOf, type WireRecord } from '../../client/wire-records.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type {
+  ConsumerOffset,
+  FeedDescription,
+  FeedInfo,
+  ListStreamsOptions,
+  RecordInput,
+  StreamConfig,
+  StreamInfo,
+  StreamOptions,
+  TrimOptions,
+} from '../../index.ts';
+import { type OffsetChanges, type PackedValues, type RecordSpool, unlessGone } from '../../internal.ts';
 import type { Committed } from '../../lines/batch-body.ts';
 import type { Kept } from '../../lines/bounded-appender.ts';
-import type { StreamInfo } from '../../read/stream-info.ts';
-import type { FeedDescription, FeedInfo } from '../../record/feed-definition.ts';
-import type { PackedValues } from '../../record/packed-values.ts';
-import type { RecordInput } from '../../record/record-input.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
-import type { ListStreamsOptions } from '../../store/stream-listing.ts';
-import type { OffsetChanges } from '../../stream/offset-changes.ts';
-import type { StreamOptions } from '../../stream/stream-options.ts';
-import type { ConsumerOffset } from '../../tracking/consumers.ts';
 import type { ReadRecords } from '../confirm-settings.ts';
 import type {
   AccessedRecord,
@@ -23,13 +28,8 @@ import type {
   StoreAccess,
   StreamAccess,
 } from '../store-access.ts';
-import type { TrimOptions } from '../../stream/trim-options.ts';
-import { type Call, Client, type HistoryToken } from '../../client/client.ts';
-import { readOnlyServer, RequestFailure, UnknownOutcome } from '../../client/failures.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
-import { encodeRecords } from '../../client/request-lines.ts';
-import { decoded, linesOf, type WireRecord } from '../../client/wire-records.ts';
 
 /** Older servers have no metadata. */
 type Described = Omit<StreamInfo, 'metadata'> & Partial<StreamInfo> & { readonly consumers: unknown };

@@ -3,7 +3,7 @@ import { messageOf } from '../../base/any-error.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { Turns } from '../../base/turns.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { Store } from '../../store/store.ts';
+import type { Store } from '../../index.ts';
 import { KafkaError } from '../errors.ts';
 import type { Commit, CommitKey } from './format.ts';
 import { COMMIT_BYTES_MAX, type CommitParts, Ledger } from './ledger.ts';

@@ -4,9 +4,9 @@
  */
 import { required } from '../../base/assert.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { Stream } from '../../index.ts';
+import { rangeOf } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
-import type { Stream } from '../../stream/stream.ts';
-import { rangeOf } from '../../stream/stream-range.ts';
 import type { BrokerContext } from '../api.ts';
 import { type Checkpoint, type Commit, encode, type Entry } from './format.ts';
 import { CHECKPOINT_STREAM, isWhole, LOG_STREAM, type Recovered } from './recovery.ts';

@@ -1,7 +1,7 @@
 /** Shows a commit as the consumer offset of the group's name. One that cannot be stored fails no commit. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { Stream } from '../../stream/stream.ts';
-import { rangeOf } from '../../stream/stream-range.ts';
+import type { Stream } from '../../index.ts';
+import { rangeOf } from '../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import type { Commit, Mirror } from './format.ts';

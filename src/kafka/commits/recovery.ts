@@ -1,7 +1,7 @@
 /** Replays the commit log from its checkpoint. Throws if commits may be missing. */
 import { Slicer } from '../../base/slices.ts';
-import type { Stream } from '../../stream/stream.ts';
-import { rangeOf } from '../../stream/stream-range.ts';
+import type { Stream } from '../../index.ts';
+import { rangeOf } from '../../internal.ts';
 import type { BrokerContext } from '../api.ts';
 import { type Checkpoint, decode } from './format.ts';
 import { bytesOf, CommitTable, ENTRY_BYTES } from './table.ts';

@@ -1,5 +1,5 @@
 /** The durable commits in memory: what a replay of the log gives. */
-import type { ExternalPosition, PositionSource } from '../../store/stats/external-consumers.ts';
+import type { ExternalPosition, PositionSource } from '../../internal.ts';
 import type { Commit, CommitKey, Entry, GroupState } from './format.ts';
 
 export const ENTRY_BYTES = 512;

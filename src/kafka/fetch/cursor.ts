@@ -1,9 +1,15 @@
 /** A read of one partition that can go on in the connection's next fetch. It holds memory, but no object or file. */
 import type { Clock } from '../../base/clock.ts';
+import type { RecordBatch } from '../../index.ts';
+import {
+  type RangePlace,
+  RangeRead,
+  type ReadSizes,
+  readSizesOf,
+  SMALLEST_READ,
+  type StreamRange,
+} from '../../internal.ts';
 import { FRAME_BYTES_TARGET } from '../../limits/limits.ts';
-import type { RecordBatch } from '../../record/record-batch.ts';
-import { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ } from '../../stream/range-read.ts';
-import type { StreamRange } from '../../stream/stream-range.ts';
 import type { FetchMemory } from './memory.ts';
 
 /** A batch counts this many times: as frames, as their index, and as the compressed chunk. */
@@ -15,7 +21,6 @@ export interface CursorPlace extends RangePlace {
   /** Whether other consumers fetch the partition too. */
   readonly hasOthers: boolean;
 }
-
 
 interface FirstRead {
   readonly offset: number;
@@ -126,4 +131,3 @@ export class Cursor {
     this.#memory.cursorBytes += more;
   }
 }
-

@@ -1,6 +1,6 @@
 /** The cursors that one connection keeps between its fetches. */
 import { onAbort } from '../../base/abort-listeners.ts';
-import type { Stream } from '../../stream/stream.ts';
+import type { Stream } from '../../index.ts';
 import type { BrokerContext } from '../api.ts';
 import type { Cursor, CursorPlace } from './cursor.ts';
 

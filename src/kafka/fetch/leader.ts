@@ -1,5 +1,5 @@
 /** What every request to a partition's leader checks first. */
-import type { Stream } from '../../stream/stream.ts';
+import type { Stream } from '../../index.ts';
 import { KafkaError } from '../errors.ts';
 import type { Topic, TopicLookup } from '../topics/topic.ts';
 

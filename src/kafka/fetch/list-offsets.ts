@@ -1,8 +1,8 @@
 /** ListOffsets. Version 0 belongs to clients that cannot read message format 2. */
 import { onAbort } from '../../base/abort-listeners.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
-import { rangeOf } from '../../stream/stream-range.ts';
-import type { Stream } from '../../stream/stream.ts';
+import type { Stream } from '../../index.ts';
+import { rangeOf } from '../../internal.ts';
 import { type Api, type BrokerContext, defineApi } from '../api.ts';
 import { CODES } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';

@@ -1,5 +1,5 @@
 /** OffsetForLeaderEpoch, with which consumers check that the log still reaches their position. */
-import { rangeOf } from '../../stream/stream-range.ts';
+import { rangeOf } from '../../internal.ts';
 import { type Api, defineApi } from '../api.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { array, int16, int32, int64, since, string, struct } from '../wire/schema.ts';

@@ -2,7 +2,7 @@
 import { required } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import type { RecordBatch } from '../../record/record-batch.ts';
+import type { RecordBatch } from '../../index.ts';
 import { KafkaError } from '../errors.ts';
 import { writeBatch, writeGap } from '../records/batch-writer.ts';
 import { Cursor, type CursorPlace } from './cursor.ts';

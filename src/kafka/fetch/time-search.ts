@@ -1,8 +1,7 @@
 /** Finds records by their timestamps, which may come in any order. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import { newestTimestampOf } from '../../stream/newest-timestamp.ts';
-import type { Stream } from '../../stream/stream.ts';
-
+import type { Stream } from '../../index.ts';
+import { newestTimestampOf } from '../../internal.ts';
 
 export interface TimedOffset {
   readonly offset: number;
@@ -34,4 +33,3 @@ export async function firstWithMaxTimestamp(stream: Stream, signal: AbortSignal)
     }
   }
 }
-

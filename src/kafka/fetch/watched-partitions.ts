@@ -1,7 +1,7 @@
 /** The partitions that consumers fetch. Each has one watch, however many consumers and requests name it. */
 import type { Clock } from '../../base/clock.ts';
-import { isReadable, RangeWatch, type StreamRange } from '../../stream/stream-range.ts';
-import type { Stream } from '../../stream/stream.ts';
+import type { Stream } from '../../index.ts';
+import { isReadable, RangeWatch, type StreamRange } from '../../internal.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { type LedPartition, NO_EPOCH, type OpenPartition, partitionsOf } from './leader.ts';
 
@@ -46,7 +46,6 @@ class PartitionWatch extends RangeWatch {
     this.#lost();
   }
 }
-
 
 export class WatchedPartition {
   readonly key: string;

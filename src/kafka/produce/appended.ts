@@ -1,5 +1,5 @@
 /** What becomes of a batch. */
-import type { GroupSplit } from '../../append/durability.ts';
+import type { GroupSplit } from '../../internal.ts';
 
 export interface Appended {
   /** `undefined` unless the records are known to have consecutive offsets from there. */

@@ -1,12 +1,11 @@
 /** Takes the batch of one partition from the wire into its stream. Nothing is appended unless all of it is valid. */
-import type { GroupSplit } from '../../append/durability.ts';
 import { LoopShare } from '../../base/loop-share.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
 import { Semaphore } from '../../base/semaphore.ts';
+import type { Stream } from '../../index.ts';
+import type { GroupSplit, PackedRecords } from '../../internal.ts';
 import { KIB, MIB, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
-import type { PackedRecords } from '../../record/packed-records.ts';
-import type { Stream } from '../../stream/stream.ts';
 import type { BrokerContext } from '../api.ts';
 import { KafkaError } from '../errors.ts';
 import { noteMessageLimit } from '../notices.ts';

@@ -4,10 +4,8 @@
  */
 import { lru } from '../../base/lru.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { PackedRecords } from '../../record/packed-records.ts';
-import { TRANSIENT_PUBLISHER_PREFIX } from '../../record/tracking-eviction.ts';
-import type { Stream } from '../../stream/stream.ts';
-import type { Publisher } from '../../tracking/publisher.ts';
+import type { Publisher, Stream } from '../../index.ts';
+import { type PackedRecords, TRANSIENT_PUBLISHER_PREFIX } from '../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import type { ProducerStamp } from '../records/batch-reader.ts';
 import { type Appended, baseOffsetOf, type Queued } from './appended.ts';

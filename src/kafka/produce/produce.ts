@@ -1,7 +1,7 @@
 /** Produce. Each partition succeeds or fails alone, and a success means that its batch is durable. */
 import { finishesWithin } from '../../base/bounded-wait.ts';
-import type { Stream } from '../../stream/stream.ts';
-import { rangeOf } from '../../stream/stream-range.ts';
+import type { Stream } from '../../index.ts';
+import { rangeOf } from '../../internal.ts';
 import { type Api, type BrokerContext, type Call, defineApi } from '../api.ts';
 import { CODES, failureOf, KafkaError } from '../errors.ts';
 import { KeylessRecords, RECORD_ERRORS_MAX } from '../records/record-reader.ts';

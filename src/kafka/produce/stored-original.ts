@@ -1,8 +1,8 @@
 /** Looks in the stream for the original of a retry, since a publisher remembers only its last id and offset. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { Stream } from '../../index.ts';
+import type { PackedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
-import type { PackedRecords } from '../../record/packed-records.ts';
-import type { Stream } from '../../stream/stream.ts';
 import { KafkaError } from '../errors.ts';
 
 /** From the stream's end. The original of a retry is recent. */

@@ -1,7 +1,7 @@
 /** Encodes the engine's records as uncompressed Kafka batches, without an object for each record. */
+import type { RecordBatch } from '../../index.ts';
+import type { RecordCursor } from '../../internal.ts';
 import { KIB } from '../../limits/limits.ts';
-import type { RecordBatch } from '../../record/record-batch.ts';
-import type { RecordCursor } from '../../record/record-cursor.ts';
 import * as format from './batch-format.ts';
 import { crc32c } from './crc32c.ts';
 

@@ -2,8 +2,8 @@
 import { keepShape } from '../../base/keep-shape.ts';
 import type { LoopShare } from '../../base/loop-share.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import { PackedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
-import { PackedRecords } from '../../record/packed-records.ts';
 import { KafkaError } from '../errors.ts';
 import { CODEC } from './batch-format.ts';
 import { invalidRecord, type ProducedBatch } from './batch-reader.ts';

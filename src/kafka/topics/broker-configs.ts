@@ -1,5 +1,5 @@
 /** The broker's configs. Those that have an effect come from the listener's options, and are read-only. */
-import type { StreamConfig } from '../../record/stream-config.ts';
+import type { StreamConfig } from '../../index.ts';
 import { NODE_ID } from '../api.ts';
 import {
   checkedValue,

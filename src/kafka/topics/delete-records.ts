@@ -1,5 +1,5 @@
 /** DeleteRecords, which trims streams. */
-import { rangeOf } from '../../stream/stream-range.ts';
+import { rangeOf } from '../../internal.ts';
 import { type Api, defineApi } from '../api.ts';
 import { KafkaError } from '../errors.ts';
 import { array, int16, int32, int64, string, struct } from '../wire/schema.ts';

@@ -1,8 +1,8 @@
 /** DescribeLogDirs: the store as one log directory, with the size of each partition. It opens no stream. */
 import { LoopShare, READ_COST } from '../../base/loop-share.ts';
 import { volumeOf } from '../../base/node-file-system.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
-import { streamPages } from '../../store/stream-listing.ts';
+import type { StreamDescription } from '../../index.ts';
+import { streamPages } from '../../internal.ts';
 import { type Api, defineApi } from '../api.ts';
 import { failureOf } from '../errors.ts';
 import { array, bool, int16, int32, int64, since, string, struct } from '../wire/schema.ts';

@@ -1,7 +1,7 @@
 /** Finds topics in the store's catalogue, without opening a stream. It keeps no index that could go out of date. */
 import { lru } from '../../base/lru.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
-import { streamPages } from '../../store/stream-listing.ts';
+import type { StreamDescription } from '../../index.ts';
+import { streamPages } from '../../internal.ts';
 import type { BrokerContext } from '../api.ts';
 import { isTopicName, type Mark, markOf, partitionName } from './layout.ts';
 import { type Configs, configsInForce } from './stream-settings.ts';

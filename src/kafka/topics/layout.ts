@@ -1,6 +1,6 @@
 /** How a topic is kept in streams: their names, and the mark in their metadata. */
-import { type StreamConfig, type StreamDescription, TOPIC_MARK_KEY } from '../../record/stream-config.ts';
-import { TOPIC_MARK_FORMAT } from '../../stream/stream-options.ts';
+import type { StreamConfig, StreamDescription } from '../../index.ts';
+import { TOPIC_MARK_FORMAT, TOPIC_MARK_KEY } from '../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import { type Configs, SETTINGS, type Setting } from './stream-settings.ts';
 

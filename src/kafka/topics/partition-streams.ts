@@ -1,7 +1,6 @@
 /** Brings the streams of a topic's other partitions into line with partition 0. Every step can be repeated. */
-import type { StreamDescription } from '../../record/stream-config.ts';
-import type { Store } from '../../store/store.ts';
-import { configOf, type StreamOptions } from '../../stream/stream-options.ts';
+import type { Store, StreamDescription, StreamOptions } from '../../index.ts';
+import { configOf } from '../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import type { StoredTopic } from './directory.ts';
 import { type Mark, marked, markOf, partitionName } from './layout.ts';

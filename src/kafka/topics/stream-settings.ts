@@ -1,6 +1,6 @@
 /** Translates between Kafka's topic configs and the settings of a stream. */
-import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
+import type { KeyCompaction, StreamConfig } from '../../index.ts';
+import { KEY_TIMES } from '../../internal.ts';
 
 /** The configs that are set for a topic, by Kafka's names. */
 export type Configs = Readonly<Record<string, string>>;

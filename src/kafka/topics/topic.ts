@@ -1,5 +1,5 @@
 /** Topics, as the handlers of records and groups see them. */
-import type { Stream } from '../../stream/stream.ts';
+import type { Stream } from '../../index.ts';
 
 export interface Topic {
   readonly name: string;

@@ -1,9 +1,9 @@
 /** What a directory tells of its store, without opening it. */
-import { join, resolve } from 'node:path';
-import { fileIdentity, NodeFileSystem } from '../../base/node-file-system.ts';
+import { resolve } from 'node:path';
+import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import { openFailure, refuseRestoring } from './birth.ts';
-import { hasLog, readIdentity, STORE_FILE } from './identity.ts';
+import { hasLog, readIdentity } from './identity.ts';
 
 /** Throws what `open` would if that cannot be told. */
 export async function holdsStore(dir: string): Promise<boolean> {
@@ -24,9 +24,4 @@ export function hasWal(dir: string): boolean {
 /** Throws if a restore into `dir` has not finished. */
 export function refuseUnfinishedRestore(dir: string): void {
   refuseRestoring(new NodeFileSystem(), resolve(dir));
-}
-
-/** Differs in a restore or a copy of the store. A restart or a rename keeps it. */
-export function directoryIdentityOf(dir: string): ReturnType<typeof fileIdentity> {
-  return fileIdentity(join(dir, STORE_FILE));
 }

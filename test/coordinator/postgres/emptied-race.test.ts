@@ -27,7 +27,8 @@ test(
     atEnd(t, () => client.end());
     // Only the deletion below may wait for the lock.
     const deleteEmptied = openStreamsOf(cleaner).deleteEmptied.bind(openStreamsOf(cleaner));
-    for (const store of [writer, cleaner]) t.mock.method(openStreamsOf(store), 'deleteEmptied', () => Promise.resolve());
+    for (const store of [writer, cleaner])
+      t.mock.method(openStreamsOf(store), 'deleteEmptied', () => Promise.resolve());
 
     for (const order of [
       ['append', 'delete'],

@@ -1,0 +1,71 @@
+/**
+ * What the products rely on beyond the public entries and the basic utilities. It is not published, and it only hands
+ * names on, so that the bundler can give each importer just its own (docs/internals/architecture.md). Add an
+ * operation here, never a part of the engine such as the coordinator, a run or a cursor.
+ */
+
+// Where a stream starts and ends.
+export { committedEndOf, isReadable, rangeOf, RangeWatch, type StreamRange } from './stream/stream-range.ts';
+export { newestTimestampOf } from './stream/newest-timestamp.ts';
+
+// Reading from a known range, and encoding batches without an object for each record.
+export { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ } from './stream/range-read.ts';
+export type { RecordCursor } from './record/record-cursor.ts';
+
+// Reading by time: where a reading starts, and whether the timestamps ascend.
+export type { StartWatch } from './stream/read-target.ts';
+export { type CheckOrder, orderCheckOf, type ReadStart } from './stream/order-check.ts';
+export { isTime, notCheckedInTime, reliesOnOrder, timestampsOf } from './read/time-order.ts';
+export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
+export { timestampOf } from './read/read-options.ts';
+
+// Appending in bulk: records without an object for each, and the outcomes of appends under way.
+export { PackedRecords } from './record/packed-records.ts';
+export { PackedValues } from './record/packed-values.ts';
+export { RecordSpool, spoolMaker } from './append/record-spool.ts';
+export { PendingAppends } from './append/pending-appends.ts';
+export type { GroupSplit } from './append/durability.ts';
+
+// The engine's own checks and errors, for input that is refused before it reaches a store.
+export { checkStreamName } from './stream/name.ts';
+export { checkReference } from './tracking/reference.ts';
+export { checkFeedName, prefixOf, warnOfPattern } from './store/feed-rules.ts';
+export { exactValueRoom, isBareValue, recordTooLarge } from './record/record-input.ts';
+export { keyField } from './record/header-input.ts';
+export { NO_HEADERS } from './record/header-format.ts';
+export { offsetConflict } from './append/expected-offset.ts';
+export { configOf } from './stream/stream-options.ts';
+export { metadataText } from './record/stream-metadata.ts';
+export { KEY_TIMES } from './record/key-compaction.ts';
+export { replicaSettings } from './store/config/replica-options.ts';
+export { parseConnectionString } from './coordinator/postgres/connection-string.ts';
+
+// Listing and changing streams and feeds. `Store.catalogue` does so without opening them.
+export { streamPages } from './store/stream-listing.ts';
+export { unlessGone } from './coordinator/unless-gone.ts';
+export { isInFeed } from './record/feed-definition.ts';
+export { namingWayOut } from './stream/trim-options.ts';
+
+// Consumers: their offsets, those that a product keeps itself, and how many the statistics list.
+export { changeOffsets, isFeed, type OffsetChanges, trackingStreamOf } from './stream/offset-changes.ts';
+export type { ExternalPosition, PositionSource } from './store/stats/external-consumers.ts';
+export { LAG_SERIES_MAX } from './store/stats/lag-gauge.ts';
+export { STREAMS_LISTED } from './tracking/tracking-totals.ts';
+
+// Stored names to which the engine gives a meaning.
+export { LEASE_STREAM } from './record/lease-stream.ts';
+export { TOPIC_MARK_KEY } from './record/stream-config.ts';
+export { TOPIC_MARK_FORMAT } from './stream/stream-options.ts';
+export { TRANSIENT_PUBLISHER_PREFIX } from './record/tracking-eviction.ts';
+
+// A store's directory.
+export { directoryIdentityOf } from './store/directory/identity.ts';
+export { hasWal, holdsStore, refuseUnfinishedRestore } from './store/directory/facts.ts';
+
+// Objects and backups.
+export { loadS3 } from './object/s3/on-demand.ts';
+export { isRetryable } from './object/retry.ts';
+export { missingObjectOf } from './store/missing-object.ts';
+export { isCompacted } from './compaction/common/generation.ts';
+export { describeSpared } from './backup/retention.ts';
+export { sparedBackupsOf } from './store/spared-backups.ts';
