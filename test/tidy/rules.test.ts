@@ -52,14 +52,14 @@ suite('ranks', () => {
     assert.equal(rankCheck('wasm/lz4.ts', '../src/ring/layout.ts'), 1);
   });
 
-  test('sideways is refused, except on the ground and among what the package offers', () => {
+  test('sideways is refused, except on the ground and among the entries of the engine', () => {
     assert.equal(rankCheck('src/wal/writer.ts', '../segment/writer.ts'), 1);
     assert.equal(rankCheck('src/wal/writer.ts', './reader.ts'), 0);
     assert.equal(rankCheck('src/limits/limits.ts', '../base/assert.ts'), 0);
     assert.equal(rankCheck('src/server.ts', './server/server.ts'), 0);
     assert.equal(rankCheck('src/cli/serve.ts', '../server/server.ts'), 0);
     assert.equal(rankCheck('src/server/append.ts', '../cli/ingest.ts'), 1);
-    assert.equal(rankCheck('src/lines/line-reader.ts', '../store/open.ts'), 1);
+    assert.equal(rankCheck('src/kafka/broker.ts', '../server/server.ts'), 1);
   });
 
   test('the library millrace/load knows nothing of the command line', () => {

@@ -148,7 +148,7 @@ export async function openPostgresCoordinator(
   }
 }
 
-export class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordinator {
+class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordinator {
   readonly storeId: Uint8Array;
   readonly storesMetadata: boolean = true;
   readonly storesKeyCompaction: boolean = true;
