@@ -1,26 +1,24 @@
 /** `millrace backup`: a consistent copy of a store, incremental by segment. */
 import { Command } from 'commander';
-import type { BackupReport } from '../backup/backup.ts';
-import { describeSpared } from '../backup/retention.ts';
 import { parseDirectory } from '../command/addresses.ts';
+import { open } from '../command/engine.ts';
+import { openExisting } from '../command/open-existing.ts';
 import { objectsGiven } from '../command/open-place.ts';
+import { bytes, counted } from '../command/text.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { silence } from '../errors/warnings.ts';
-import type { OpenOptions } from '../store/config/options.ts';
-import type { Store } from '../store/store.ts';
-import { open } from '../command/engine.ts';
+import type { BackupReport, OpenOptions, Store } from '../index.ts';
+import { describeSpared } from '../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { noteRemaining } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
-import { openExisting } from '../command/open-existing.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted } from '../command/text.ts';
 import { noteOn, unflushedTotal } from './unflushed-note.ts';
 
 interface BackupOptions {

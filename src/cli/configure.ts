@@ -1,5 +1,6 @@
 /** `millrace configure`: changes what a stream keeps, and how. */
 import type { Command } from 'commander';
+import { pairs } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { parseStreamName } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
@@ -10,7 +11,6 @@ import { existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { describeConfig, type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
-import { pairs } from '../command/text.ts';
 
 type ConfigureOptions = StreamSettings & StoreOptions;
 

@@ -1,24 +1,23 @@
 /** A store that the command opens itself. */
+import { open } from '../command/engine.ts';
+import { refuseMisplaced } from '../command/misplaced-objects.ts';
+import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
+import type { Feed, ListStreamsOptions, ReadOptions, RecordBatch, Store, Stream, StreamInfo } from '../index.ts';
+import {
+  changeOffsets,
+  type CheckOrder,
+  orderCheckOf,
+  type ReadStart,
+  reliesOnOrder,
+  streamPages,
+  unlessGone,
+} from '../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
-import type { ReadOptions } from '../read/read-options.ts';
-import type { StreamInfo } from '../read/stream-info.ts';
-import { reliesOnOrder } from '../read/time-order.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import type { Store } from '../store/store.ts';
-import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import { changeOffsets } from '../stream/offset-changes.ts';
-import { type CheckOrder, orderCheckOf, type ReadStart } from '../stream/order-check.ts';
-import type { Stream } from '../stream/stream.ts';
-import { open } from '../command/engine.ts';
 import { noteFailures } from './failure-notes.ts';
-import { refuseMisplaced } from '../command/misplaced-objects.ts';
-import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { note } from './output.ts';
 import type {
   FeedAccess,

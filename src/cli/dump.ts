@@ -5,20 +5,20 @@ import { Command } from 'commander';
 import { viewOf } from '../base/bytes.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
+import { pairs, table } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { LOCK_FILE } from '../store/directory/lock.ts';
 import { cleanMarkDumper } from './dump/clean-mark-dump.ts';
 import { type DumpOptions, type Dumper, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
 import { identityDumper } from './dump/identity-dump.ts';
+import { openInput, type InputFile } from './dump/input-file.ts';
 import { manifestDumper } from './dump/manifest-dump.ts';
 import { segmentDumper } from './dump/segment-dump.ts';
 import { slotDumper } from './dump/slot-dump.ts';
-import { openInput, type InputFile } from './dump/input-file.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
-import { pairs, table } from '../command/text.ts';
 
 const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
 

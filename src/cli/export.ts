@@ -1,6 +1,7 @@
 /** `millrace export`: records as a file for analysis tools. */
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
+import { bytes, counted } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { printable } from '../errors/quote.ts';
 import type { End, Place } from '../units/place.ts';
@@ -15,7 +16,6 @@ import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { bytes, counted } from '../command/text.ts';
 import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
 
 interface ExportOptions extends StoreOptions, TimeFlags {

@@ -1,6 +1,7 @@
 /** `millrace info`: one stream in detail. */
 import type { Command } from 'commander';
-import type { StreamInfo } from '../read/stream-info.ts';
+import { bytes, type Cell, count, counted, pairs, ratio, time } from '../command/text.ts';
+import type { StreamInfo } from '../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
@@ -9,7 +10,6 @@ import { existingStream } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { describeConfig } from './stream-settings.ts';
-import { bytes, type Cell, count, counted, pairs, ratio, time } from '../command/text.ts';
 
 export function infoCommand(): Command {
   return storeCommand('info')

@@ -1,9 +1,9 @@
 /** Accounts for the lines that `ingest` did not store: those that it set aside, and those behind a failure. */
+import { counted } from '../command/text.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { Warn } from '../lines/input-forms.ts';
 import { type InputPosition, LineLedger } from '../lines/line-ledger.ts';
 import type { RejectsFile } from './rejects-file.ts';
-import { counted } from '../command/text.ts';
 
 /** How much of the input is in the stream. */
 export interface Stored {

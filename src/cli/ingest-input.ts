@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
 import { checkFormat, type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
+import { counted } from '../command/text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { KIB } from '../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
@@ -16,7 +17,6 @@ import { parseLine, withFormatOptions } from './input-format.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
-import { counted } from '../command/text.ts';
 
 export interface InputOptions extends FormatOptions {
   readonly expectedOffset?: number;

@@ -1,5 +1,6 @@
 /** `millrace ingest`: lines on standard input become records. */
 import type { Command } from 'commander';
+import { bytes, counted } from '../command/text.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
@@ -17,7 +18,6 @@ import { existingStream, type StoreAccess, type StreamAccess } from './store-acc
 import { inlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
 import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
-import { bytes, counted } from '../command/text.ts';
 
 interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {}
 

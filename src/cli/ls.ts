@@ -1,15 +1,14 @@
 /** `millrace ls`: what streams a store holds. Prints as it goes, so that it holds only a part of a long list. */
 import type { Command } from 'commander';
+import { bytes, type Cell, ratio, table } from '../command/text.ts';
 import { printable } from '../errors/quote.ts';
-import type { StreamInfo } from '../read/stream-info.ts';
-import type { ListStreamsOptions } from '../store/stream-listing.ts';
+import type { ListStreamsOptions, StreamInfo } from '../index.ts';
 import { parsePositive } from './arguments.ts';
 import { examples } from './help.ts';
 import { note, print } from './output.ts';
 import { objectsOption } from './place.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { bytes, type Cell, ratio, table } from '../command/text.ts';
 import { unflushedTotal } from './unflushed-note.ts';
 
 const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio', 'segments'] as const;

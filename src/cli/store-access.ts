@@ -1,19 +1,19 @@
 /** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
-import type { RecordSpool } from '../append/record-spool.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import type {
+  Feed,
+  FeedDescription,
+  ListStreamsOptions,
+  ReadFrom,
+  ReadTo,
+  Stream,
+  StreamInfo,
+  StreamOptions,
+  StreamRecord,
+} from '../index.ts';
+import { isInFeed, type OffsetChanges, type RecordSpool, type TimeOptions, unlessGone } from '../internal.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
-import type { ReadFrom, ReadTo } from '../read/read-options.ts';
-import type { StreamInfo } from '../read/stream-info.ts';
-import type { TimeOptions } from '../read/time-filter.ts';
-import { type FeedDescription, isInFeed } from '../record/feed-definition.ts';
-import type { StreamRecord } from '../record/record-batch.ts';
-import type { ListStreamsOptions } from '../store/stream-listing.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import type { OffsetChanges } from '../stream/offset-changes.ts';
-import type { StreamOptions } from '../stream/stream-options.ts';
-import type { Stream } from '../stream/stream.ts';
 import type { ReadRecords } from './confirm-settings.ts';
 
 export interface StoreAccess {

@@ -1,5 +1,6 @@
 /** `millrace trim`: removes the beginning of a stream. */
 import type { Command } from 'commander';
+import { counted } from '../command/text.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { parseOffset, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
@@ -8,7 +9,6 @@ import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
-import { counted } from '../command/text.ts';
 
 interface TrimFlags extends StoreOptions {
   readonly wait: boolean;

@@ -1,16 +1,16 @@
 /** `millrace verify`: every invariant and every byte. */
 import { Command } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
+import { bytes, counted } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import { silence } from '../errors/warnings.ts';
-import type { HeldRange, VerifyProblem, VerifyReport } from '../store/maintenance/verify.ts';
+import type { HeldRange, VerifyProblem, VerifyReport } from '../index.ts';
 import { examples } from './help.ts';
+import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, type Place, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
-import { interruptible } from './interruption.ts';
 import { withProgress } from './progress.ts';
 import { forShell } from './shell-words.ts';
-import { bytes, counted } from '../command/text.ts';
 import { unflushedTotal } from './unflushed-note.ts';
 
 /** Of a segment with many streams, so many are named; --json names all. */

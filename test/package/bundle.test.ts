@@ -25,7 +25,8 @@ test('the engine loads from a few files', () => {
 
 test('only the engine entry loads the store', () => {
   const hasStore = (entry: string): boolean => loadedBy(entry).some((file) => /^const Store=class/m.test(textOf(file)));
-  assert.deepEqual(['index.js', 'cli.js', 'objects.js', 'postgres.js', 's3.js'].filter(hasStore), ['index.js']);
+  const entries = ['index.js', 'cli.js', 'objects.js', 'postgres.js', 's3.js', 'server.js', 'load.worker.js'];
+  assert.deepEqual(entries.filter(hasStore), ['index.js']);
 });
 
 test('classes that the bundler renames keep their names', () => {

@@ -1,5 +1,6 @@
 /** A file of the manifest: CURRENT, LAST-CLOSE, a snapshot with its rows, or a log with its events. */
 import { viewOf, readUint64 } from '../../base/bytes.ts';
+import { type Cell, time } from '../../command/text.ts';
 import { type Block, findLaterBlock, readBlock } from '../../coordinator/manifest/block-reader.ts';
 import type { ChainEnd, FileIdentity } from '../../coordinator/manifest/block-writer.ts';
 import { ByteReader } from '../../coordinator/manifest/byte-reader.ts';
@@ -18,7 +19,6 @@ import {
 import { readBatch } from '../../coordinator/manifest/log-reader.ts';
 import { snapshotRow } from '../../coordinator/manifest/snapshot-rows.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import { type Cell, time } from '../../command/text.ts';
 import type { Dumper, FileDump } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 

@@ -1,10 +1,10 @@
 /** A segment: what its footer says, and every chunk as its own header describes it. */
+import { time } from '../../command/text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { type ChunkDescription, describeChunk, describeSegment } from '../../segment/describe.ts';
 import { type FooterRun, HEADER_FIELD, SEGMENT_HEADER_BYTES, SEGMENT_MAGIC } from '../../segment/format.ts';
 import { parseSegmentHeader } from '../../segment/header.ts';
 import { SegmentReader } from '../../segment/reader.ts';
-import { time } from '../../command/text.ts';
 import type { Dumper, DumpTable, FileDump } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 
