@@ -59,7 +59,7 @@ suite('ranks', () => {
     assert.equal(rankCheck('src/server.ts', './server/server.ts'), 0);
     assert.equal(rankCheck('src/cli/serve.ts', '../server/server.ts'), 0);
     assert.equal(rankCheck('src/server/append.ts', '../cli/ingest.ts'), 1);
-    assert.equal(rankCheck('src/kafka/broker.ts', '../server/server.ts'), 1);
+    assert.equal(rankCheck('src/lines/line-reader.ts', '../report/page.ts'), 1);
   });
 
   test('the library millrace/load knows nothing of the command line', () => {
