@@ -1,17 +1,17 @@
 /** `millrace backups`: what backups a target holds, and whether they are intact. */
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
-import { describeSpared } from '../backup/retention.ts';
+import { bytes, counted, table, time } from '../command/text.ts';
+import { EXIT } from '../command/usage.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { describeSpared } from '../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { EXIT } from './failure.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted, table, time } from './text.ts';
 import { problemLine } from './verify.ts';
 
 interface BackupsOptions {
@@ -44,7 +44,7 @@ export function backupsCommand(): Command {
 }
 
 async function list(target: string, json: boolean): Promise<void> {
-  const { backups } = await import('../store/backup/backup.ts');
+  const { backups } = await import('../index.ts');
   const found = await backups(await targetOf(target));
   if (found.length === 0 && !isBucket(target) && !existsSync(target)) throw noSuchDirectory(target);
   if (json) {
@@ -71,7 +71,7 @@ function noSuchDirectory(target: string): MillraceError {
 }
 
 async function verify(target: string, { backup, json }: BackupsOptions): Promise<void> {
-  const { verifyBackup } = await import('../store/backup/entry.ts');
+  const { verifyBackup } = await import('../index.ts');
   const place = await targetOf(target);
   const report = await interruptible((signal) =>
     withProgress('verify', (progress) =>

@@ -1,23 +1,15 @@
 /** `millrace compact`: does now what compaction would do in time. */
 import { Command, Option } from 'commander';
-import type { CompactSummary } from '../compaction/agent.ts';
-import type { Store } from '../store/store.ts';
+import type { PlaceOptions } from '../command/open-place.ts';
+import { bytes, counted } from '../command/text.ts';
+import type { CompactSummary, Store } from '../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson } from './output.ts';
-import {
-  openPlace,
-  type Place,
-  PLACE_EXAMPLE,
-  placeOf,
-  type PlaceOptions,
-  requireOwnerOption,
-  withPlace,
-} from './place.ts';
+import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
-import { bytes, counted } from './text.ts';
 
 interface CompactOptions extends PlaceOptions {
   readonly stream?: string;

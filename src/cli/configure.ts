@@ -1,8 +1,9 @@
 /** `millrace configure`: changes what a stream keeps, and how. */
 import type { Command } from 'commander';
+import { pairs } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
 import { parseStreamName } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
@@ -10,7 +11,6 @@ import { existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 import { describeConfig, type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
-import { pairs } from './text.ts';
 
 type ConfigureOptions = StreamSettings & StoreOptions;
 

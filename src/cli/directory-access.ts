@@ -1,25 +1,24 @@
 /** A store that the command opens itself. */
-import { unlessGone } from '../coordinator/unless-gone.ts';
+import { open } from '../command/engine.ts';
+import { refuseMisplaced } from '../command/misplaced-objects.ts';
+import { openExisting, openOrMake } from '../command/open-existing.ts';
+import { objectsGiven, openShared } from '../command/open-place.ts';
+import { asUsage } from '../command/usage.ts';
+import type { Feed, ListStreamsOptions, ReadOptions, RecordBatch, Store, Stream, StreamInfo } from '../index.ts';
+import {
+  changeOffsets,
+  type CheckOrder,
+  orderCheckOf,
+  type ReadStart,
+  reliesOnOrder,
+  streamPages,
+  unlessGone,
+} from '../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
-import type { CursorStart } from '../read/batch-cursor.ts';
-import type { ReadOptions } from '../read/read-options.ts';
-import type { StreamInfo } from '../read/stream-info.ts';
-import { OrderCheck, reliesOnOrder } from '../read/time-order.ts';
-import type { RecordBatch } from '../record/record-batch.ts';
-import type { Store } from '../store/store.ts';
-import { type ListStreamsOptions, streamPages } from '../store/stream-listing.ts';
-import type { Feed } from '../stream/feed/feed.ts';
-import { changeOffsets } from '../stream/offset-changes.ts';
-import type { Stream } from '../stream/stream.ts';
-import { open } from './engine.ts';
-import { asUsage } from './failure.ts';
 import { noteFailures } from './failure-notes.ts';
-import { refuseMisplaced } from './misplaced-objects.ts';
-import { openExisting, openOrMake } from './open-existing.ts';
 import { note } from './output.ts';
-import { objectsGiven, openShared } from './place.ts';
 import type {
   FeedAccess,
   FeedLinesRequest,
@@ -138,13 +137,12 @@ async function* batches(
   stream: Stream,
   { onDisorder, ...options }: ReadOptions & RecordRange,
 ): AsyncGenerator<RecordBatch> {
-  let check: OrderCheck | undefined;
-  const started = (start: CursorStart): void => {
-    if (onDisorder && reliesOnOrder(options))
-      check = new OrderCheck(stream.readParts().context, stream, start, options);
+  let check: CheckOrder | undefined;
+  const started = (start: ReadStart): void => {
+    if (onDisorder && reliesOnOrder(options)) check = orderCheckOf(stream, stream.name, start, options);
   };
   const tell = async (): Promise<void> => {
-    const warning = await check?.ofRange();
+    const warning = await check?.();
     if (warning === undefined) return;
     check = undefined;
     onDisorder?.(warning);

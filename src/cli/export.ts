@@ -1,6 +1,8 @@
 /** `millrace export`: records as a file for analysis tools. */
 import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
+import { bytes, counted } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
 import { printable } from '../errors/quote.ts';
 import type { End, Place } from '../units/place.ts';
 import { parseFrom, parseStreamName, parseTo } from './arguments.ts';
@@ -8,14 +10,12 @@ import { copyRecords, type Exported, type Selection } from './export/copy.ts';
 import { NdjsonEncoder } from './export/ndjson.ts';
 import { type Write, writeOutput } from './export/output-file.ts';
 import { parquetEncoder } from './export/parquet.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { bytes, counted } from './text.ts';
 import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
 
 interface ExportOptions extends StoreOptions, TimeFlags {

@@ -3,6 +3,8 @@ import { type BigIntStats, fstatSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
+import { checkFormat, type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
+import { counted } from '../command/text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { KIB } from '../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
@@ -11,11 +13,10 @@ import { appendLines } from '../lines/line-input.ts';
 import { parseOffset } from './arguments.ts';
 import { fileInput } from './file-input.ts';
 import { IngestAccount } from './ingest-account.ts';
-import { checkFormat, type FormatOptions, lineOptionsOf, parseLine, withFormatOptions } from './input-format.ts';
+import { parseLine, withFormatOptions } from './input-format.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
-import { counted } from './text.ts';
 
 export interface InputOptions extends FormatOptions {
   readonly expectedOffset?: number;

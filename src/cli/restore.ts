@@ -1,26 +1,19 @@
 /** `millrace restore`: makes a store of a backup. */
 import { Command, Option } from 'commander';
-import { describeSpared } from '../backup/retention.ts';
 import { systemClock } from '../base/clock.ts';
+import { parseDirectory } from '../command/addresses.ts';
+import { coordinatorAt, objectsAt, objectsGiven, PLACES } from '../command/open-place.ts';
+import { bytes, counted, time } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
+import { describeSpared, sparedBackupsOf } from '../internal.ts';
 import type { Time } from '../units/place.ts';
-import { parseDirectory, parsePositive, parseTime } from './arguments.ts';
+import { parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { usageError } from './failure.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
-import {
-  coordinatorAt,
-  coordinatorOption,
-  objectsAt,
-  objectsGiven,
-  PLACE_EXAMPLE,
-  placeOf,
-  PLACES,
-  SHARED_HELP,
-} from './place.ts';
+import { coordinatorOption, PLACE_EXAMPLE, placeOf, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
-import { bytes, counted, time } from './text.ts';
 import { warnOfReadings } from './time-options.ts';
 
 interface RestoreCommandOptions {
@@ -80,8 +73,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
     dir === undefined
       ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(location) }
       : { dir, ...(await objectsGiven(options.objects)) };
-  const { restore } = await import('../store/backup/entry.ts');
-  const { sparedBackups } = await import('../store/backup/backup.ts');
+  const { restore } = await import('../index.ts');
   const place = await targetOf(target);
   const { backup, sameStore, json } = options;
   const chosen = {
@@ -95,7 +87,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
   const report = await interruptible((signal) =>
     withProgress('restore', (progress) => restore(place, { ...home, ...chosen, signal, progress })),
   );
-  const spared = backup === undefined ? await sparedBackups(place).catch(() => []) : [];
+  const spared = backup === undefined ? await sparedBackupsOf(place).catch(() => []) : [];
   if (spared.length > 0) note(`${describeSpared(spared)}. Restore one of them with --backup`, json === true);
   if (json === true) {
     await printJson(report);

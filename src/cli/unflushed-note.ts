@@ -1,5 +1,5 @@
 /** Records that are only in the WAL: their sum, and a sentence for a backup that lacks them. */
-import { counted } from './text.ts';
+import { counted } from '../command/text.ts';
 
 export function unflushedTotal(byStream: ReadonlyMap<string, number>): number {
   return [...byStream.values()].reduce((sum, records) => sum + records, 0);

@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { FORMAT_VERSION, POSTGRES_SCHEMA_VERSIONS } from '../../src/base/format-versions.ts';
-import { EXIT } from '../../src/cli/failure.ts';
+import { EXIT } from '../../src/command/usage.ts';
 import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from '../../src/coordinator/postgres/migrations.ts';
 import { ROUTES } from '../../src/server/routes.ts';
 import { ROOT } from './snippets.ts';
