@@ -69,7 +69,7 @@ const USE_EVENT_LOOP = 'Fake timers replace it: import it from src/base/event-lo
 /** The library also runs inside its users' tests: in another realm, with fake timers. */
 const library = {
   files: ['src/**/*.ts'],
-  ignores: ['src/{cli,client,command,load}/**', 'src/base/any-error.ts'],
+  ignores: ['src/products/{cli,client,command,load}/**', 'src/base/any-error.ts'],
   rules: {
     'no-restricted-globals': [
       'error',
@@ -86,7 +86,7 @@ const library = {
   },
 };
 
-const commandLine = { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } };
+const commandLine = { files: ['src/products/cli/**/*.ts'], rules: { 'no-console': 'off' } };
 
 /** Tests and benchmarks may be blunt where an assertion catches the mistake anyway. */
 const proving = {
@@ -116,7 +116,7 @@ const wireTests = {
 
 /** Modules that run in a browser as they are. */
 const page = {
-  files: ['src/server/dashboard/*.js'],
+  files: ['src/products/server/dashboard/*.js'],
   languageOptions: {
     globals: Object.fromEntries(
       [

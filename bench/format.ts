@@ -1,5 +1,5 @@
 /** Figures of benchmarks as text. */
-import { scaled, short, shortScaled, significant } from '../src/report/format.ts';
+import { scaled, short, shortScaled, significant } from '../src/products/report/format.ts';
 import type { Spread } from './statistics.ts';
 import type { Subject, Unit } from './workload.ts';
 

@@ -1,6 +1,6 @@
 /** The figures of a run for people. */
-import { table } from '../src/command/text.ts';
-import { machineText } from '../src/command/machine.ts';
+import { table } from '../src/products/command/text.ts';
+import { machineText } from '../src/products/command/machine.ts';
 import { FIGURE_HEADING, figureCells } from './figure-cells.ts';
 import { type Results, verdictOf, type WorkloadResult } from './results.ts';
 import { stealText } from './steal.ts';

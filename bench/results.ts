@@ -1,6 +1,6 @@
 /** The JSON file of a run, and what follows from its samples. Samples are kept: every summary can be made again. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import type { Machine } from '../src/command/machine.ts';
+import type { Machine } from '../src/products/command/machine.ts';
 import { type Spread, spreadOf } from './statistics.ts';
 import type { Steal, StealSummary } from './steal.ts';
 import type { Figure, Series, Subject, Target } from './workload.ts';

@@ -4,8 +4,8 @@
  */
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { interruptible } from '../src/cli/interruption.ts';
-import { bytes } from '../src/command/text.ts';
+import { interruptible } from '../src/products/cli/interruption.ts';
+import { bytes } from '../src/products/command/text.ts';
 import { HELP, parseOptions, type StartOptions } from './start/options.ts';
 import { type Figures, reportJson, reportText } from './start/report.ts';
 import { run } from './start/run.ts';

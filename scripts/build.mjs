@@ -31,7 +31,7 @@ const CONFIGURATION = [
 ];
 /** Loaded at run time from beside the compiled module. */
 const COPIED_FOLDERS = ['src', 'workers', 'wasm'];
-const COPIED_EXTENSIONS = /\.(wasm|json|sql|html|css|svg)$|^src\/server\/dashboard\/.*\.js$/;
+const COPIED_EXTENSIONS = /\.(wasm|json|sql|html|css|svg)$|^src\/products\/server\/dashboard\/.*\.js$/;
 /** Kept by the bundler itself. */
 const BUNDLED = new RegExp(`^(${BUNDLE}|${PROGRAMS})/`);
 const EMITTED_EXTENSIONS = /\.(d\.ts|d\.ts\.map|js|js\.map)$/;

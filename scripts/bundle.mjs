@@ -24,7 +24,7 @@ const LIGHT_ENTRIES = ['cli', 'objects', 'postgres', 's3', 'server'];
 /** Read at run time: where they lie in `dist`, and which of them. */
 const ASSETS = [
   { folder: 'dist/wasm', files: /^kernel\/.*\.wasm$/ },
-  { folder: 'dist/src/server', files: /^openapi\.json$|^dashboard\/.*\.(html|css|svg|js)$/ },
+  { folder: 'dist/src/products/server', files: /^openapi\.json$|^dashboard\/.*\.(html|css|svg|js)$/ },
 ];
 
 const OPTIONS = {

@@ -3,13 +3,13 @@
 export { open } from './store/open/open.ts';
 export { attachProducer, type Producer, type ProducerStream } from './store/producers/guest.ts';
 export type { ProducerHandle, ProducerOptions } from './store/producers/handle.ts';
-export { backups, restore, verifyBackup } from './store/backup/entry.ts';
-export type { BackupDescription } from './store/backup/backup.ts';
-export type { BackupTarget } from './store/backup/backup-target.ts';
+export { backups, restore, verifyBackup } from './backup/entry.ts';
+export type { BackupDescription } from './backup/backup.ts';
+export type { BackupTarget } from './backup/backup-target.ts';
 export type { ReplicaOptions } from './store/config/replica-options.ts';
 export type { MemoryStats, ReplicaStats } from './store/stats/stats.ts';
-export type { RestoreOptions, RestoreReport, SharedRestoreOptions } from './store/backup/restore-options.ts';
-export type { BackupOptions, BackupReport } from './backup/backup.ts';
+export type { RestoreOptions, RestoreReport, SharedRestoreOptions } from './backup/restore-options.ts';
+export type { BackupOptions, BackupReport } from './backup/target/backup.ts';
 export type { Store } from './store/store.ts';
 export type { ListStreamsOptions } from './store/stream-listing.ts';
 export type { StoreEvents } from './store/store-events.ts';

@@ -38,7 +38,7 @@ export { configOf } from './stream/stream-options.ts';
 export { metadataText } from './record/stream-metadata.ts';
 export { KEY_TIMES } from './record/key-compaction.ts';
 export { replicaSettings } from './store/config/replica-options.ts';
-export { parseConnectionString } from './coordinator/postgres/connection-string.ts';
+export { parseConnectionString } from './backends/postgres/connection-string.ts';
 
 // Listing and changing streams and feeds. `Store.catalogue` does so without opening them.
 export { streamPages } from './store/stream-listing.ts';
@@ -63,9 +63,9 @@ export { directoryIdentityOf } from './store/directory/identity.ts';
 export { hasWal, holdsStore, refuseUnfinishedRestore } from './store/directory/facts.ts';
 
 // Objects and backups.
-export { loadS3 } from './object/s3/on-demand.ts';
+export { loadS3 } from './backends/s3/on-demand.ts';
 export { isRetryable } from './object/retry.ts';
 export { missingObjectOf } from './store/missing-object.ts';
 export { isCompacted } from './compaction/common/generation.ts';
-export { describeSpared } from './backup/retention.ts';
+export { describeSpared } from './backup/target/retention.ts';
 export { sparedBackupsOf } from './store/spared-backups.ts';

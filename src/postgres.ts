@@ -3,11 +3,11 @@
  * optional peer dependency `pg`, which nothing else of millrace loads.
  */
 import type { CoordinatorComponent } from './coordinator/component.ts';
-import type { PostgresOptions } from './coordinator/postgres/options.ts';
-import { describePostgres } from './coordinator/postgres/postgres-coordinator.ts';
+import type { PostgresOptions } from './backends/postgres/options.ts';
+import { describePostgres } from './backends/postgres/postgres-coordinator.ts';
 
 export type { CoordinatorComponent } from './coordinator/component.ts';
-export type { PostgresOptions } from './coordinator/postgres/options.ts';
+export type { PostgresOptions } from './backends/postgres/options.ts';
 
 /**
  * Describes a coordinator in PostgreSQL 13 or later, for `open({ coordinator: postgres({ connectionString }) })`.

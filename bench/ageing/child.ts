@@ -1,5 +1,5 @@
 /** The process that ages a store, or the one that reads it afterwards. */
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { KIB } from '../../src/limits/limits.ts';
 import { FastClock, untilIdle } from '../fast-clock.ts';
 import { diskBytes } from '../peers/disk.ts';

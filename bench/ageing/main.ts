@@ -1,6 +1,6 @@
 /** `npm run bench:ageing`: whether a store of many small streams slows as it grows old, beside SQLite. */
 import { rmSync, writeFileSync } from 'node:fs';
-import { machineFacts, machineText, requireDisk } from '../../src/command/machine.ts';
+import { machineFacts, machineText, requireDisk } from '../../src/products/command/machine.ts';
 import { makeDirectory } from '../options.ts';
 import { ensurePackages } from '../peers/packages.ts';
 import { makeScratch } from '../scratch.ts';

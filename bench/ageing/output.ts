@@ -1,5 +1,5 @@
 /** The results as a table, in which the oldest millrace store is judged. */
-import { table } from '../../src/command/text.ts';
+import { table } from '../../src/products/command/text.ts';
 import { formatValue } from '../format.ts';
 import type { Unit } from '../workload.ts';
 import type { Result } from './scenario.ts';

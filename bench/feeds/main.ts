@@ -3,7 +3,7 @@ import { chmodSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { machineFacts, machineText, requireDisk } from '../../src/command/machine.ts';
+import { machineFacts, machineText, requireDisk } from '../../src/products/command/machine.ts';
 import { findPostgres, PostgresServer } from '../../test/support/postgres-server.ts';
 import { DURABLE_SETTINGS } from '../objects/postgres.ts';
 import { makeDirectory, parseCount } from '../options.ts';

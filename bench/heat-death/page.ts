@@ -1,8 +1,8 @@
 /** The report on the heat death as a page. */
-import { significant } from '../../src/report/format.ts';
-import { escape, htmlTable } from '../../src/report/html.ts';
-import { linePlot } from '../../src/report/line-plot.ts';
-import { htmlPage } from '../../src/report/page.ts';
+import { significant } from '../../src/products/report/format.ts';
+import { escape, htmlTable } from '../../src/products/report/html.ts';
+import { linePlot } from '../../src/products/report/line-plot.ts';
+import { htmlPage } from '../../src/products/report/page.ts';
 import { type Measure, measuresOf, promisesOf, storedShare, type VariantResult } from './figures.ts';
 import type { Sample, ScenarioFacts } from './scenario.ts';
 

@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { open } from '../../src/index.ts';
-import { serveKafka } from '../../src/kafka/index.ts';
+import { serveKafka } from '../../src/products/kafka/index.ts';
 import { PATTERN, TOPIC } from './client.ts';
 
 /** As librdkafka's idempotent producer at most. */

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import type { LoadOptions, LoadResult } from '../../src/load/index.ts';
+import type { LoadOptions, LoadResult } from '../../src/products/load/index.ts';
 
 const CHILD = fileURLToPath(new URL('./child.js', import.meta.url));
 

@@ -1,10 +1,10 @@
 /** The page that leads to those of the load tests. */
-import type { LoadResult } from '../../src/load/result.ts';
-import { machineText } from '../../src/command/machine.ts';
-import { bytes } from '../../src/command/text.ts';
-import { scaled, significant } from '../../src/report/format.ts';
-import { escape, htmlTable } from '../../src/report/html.ts';
-import { htmlPage } from '../../src/report/page.ts';
+import type { LoadResult } from '../../src/products/load/result.ts';
+import { machineText } from '../../src/products/command/machine.ts';
+import { bytes } from '../../src/products/command/text.ts';
+import { scaled, significant } from '../../src/products/report/format.ts';
+import { escape, htmlTable } from '../../src/products/report/html.ts';
+import { htmlPage } from '../../src/products/report/page.ts';
 import type { Scenario } from './scenarios.ts';
 
 export interface ScenarioResult {

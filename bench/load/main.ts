@@ -2,9 +2,9 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { loadPage } from '../../src/load/page.ts';
-import { table } from '../../src/command/text.ts';
-import { requireDisk } from '../../src/command/machine.ts';
+import { loadPage } from '../../src/products/load/page.ts';
+import { table } from '../../src/products/command/text.ts';
+import { requireDisk } from '../../src/products/command/machine.ts';
 import { makeDirectory, workingDirectory } from '../options.ts';
 import { makeScratch } from '../scratch.ts';
 import { loadInChild } from './in-child.ts';

@@ -1,5 +1,5 @@
 /** Load tests that between them show what a machine is like. */
-import type { LoadOptions } from '../../src/load/index.ts';
+import type { LoadOptions } from '../../src/products/load/index.ts';
 
 export interface Scenario {
   readonly name: string;

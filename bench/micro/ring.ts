@@ -8,7 +8,7 @@ import { Memtable } from '../../src/memtable/memtable.ts';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
 import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
 import type { Workload } from '../workload.ts';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { micro, type MicroSides } from './micro.ts';
 import { StagingArena } from '../../src/append/staging-arena.ts';
 import { groupOf } from '../../src/append/record-group.ts';

@@ -1,6 +1,6 @@
 /** Frames for the inputs of merges. */
 import { SeededRandom } from '../../src/base/random.ts';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { FRAME_HEADER_BYTES, FRAME_KIND, recordBytes } from '../../src/record/frame-format.ts';
 import { finishFrame, FrameMemory, writeRecord } from '../../src/record/frame-writer.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { GIB, MIB } from '../../src/limits/limits.ts';
 import { formatValue } from '../format.ts';
-import { machineFacts, machineText } from '../../src/command/machine.ts';
+import { machineFacts, machineText } from '../../src/products/command/machine.ts';
 import { makeDirectory, parseCount, parseSize, workingDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
 import { makeScratch } from '../scratch.ts';

@@ -15,8 +15,8 @@ import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { S3_MODULE } from '../../src/object/own-modules.ts';
-import type { S3Options } from '../../src/object/s3/options.ts';
-import { S3ObjectStore } from '../../src/object/s3/s3-object-store.ts';
+import type { S3Options } from '../../src/backends/s3/options.ts';
+import { S3ObjectStore } from '../../src/backends/s3/s3-object-store.ts';
 import { type Compression, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../src/record/stream-config.ts';
 import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
@@ -25,7 +25,7 @@ import { answer, jobOf } from '../processes.ts';
 import { scanRequests } from '../sim/requests.ts';
 import { copySeconds } from './copy-floor.ts';
 import { type Data, FrameSource, RECORD_BYTES } from './frames.ts';
-import { loadSdk } from '../../src/object/s3/sdk.ts';
+import { loadSdk } from '../../src/backends/s3/sdk.ts';
 
 await loadSdk();
 

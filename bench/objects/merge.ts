@@ -1,7 +1,7 @@
 /** Merges in a directory and on S3: their rate beside a copy of the same bytes, and what the process grows by. */
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { isInMemory } from '../../src/command/machine.ts';
+import { isInMemory } from '../../src/products/command/machine.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { whyNoCeph, startCeph } from '../../test/support/ceph-server.ts';
 import { makeDirectory } from '../options.ts';

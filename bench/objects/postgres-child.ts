@@ -2,8 +2,8 @@
 import { build } from 'hdr-histogram-js';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { Coordinator, ObjectCommit } from '../../src/coordinator/coordinator.ts';
-import { checkPostgresOptions, type PostgresOptions } from '../../src/coordinator/postgres/options.ts';
-import { openPostgresCoordinator } from '../../src/coordinator/postgres/postgres-coordinator.ts';
+import { checkPostgresOptions, type PostgresOptions } from '../../src/backends/postgres/options.ts';
+import { openPostgresCoordinator } from '../../src/backends/postgres/postgres-coordinator.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 import { answer, jobOf } from '../processes.ts';
 

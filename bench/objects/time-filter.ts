@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
 import { RECORD_BYTES } from './frames.ts';
 import type { Row } from './row.ts';

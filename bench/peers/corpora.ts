@@ -1,6 +1,6 @@
 /** The records that every engine is given: the same bytes in every run. */
 import { SeededRandom } from '../../src/base/random.ts';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { loadCorpus } from '../start/corpus.ts';
 
 export type Corpus = 'json' | 'random' | 'real';

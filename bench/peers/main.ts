@@ -1,7 +1,7 @@
 /** `npm run bench:peers`: every peer does the same work, in rounds, each run in a process of its own. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { machineFacts, requireDisk } from '../../src/command/machine.ts';
+import { machineFacts, requireDisk } from '../../src/products/command/machine.ts';
 import { makeDirectory } from '../options.ts';
 import { commandOf, millraceVersion } from '../provenance.ts';
 import { writeResults } from '../results.ts';

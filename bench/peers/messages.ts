@@ -1,6 +1,6 @@
 /** Records as applications send them: strings, which each engine encodes in its own time. */
 import { SeededRandom } from '../../src/base/random.ts';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { recordsOf } from '../start/corpus.ts';
 
 /** What is stored beside the text: nothing, the key, the key and both headers, or the publisher's last id. */

@@ -1,6 +1,6 @@
 /** A comparison for people. */
-import { table } from '../../src/command/text.ts';
-import { machineText } from '../../src/command/machine.ts';
+import { table } from '../../src/products/command/text.ts';
+import { machineText } from '../../src/products/command/machine.ts';
 import { figureLabel, formatSpread, formatValue, peerLabel } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import { stealText } from '../steal.ts';

@@ -1,6 +1,6 @@
 /** The JSON file of a comparison. */
 import { readFileSync } from 'node:fs';
-import type { Machine } from '../../src/command/machine.ts';
+import type { Machine } from '../../src/products/command/machine.ts';
 import type { Steal, StealSummary } from '../steal.ts';
 import type { Figure } from '../workload.ts';
 

@@ -1,7 +1,7 @@
 /** Appends at a steady rate, and answers with the CPU time of the whole process. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from '../../src/index.ts';
-import { s3, type S3Options } from '../../src/s3/index.ts';
+import { s3, type S3Options } from '../../src/s3.ts';
 import { type Corpus, poolOf } from '../peers/corpora.ts';
 import { answer, jobOf } from '../processes.ts';
 

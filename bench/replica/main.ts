@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { machineFacts, machineText, requireDisk } from '../../src/command/machine.ts';
+import { machineFacts, machineText, requireDisk } from '../../src/products/command/machine.ts';
 import { makeDirectory, parseCount } from '../options.ts';
 import { runChild } from '../processes.ts';
 import { millraceVersion } from '../provenance.ts';

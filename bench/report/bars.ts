@@ -1,7 +1,7 @@
 /** Horizontal bars, also of parts, on one scale from 0. They are HTML, so that text wraps where it is narrow. */
-import { escape } from '../../src/report/html.ts';
-import { legend } from '../../src/report/legend.ts';
-import { linearScale } from '../../src/report/scale.ts';
+import { escape } from '../../src/products/report/html.ts';
+import { legend } from '../../src/products/report/legend.ts';
+import { linearScale } from '../../src/products/report/scale.ts';
 
 export interface Bar {
   readonly label: string;

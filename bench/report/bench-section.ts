@@ -1,12 +1,12 @@
 /** The part of the report on millrace beside the floor. */
 import { MIB } from '../../src/limits/limits.ts';
-import { short } from '../../src/report/format.ts';
-import { linePlot } from '../../src/report/line-plot.ts';
+import { short } from '../../src/products/report/format.ts';
+import { linePlot } from '../../src/products/report/line-plot.ts';
 import { FIGURE_HEADING, figureCells } from '../figure-cells.ts';
 import { figureLabel } from '../format.ts';
 import { type FigureResult, ratioOf, type Results, verdictOf, type WorkloadResult } from '../results.ts';
 import { type Bar, barChart } from './bars.ts';
-import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
+import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 
 export function benchSection({ workloads }: Results): string {
   const measured = workloads.filter(({ failure }) => failure === undefined);

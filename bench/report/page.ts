@@ -3,7 +3,7 @@ import type { PeerResults } from '../peers/results.ts';
 import type { Results } from '../results.ts';
 import { BAR_STYLE } from './bars.ts';
 import { benchSection } from './bench-section.ts';
-import { htmlPage } from '../../src/report/page.ts';
+import { htmlPage } from '../../src/products/report/page.ts';
 import { peerSection } from './peer-section.ts';
 import { factsSection, summarySection } from './summary-section.ts';
 

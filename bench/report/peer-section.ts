@@ -7,7 +7,7 @@ import { SHORT_READS } from '../peers/services/workloads.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Figure } from '../workload.ts';
 import { type Bar, barChart } from './bars.ts';
-import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
+import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 
 /** Figures that get a chart; all others are in the tables. */
 const CHARTED = new Set([

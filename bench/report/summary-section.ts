@@ -1,6 +1,6 @@
 /** The top of the report: what a reader in a hurry takes away, and what the figures depend on. */
-import { type Machine, machineText } from '../../src/command/machine.ts';
-import { type Cell, escape, htmlTable } from '../../src/report/html.ts';
+import { type Machine, machineText } from '../../src/products/command/machine.ts';
+import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 import { figureLabel, formatValue } from '../format.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets, type JudgedBudget } from '../peers/budgets.ts';
 import { AGAINST } from '../peers/peer.ts';

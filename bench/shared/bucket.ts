@@ -1,7 +1,7 @@
 /** A mock bucket on the loopback interface, which notes when each request came. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { S3Options } from '../../src/s3/index.ts';
+import type { S3Options } from '../../src/s3.ts';
 import { MemoryBucket } from '../../test/support/memory-bucket.ts';
 import { sharedNow } from './scenario.ts';
 

@@ -4,7 +4,7 @@ import pg from 'pg';
 import { SeededRandom } from '../../src/base/random.ts';
 import type * as Engine from '../../src/index.ts';
 import type * as Postgres from '../../src/postgres.ts';
-import type * as S3 from '../../src/s3/index.ts';
+import type * as S3 from '../../src/s3.ts';
 import { answer, jobOf } from '../processes.ts';
 import { percentile } from '../statistics.ts';
 import {

@@ -1,6 +1,6 @@
 /** `npm run bench:shared`: appends and reads of a shared store, beside a plain INSERT into the same PostgreSQL. */
 import { chmodSync, writeFileSync } from 'node:fs';
-import { machineFacts, machineText, requireDisk } from '../../src/command/machine.ts';
+import { machineFacts, machineText, requireDisk } from '../../src/products/command/machine.ts';
 import { findPostgres, PostgresServer } from '../../test/support/postgres-server.ts';
 import { DURABLE_SETTINGS } from '../objects/postgres.ts';
 import { makeDirectory } from '../options.ts';

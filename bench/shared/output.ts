@@ -1,5 +1,5 @@
 /** The results as tables: medians of the rounds with their ranges, and the targets of inline commits. */
-import { table } from '../../src/command/text.ts';
+import { table } from '../../src/products/command/text.ts';
 import { formatSpread, formatValue } from '../format.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Unit } from '../workload.ts';

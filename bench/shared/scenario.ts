@@ -1,5 +1,5 @@
 /** What the benchmark of shared stores compares, and what its processes tell each other. */
-import type { S3Options } from '../../src/s3/index.ts';
+import type { S3Options } from '../../src/s3.ts';
 import type { PostgresServer } from '../../test/support/postgres-server.ts';
 
 export const RECORD_BYTES = 188;

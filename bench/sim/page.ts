@@ -1,8 +1,8 @@
 /** The report of a simulation as a page. */
-import { shortScaled } from '../../src/report/format.ts';
-import { escape, htmlTable } from '../../src/report/html.ts';
-import { linePlot } from '../../src/report/line-plot.ts';
-import { htmlPage } from '../../src/report/page.ts';
+import { shortScaled } from '../../src/products/report/format.ts';
+import { escape, htmlTable } from '../../src/products/report/html.ts';
+import { linePlot } from '../../src/products/report/line-plot.ts';
+import { htmlPage } from '../../src/products/report/page.ts';
 import { BAR_STYLE, barChart } from '../report/bars.ts';
 import { scaleOf } from './cost.ts';
 import type { SimResult, VariantResult } from './result.ts';

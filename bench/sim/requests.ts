@@ -5,7 +5,7 @@
 import { AHEAD_READ_BYTES, planJob, readRequests, spanOf } from '../../src/compaction/rewrite/job-memory.ts';
 import type { Layout } from '../../src/compaction/rewrite/layout.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { planParts, writerMemoryOf } from '../../src/object/s3/options.ts';
+import { planParts, writerMemoryOf } from '../../src/backends/s3/options.ts';
 import type { RequestCounts } from './prices.ts';
 
 /** What a reader fetches at once from an object, as the cache's default. */

@@ -1,5 +1,5 @@
 /** The figures of a run, as a table for people and as one object for programs. */
-import { bytes, count, table } from '../../src/command/text.ts';
+import { bytes, count, table } from '../../src/products/command/text.ts';
 import { STEPS_IN_FLIGHT } from './ingest.ts';
 import type { Latency, Percentiles } from './messages.ts';
 

@@ -1,7 +1,7 @@
 /** One run from an empty directory to the figures. Throws at the first record that is not what it must be. */
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { startProgress } from '../../src/cli/progress.ts';
-import { counted } from '../../src/command/text.ts';
+import { startProgress } from '../../src/products/cli/progress.ts';
+import { counted } from '../../src/products/command/text.ts';
 import { open, type Store, type Stream } from '../../src/index.ts';
 import { checkStreams } from './check.ts';
 import { loadCorpus } from './corpus.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { KIB } from '../../src/limits/limits.ts';
 import type { Stream } from '../../src/index.ts';
 import { runClosedLoop } from '../closed-loop.ts';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { percentile } from '../statistics.ts';
 import { takeTurns, type Session, type Setting, type Values, type Workload } from '../workload.ts';
 import { openStream } from './sizes.ts';

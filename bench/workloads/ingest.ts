@@ -2,10 +2,10 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
-import { recordGroups, recordPool } from '../../src/load/records.ts';
-import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
-import { fileInput } from '../../src/cli/file-input.ts';
-import { LineAppender } from '../../src/lines/line-appender.ts';
+import { recordGroups, recordPool } from '../../src/products/load/records.ts';
+import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { fileInput } from '../../src/products/cli/file-input.ts';
+import { LineAppender } from '../../src/products/lines/line-appender.ts';
 import { takeTurns, type Session, type Setting, type Values, type Workload } from '../workload.ts';
 import { burstRecords, openStream } from './sizes.ts';
 

@@ -3,7 +3,7 @@ import { open, type OpenOptions, type Stream } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { runClosedLoop } from '../closed-loop.ts';
 import { answer, jobOf } from '../processes.ts';
-import { recordGroups, recordPool } from '../../src/load/records.ts';
+import { recordGroups, recordPool } from '../../src/products/load/records.ts';
 
 export interface OpeningJob {
   readonly action: 'fill and die' | 'fill and close' | 'open';

@@ -1,7 +1,7 @@
 /** A thread with a producer of its own: appends as many records as it is told to, and says how long that took. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { attachProducer, type ProducerHandle } from '../../src/index.ts';
-import { recordPool } from '../../src/load/records.ts';
+import { recordPool } from '../../src/products/load/records.ts';
 import { runClosedLoop } from '../closed-loop.ts';
 
 export interface ProducerThreadData {

@@ -1,349 +1,243 @@
-/**
- * Takes a backup: the coordinator's state at one instant, and the objects it names. Objects never change and names are
- * never used twice, so that only those are copied which the target lacks. The head and the state are written last, as
- * one object: a backup is there whole, or not at all, and a later one takes over what a failed one has copied.
- */
-import type { Clock } from '../base/clock.ts';
-import { bytesEqual } from '../base/bytes.ts';
-import type { ImageObject, StateFacts, StateImage } from '../coordinator/manifest/image.ts';
-import { throwIfAborted } from '../errors/aborted.ts';
+/** Backups of a store: taken, listed, and checked. */
+import { dirname } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { takeBackup, type BackupOptions, type BackupReport, type BackupSource, type Instant } from './target/backup.ts';
+import { readCatalogue } from './target/catalogue.ts';
+import type { CopyOptions } from './target/copier.ts';
+import type { BackupHead } from './target/format.ts';
+import { readHeads } from './target/head-index.ts';
+import type { Ancestry } from './target/origin.ts';
+import { describeSpared } from './target/retention.ts';
+import type { FileSystem } from '../base/file-system.ts';
+import { loadChecksum } from '../codec/checksum.ts';
+import type { EmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import { factsOf } from '../coordinator/manifest/image.ts';
+import { checkSpareHeap } from '../coordinator/state/stream-limit.ts';
+import { checkOptionNames } from '../errors/option-names.ts';
+import { oldSpaceBytes } from '../limits/heap.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { checkedDelete } from '../object/checked-delete.ts';
-import { isLostUpload } from '../object/object-errors.ts';
-import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
-import { writeObject } from '../object/write-object.ts';
-import { SegmentReader } from '../segment/reader.ts';
-import {
-  type BackupPlace,
-  chooseBackup,
-  listBackups,
-  readCatalogue,
-  readHead,
-  readSegments,
-  type TargetCatalogue,
-  unlessCorrupt,
-} from './catalogue.ts';
-import { type CopyOptions, copyAll } from './copier.ts';
-import type { CopyJob, CopyRunner } from './copy-job.ts';
-import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX, sparedKey } from './format.ts';
-import { holdSegments } from './held-segments.ts';
-import { repeatIfLost, UPLOADS_MAX } from './lost-uploads.ts';
-import { type Ancestry, findOrigin, originKey, otherOrigins } from './origin.ts';
-import { planRetention, type Retention } from './retention.ts';
-
-/** What is backed up. */
-export interface BackupSource {
-  readonly storeId: Uint8Array;
-  readonly objects: ObjectStoreDescriptor;
-  readonly clock: Clock;
-  /** Another process may delete objects during the backup. Default false. */
-  readonly isFollower?: boolean;
-  /** The shape that a restored store's WAL is to have. */
-  wal(): BackupHead['wal'];
-  /** The store now, for image `number` that begins at `position`. */
-  instant(number: number, position: number): Promise<Instant>;
-  /**
-   * Resolves with a test of whether an earlier backup holds a state from which `fresh` does not descend. `hasItsWal`:
-   * the store is known to have had all that the WAL of that backup had.
-   */
-  compare(target: ObjectStore, fresh: NewBackup): Promise<(head: BackupHead, hasItsWal?: boolean) => Promise<boolean>>;
-}
-
-/** A backup whose segments are in the target, and which is not committed yet. */
-export interface NewBackup {
-  readonly head: Pick<BackupHead, 'storeId' | 'number'>;
-  readonly image: StateImage;
-}
-
-/** A state that the store had. */
-export interface Instant {
-  /** The store's own objects that it needs. */
-  readonly objects: readonly ImageObject[];
-  /** Why records of the WAL may be missing from it. */
-  readonly walProblem: string | undefined;
-  /** Called once the target has `objects`. Writes the records of the WAL there. */
-  complete(place: BackupPlace): Promise<StateImage>;
-  /** Called after `complete`. */
-  ancestry?(): Promise<Ancestry | undefined>;
-}
-
-/** How a backup is taken. */
-export interface BackupOptions extends CopyOptions {
-  /**
-   * How many backups the target keeps, this one included; older ones are removed with what only they needed. Default
-   * all. Spared backups, which were ahead of the store or of a copy, are neither counted nor removed.
-   */
-  readonly keep?: number;
-  /**
-   * Numbers of spared backups to remove once this one is complete. One that is gone already is ignored; one that is not
-   * spared is `ERR_MILLRACE_INVALID_ARGUMENT`. Default none.
-   */
-  readonly discard?: readonly number[];
-}
+import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../limits/limits.ts';
+import type { ObjectStoreDescriptor } from '../object/object-store.ts';
+import type { RingGeometry } from '../ring/geometry.ts';
+import { existingGeometry } from '../wal/slot-files.ts';
+import { ancestryOf } from './ancestry.ts';
+import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts';
+import { comparisonWith } from './descent.ts';
+import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
+import { readPoint } from './read-point.ts';
+import { storePaths } from '../store/directory/paths.ts';
+import { blocksOf, readSessions } from '../store/directory/sessions.ts';
+import { LANE } from '../store/recovery/open-log.ts';
+import { unlessAborted } from '../errors/aborted.ts';
+import { checkProgress, invalid, optional } from '../errors/argument-checks.ts';
+import { warn } from '../errors/warnings.ts';
+import { copyPoolOf, type StoreEnvironment } from '../store/config/environment.ts';
+import { verifyObjects, type VerifyReport } from '../store/maintenance/verify.ts';
 
 /** A backup that is complete. */
-export interface BackupReport {
-  /** Its number in the target. */
+export interface BackupDescription {
+  /** Its number in the target: they count from 1, and later ones are larger. */
   readonly backup: number;
+  /** Milliseconds since the epoch. */
+  readonly createdAt: number;
+  /** Of which store: 32 hexadecimal digits. */
+  readonly storeId: string;
   /** Streams that it holds. */
   readonly streams: number;
-  /** User records that it holds. */
+  /** User records that it holds. The list of a replica's points may count some that were just removed. */
   readonly records: number;
-  /** Segments that it consists of. */
+  /** Segments that it consists of. Backups of one target share what they have in common. */
   readonly objects: number;
   /** Size of those segments. */
   readonly bytes: number;
-  /** Of them, those that the target did not have yet. */
-  readonly copiedObjects: number;
-  /** Size of those copied. */
-  readonly copiedBytes: number;
-  /** Older backups that were removed. */
-  readonly removedBackups: number;
-  /** Of them, the numbers of those that `discard` named; absent if there are none. */
-  readonly discardedBackups?: readonly number[];
-  /** Numbers of the backups that were ahead of the store or of a copy, and that stay; absent if there are none. */
-  readonly sparedBackups?: readonly number[];
-  /** Why older backups or their segments are still there; absent if none are. The next backup tries again. */
-  readonly deletionError?: MillraceError;
-  /**
-   * Why the WAL could not be read as of one instant; absent if it could. The backup may then lack unflushed records
-   * although it has trims and deletions that came after them.
-   */
-  readonly walProblem?: string;
+  /** Whether the store has a WAL. */
+  readonly wal: boolean;
+  /** In the result of `backups()`: it was ahead of the store or of a copy, so `keep` does not remove it. */
+  readonly spared?: true;
 }
 
-/** How often the state is read anew because objects of the one before were deleted during the copy. */
-const INSTANTS_MAX = 20;
+/** What backups are taken of, in a store whose metadata lie in its directory. */
+export interface BackupSubject {
+  readonly environment: StoreEnvironment;
+  readonly coordinator: EmbeddedCoordinator;
+  readonly objects: ObjectStoreDescriptor;
+  /** Absent without a WAL. */
+  readonly log: LogPlace | undefined;
+}
 
-export async function takeBackup(
-  source: BackupSource,
-  place: BackupPlace,
-  runner: Pick<CopyRunner, 'copy'>,
-  options: BackupOptions = {},
-): Promise<BackupReport> {
-  const catalogue = await readCatalogue(place.objects);
-  const { numbers, marked } = catalogue;
-  const number = [...marked].reduce((most, each) => Math.max(most, each), numbers.at(-1) ?? 0) + 1;
-  const latest = numbers.length === 0 ? undefined : await chooseBackup(place, numbers.at(-1));
-  if (catalogue.terms.length > 0 || latest?.point !== undefined)
-    throw new MillraceError('ERR_MILLRACE_FOREIGN_FILE', 'the target holds a replica: back up into a separate target');
-  const present = await findPresent(source, place, latest);
-  const copied = { objects: 0, bytes: 0 };
-  const { image, instant } = await copyInstant(source, place, runner, options, number, present, copied);
-  const { walProblem } = instant;
-  const ofStore = new Set(instant.objects.map(({ key }) => key));
-  const bytes = sumOf(image.objects);
-  const { now, streams, records, objects, encoded } = image;
-  const head = {
-    storeId: source.storeId,
-    number,
-    // The coordinator's time is that of the last change: of an idle store it stands still.
-    createdAt: Math.max(now, source.clock.now()),
-    streams,
-    records,
-    objects: objects.length,
-    objectBytes: bytes,
-    imageBytes: encoded.length,
-    hasOnlyCopies: objects.every(({ key }) => ofStore.has(key)),
-    wal: source.wal(),
+/** A store whose writer, if it is this process, has just flushed. */
+export interface FlushedSubject extends BackupSubject {
+  readonly isFollower: boolean;
+  /** From before the flush. */
+  readonly facts: Awaited<ReturnType<EmbeddedCoordinator['catalogueFacts']>>;
+  /** By lane, where this process is the writer. */
+  readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
+}
+
+function sourceOf({ environment, coordinator, objects, log, isFollower, facts, rings }: FlushedSubject): BackupSource {
+  const [{ storeId }, { clock }, { edits, catalogueBytes }] = [coordinator, environment, facts];
+  /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
+  const isOnlyFlushed = async (): Promise<boolean> =>
+    rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
+  const ancestry = async (flusher: EmbeddedCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
+    const blocks = blocksOf(await flusher.flushedSlots());
+    const sessions = log && readSessions({ ...log, paths: storePaths(dirname(log.directory)) });
+    return sessions && ancestryOf(sessions, blocks, isCaptured);
   };
-  const ancestry = await instant.ancestry?.();
-  const isAhead = aheadTest(source, place, catalogue, { head, image }, ancestry);
-  const retention = await planRetention(catalogue, options, latest?.followsAll === true, isAhead);
-  throwIfAborted(options.signal);
-  // The signs fade as the store moves on, so they are recorded first. An incomplete image may only seem to be behind.
-  for (const spared of walProblem === undefined ? retention.spared : [])
-    if (!marked.has(spared)) await writeNote(place, sparedKey(spared));
-  if (ancestry?.origin !== undefined) {
-    const key = originKey(head, ancestry.origin);
-    if (!catalogue.sizes.has(key)) await writeNote(place, key);
-  }
-  const parts = [encodeHead({ ...head, followsAll: retention.followsAll && walProblem === undefined }), encoded];
-  await repeatIfLost(() => writeObject(place.objects, backupKey(number), parts));
-  const { gone, ...failure } = await removeOld(place, catalogue, number, retention, image);
-  const discardedBackups = gone.filter((each) => options.discard?.includes(each));
+  const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
+    await coordinator.refresh();
+    const image = await coordinator.image(...into);
+    const known = await ancestry(coordinator, false);
+    return { ...flushedInstant(image, walProblem), ancestry: () => Promise.resolve(known) };
+  };
+  const instant = async (...into: ImageTarget): Promise<Instant> => {
+    if (log === undefined) return flushed(into);
+    const simple = (await isOnlyFlushed()) ? await flushed(into) : undefined;
+    if (simple !== undefined && (await isOnlyFlushed())) return simple;
+    const { fileSystem, directory: walDirectory } = log;
+    const directory = storePaths(dirname(walDirectory)).manifest;
+    const manifest = {
+      fileSystem,
+      directory,
+      storeId,
+      heapBytes: oldSpaceBytes() - catalogueBytes,
+      whileLoading: () => checkSpareHeap(oldSpaceBytes()),
+    };
+    try {
+      return await capturedInstant(environment, { manifest, walDirectory, clock, rings }, into, ancestry);
+    } catch (error) {
+      if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
+      return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
+    }
+  };
+  const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
+  return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
+}
+
+interface LogPlace {
+  readonly fileSystem: FileSystem;
+  readonly directory: string;
+}
+
+/** A log that is lost does not keep segments from being backed up. */
+function shapeOf({ fileSystem, directory }: LogPlace): RingGeometry {
+  const isThere = fileSystem.statSync(directory)?.kind === 'directory';
+  const existing = isThere ? existingGeometry(fileSystem, directory, LANE) : undefined;
+  return existing ?? { slots: SLOTS_DEFAULT, slotBytes: SLOT_BYTES_DEFAULT };
+}
+
+const OPTION_NAMES = new Set(['keep', 'discard', 'signal', 'progress']);
+
+/** `subject`: absent where a service keeps the metadata. */
+export async function backUp(
+  subject: FlushedSubject | undefined,
+  target: BackupTarget,
+  options: BackupOptions,
+): Promise<BackupReport> {
+  checkOptionNames(options, OPTION_NAMES, 'backup');
+  optional('keep', options.keep, 1, Number.MAX_SAFE_INTEGER);
+  const { discard = [] } = options;
+  if (!Array.isArray(discard) || !discard.every((number) => Number.isSafeInteger(number) && number > 0))
+    throw invalid('option discard must be an array of backup numbers');
+  checkProgress(options);
+  if (subject === undefined) throw unsupported();
+  refuseSamePlace(subject.objects, descriptorOf(target));
+  return withTarget(target, 'write', async (place) => {
+    const pool = copyPoolOf(subject.environment);
+    try {
+      const report = await takeBackup(sourceOf(subject), place, pool, options);
+      if (report.walProblem !== undefined) {
+        const message = `backup ${report.backup} may lack records that were only in the WAL: ${report.walProblem}`;
+        warn('MILLRACE_BACKUP_INCOMPLETE', message);
+      }
+      if (report.sparedBackups !== undefined) warnOfSpared(report.sparedBackups);
+      return report;
+    } finally {
+      await pool.close();
+    }
+  });
+}
+
+function warnOfSpared(numbers: readonly number[]): void {
+  warn(
+    'MILLRACE_BACKUPS_SPARED',
+    `${describeSpared(numbers)}. Restore what you need of them by number, then remove them with option discard`,
+  );
+}
+
+export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
+  await loadChecksum();
+  return withTarget(target, 'read', async (place) => {
+    const catalogue = await readCatalogue(place.objects);
+    const { marked, terms } = catalogue;
+    // The numbers of a replica have gaps, so only this list tells which point to restore instead.
+    const unlessCorruptPoint = (error: unknown): undefined => {
+      if (terms.length === 0 || !isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
+      warn(error.code, error.message);
+    };
+    const heads = await readHeads(place, catalogue, unlessCorruptPoint);
+    return heads.map((head) => ({ ...describe(head), ...(marked.has(head.number) ? { spared: true } : {}) }));
+  });
+}
+
+/** Their numbers. It reads no backup, of which a replica has thousands. */
+export async function sparedBackups(target: BackupTarget): Promise<number[]> {
+  const { numbers, marked } = await withTarget(target, 'read', (place) => readCatalogue(place.objects));
+  return numbers.filter((number) => marked.has(number));
+}
+
+export async function verifyChecked(
+  target: BackupTarget,
+  backup: number | undefined,
+  options: CopyOptions,
+): Promise<VerifyReport> {
+  await loadChecksum();
+  return unlessAborted(options.signal, () =>
+    withTarget(target, 'read', async (place) => {
+      const { head, state, objects: segments } = await readPoint(place, { backup });
+      const { objects } = factsOf(state);
+      const indexIds = new Set(state.feeds.keys());
+      return verifyObjects(segments, head.storeId, objects, {
+        signal: options.signal,
+        progress: options.progress,
+        indexIds,
+      });
+    }),
+  );
+}
+
+export function describe({ number, createdAt, storeId, streams, records, objects, objectBytes, wal }: BackupHead): {
+  readonly [Key in keyof BackupDescription]: BackupDescription[Key];
+} {
   return {
     backup: number,
+    createdAt,
+    storeId: Buffer.from(storeId).toString('hex'),
     streams,
     records,
-    objects: objects.length,
-    bytes,
-    copiedObjects: copied.objects,
-    copiedBytes: copied.bytes,
-    removedBackups: gone.length,
-    ...(discardedBackups.length === 0 ? {} : { discardedBackups }),
-    ...failure,
-    ...(retention.spared.length === 0 ? {} : { sparedBackups: retention.spared }),
-    ...(walProblem === undefined ? {} : { walProblem }),
+    objects,
+    bytes: objectBytes,
+    wal: wal !== undefined,
   };
 }
 
-function aheadTest(
-  source: BackupSource,
-  place: BackupPlace,
-  { sizes }: TargetCatalogue,
-  fresh: NewBackup,
-  ancestry: Ancestry | undefined,
-): (number: number) => Promise<boolean> {
-  let comparing: ReturnType<BackupSource['compare']> | undefined;
-  return async (number) => {
-    const compare = await (comparing ??= source.compare(place.objects, fresh));
-    const isAhead = async (head: BackupHead): Promise<boolean> => {
-      const origin = findOrigin(sizes.keys(), head);
-      const hasItsWal = origin && ancestry?.hasPassed(origin);
-      return hasItsWal === false || compare(head, hasItsWal);
-    };
-    return (await readHead(place, number).then(isAhead).catch(unlessCorrupt)) === true;
-  };
+/** Backups that are removed take segments with them. */
+export function refuseSamePlace(source: ObjectStoreDescriptor, target: ObjectStoreDescriptor): void {
+  if (!isDeepStrictEqual(placeOf(source), placeOf(target))) return;
+  throw invalid("the target holds the store's own objects: back up into another directory, bucket or prefix");
 }
 
-async function writeNote({ objects }: BackupPlace, key: string): Promise<void> {
-  await repeatIfLost(() => writeObject(objects, key, [Buffer.from('millrace\n')]));
+/** How one gets there makes no other place of it. */
+function placeOf({ module, options }: ObjectStoreDescriptor): unknown {
+  const { root, endpoint, bucket, prefix } = options;
+  return bucket === undefined && root === undefined
+    ? { module, options }
+    : { module, root, endpoint, bucket, prefix: prefix ?? '' };
 }
 
-/** Copies until the target has every object of one instant; returns that instant. */
-async function copyInstant(
-  source: BackupSource,
-  place: BackupPlace,
-  runner: Pick<CopyRunner, 'copy'>,
-  options: BackupOptions,
-  number: number,
-  present: ReadonlyMap<string, Trust>,
-  copied: { objects: number; bytes: number },
-): Promise<{ image: StateImage; instant: Instant }> {
-  const { objects: target, descriptor } = place;
-  const there = new Map(present);
-  const count = ({ key, bytes, checksum }: ImageObject): void => {
-    there.set(key, { bytes, checksum });
-    copied.objects += 1;
-    copied.bytes += bytes;
-  };
-  for (let attempt = 1, lost = 0; ; attempt += 1) {
-    const instant = await source.instant(number, BACKUP_HEAD_BYTES);
-    const uncopied = instant.objects.filter(({ key }) => there.get(key)?.checksum === undefined);
-    const held = await holdSegments(source.objects, source.isFollower === true ? uncopied : [], runner, target);
-    try {
-      const missing: CopyJob[] = [];
-      for (const object of instant.objects) {
-        if (await isThere(place, source.storeId, object, there)) continue;
-        const { storeId, objects: from } = source;
-        missing.push({ type: 'copy', from, to: descriptor, storeId, ...object });
-      }
-      await copyAll(missing, held, options, count);
-      throwIfAborted(options.signal);
-      const image = await instant.complete(place);
-      throwIfAborted(options.signal);
-      for (const object of image.objects) if (!there.has(object.key)) count(object);
-      return { image, instant };
-    } catch (error) {
-      // The flush of the WAL's records reports a lost upload as an outage.
-      if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && isLostUpload(error.cause) && ++lost < UPLOADS_MAX)
-        continue;
-      // Its grace ended: another process compacts the store, or has trimmed it. A later instant does without it.
-      if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || attempt >= INSTANTS_MAX) throw error;
-    } finally {
-      await held.close();
-    }
-  }
-}
-
-interface Trust {
-  readonly bytes: number;
-  /** As the latest backup names it. Without one, a backup that was cut short may have left the object there. */
-  readonly checksum: string | undefined;
-}
-
-/** What the target holds already. Throws `ERR_MILLRACE_FOREIGN_FILE` when that is of another store. */
-async function findPresent(
-  { storeId }: BackupSource,
-  place: BackupPlace,
-  head: BackupHead | undefined,
-): Promise<Map<string, Trust>> {
-  const target = place.objects;
-  let named = new Map<string, string>();
-  if (head !== undefined) {
-    if (!bytesEqual(head.storeId, storeId)) throw foreignTarget(head.storeId, storeId);
-    named = await readSegments(target, head);
-  }
-  const present = new Map<string, Trust>();
-  for await (const { key, bytes } of target.list(SEGMENT_PREFIX)) present.set(key, { bytes, checksum: named.get(key) });
-  return present;
-}
-
-/** Whether the target has the object. What no complete backup vouches for is held against its checksum. */
-async function isThere(
-  place: BackupPlace,
-  storeId: Uint8Array,
-  { key, bytes, checksum }: ImageObject,
-  present: ReadonlyMap<string, Trust>,
-): Promise<boolean> {
-  const target = place.objects;
-  const found = present.get(key);
-  if (found === undefined) return false;
-  if (found.checksum === checksum && found.bytes === bytes) return true;
-  const source = { size: found.bytes, read: (position: number, length: number) => target.read(key, position, length) };
-  try {
-    await SegmentReader.open(source, { storeId, objectKey: key, checksum: BigInt(`0x${checksum}`) });
-    return true;
-  } catch (error) {
-    if (!isMillraceError(error) || error.kind !== 'corrupt') throw error;
-    await refuseNamesake(place, key, checksum);
-    const deletion = await checkedDelete(target, [key]);
-    if (deletion.error !== undefined) throw deletion.error;
-    return false;
-  }
-}
-
-/** A process that is resumed from a snapshot of its memory writes other records under the keys that it had reserved. */
-async function refuseNamesake(place: BackupPlace, key: string, checksum: string): Promise<void> {
-  for (const number of await listBackups(place.objects)) {
-    const named = await readHead(place, number)
-      .then((head) => readSegments(place.objects, head))
-      .catch(unlessCorrupt);
-    if ((named?.get(key) ?? checksum) === checksum) continue;
-    throw new MillraceError(
-      'ERR_MILLRACE_FOREIGN_FILE',
-      `backup ${number} needs a different ${key}, which another copy of the store wrote: back up into a new target`,
-      { details: { objectKey: key } },
-    );
-  }
-}
-
-/** Removes the backups that do not stay, then the objects that no remaining one names. Returns which went. */
-async function removeOld(
-  place: BackupPlace,
-  { numbers, marked, sizes }: TargetCatalogue,
-  fresh: number,
-  { removed: old, spared }: Retention,
-  latest: StateFacts,
-): Promise<{ gone: readonly number[]; deletionError?: MillraceError }> {
-  if (old.length === 0) return { gone: [] };
-  const target = place.objects;
-  // First the backups: one whose objects are gone must not be found.
-  const heads = await checkedDelete(target, old.map(backupKey));
-  if (heads.error !== undefined)
-    return { gone: old.filter((number) => heads.gone.includes(backupKey(number))), deletionError: heads.error };
-  const named = new Set(latest.objects.map(({ key }) => key));
-  for (const number of numbers.filter((each) => !old.includes(each))) {
-    for (const key of (await readSegments(target, await readHead(place, number))).keys()) named.add(key);
-  }
-  const unnamed = [...marked].filter((number) => !spared.includes(number)).map(sparedKey);
-  unnamed.push(...otherOrigins(sizes.keys(), [...numbers.filter((each) => !old.includes(each)), fresh]));
-  for await (const { key } of target.list(SEGMENT_PREFIX)) if (!named.has(key)) unnamed.push(key);
-  const { error } = await checkedDelete(target, unnamed);
-  return { gone: old, ...(error === undefined ? {} : { deletionError: error }) };
-}
-
-function sumOf(objects: readonly ImageObject[]): number {
-  return objects.reduce((sum, { bytes }) => sum + bytes, 0);
-}
-
-function foreignTarget(found: Uint8Array, expected: Uint8Array): MillraceError {
-  const theirs = Buffer.from(found).toString('hex');
-  const ours = Buffer.from(expected).toString('hex');
+function unsupported(): MillraceError {
   return new MillraceError(
-    'ERR_MILLRACE_FOREIGN_FILE',
-    `the target holds backups of store ${theirs}, not of ${ours}: use a separate target for each store`,
-    { details: { expected: ours, found: theirs } },
+    'ERR_MILLRACE_UNSUPPORTED',
+    'the metadata of this store is in a database: back up the database, then the objects; see docs/guides/backup.md',
   );
 }

@@ -51,7 +51,7 @@ export const BACKUP_HEAD_VERSIONS = {
   point: 2,
 } as const;
 
-/** The versions of a PostgreSQL schema. Each is one step in `src/coordinator/postgres/migrations.ts`. */
+/** The versions of a PostgreSQL schema. Each is one step in `src/backends/postgres/migrations.ts`. */
 export const POSTGRES_SCHEMA_VERSIONS = {
   /** Streams, objects, runs and jobs. */
   tables: 1,

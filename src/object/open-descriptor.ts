@@ -10,7 +10,7 @@ interface ObjectStoreModule {
 /** Imports the descriptor's module and opens the store. */
 export async function openDescriptor({ module, options, shared }: ObjectStoreDescriptor): Promise<ObjectStore> {
   // Loads the optional peer, which not everybody has.
-  if (module === S3_MODULE) return (await import('./s3/s3-object-store.ts')).openObjectStore(options, shared);
+  if (module === S3_MODULE) return (await import('../backends/s3/s3-object-store.ts')).openObjectStore(options, shared);
   const loaded = await moduleOf(module);
   return loaded.openObjectStore(options);
 }

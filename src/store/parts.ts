@@ -1,5 +1,5 @@
 /** What `open` has put together and a store works with. */
-import type { BackupSubject } from './backup/backup.ts';
+import type { BackupSubject } from '../backup/backup.ts';
 import type { Background } from '../base/background.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
@@ -24,7 +24,7 @@ import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { StoreMemory } from './config/store-memory.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
-import type { Replica } from './replica/replica.ts';
+import type { Replica } from '../backup/replica/replica.ts';
 import type { FollowedLog } from './tail/followed-log.ts';
 import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { before, test } from 'node:test';
-import { checksumText, type CopyJob, runCopyJob } from '../../src/backup/copy-job.ts';
+import { checksumText, type CopyJob, runCopyJob } from '../../src/backup/target/copy-job.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, describe, it } from 'node:test';
-import { BACKUP_HEAD_BYTES, backupKey, decodeHead, encodeHead } from '../../src/backup/format.ts';
+import { BACKUP_HEAD_BYTES, backupKey, decodeHead, encodeHead } from '../../src/backup/target/format.ts';
 import { readUint64, viewOf } from '../../src/base/bytes.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { FormatPage } from '../support/format-page.ts';

@@ -7,7 +7,7 @@ import { attachProducer, restore, type Store, verifyBackup } from '../../src/ind
 import { describeDirectory } from '../../src/object/directory-component.ts';
 import type { ObjectStoreComponent } from '../../src/object/object-store.ts';
 import { FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
-import { capture, CAPTURE_PATIENCE } from '../../src/store/backup/capture.ts';
+import { capture, CAPTURE_PATIENCE } from '../../src/backup/capture.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { systemClock } from '../../src/base/clock.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { repeatIfLost, UPLOADS_MAX } from '../../src/backup/lost-uploads.ts';
+import { repeatIfLost, UPLOADS_MAX } from '../../src/backup/target/lost-uploads.ts';
 import { MillraceError, verifyBackup } from '../../src/index.ts';
-import { s3 } from '../../src/s3/index.ts';
+import { s3 } from '../../src/s3.ts';
 import { openGateway } from '../object/s3/gateway-fixture.ts';
 import { failure } from '../object/s3/scripted-fixture.ts';
 import { StoreFolder } from '../support/test-store.ts';

@@ -7,7 +7,7 @@ import { open, restore, type SharedRestoreOptions, type Store } from '../../src/
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { postgres, type PostgresOptions } from '../../src/postgres.ts';
 import { CopyPool } from '../../src/store/threads/pool.ts';
-import { runCopyJob, type CopyJob } from '../../src/backup/copy-job.ts';
+import { runCopyJob, type CopyJob } from '../../src/backup/target/copy-job.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { Stream } from '../../src/stream/stream.ts';
 import { openIn } from '../../src/testing/index.ts';

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type BackupSource, takeBackup } from '../../src/backup/backup.ts';
-import { chooseBackup, listBackups, readState } from '../../src/backup/catalogue.ts';
-import { runCopyJob } from '../../src/backup/copy-job.ts';
+import { type BackupSource, takeBackup } from '../../src/backup/target/backup.ts';
+import { chooseBackup, listBackups, readState } from '../../src/backup/target/catalogue.ts';
+import { runCopyJob } from '../../src/backup/target/copy-job.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
-import { comparisonWith } from '../../src/store/backup/descent.ts';
-import { flushedInstant } from '../../src/store/backup/instants.ts';
+import { comparisonWith } from '../../src/backup/descent.ts';
+import { flushedInstant } from '../../src/backup/instants.ts';
 import { factsOf } from '../../src/coordinator/manifest/image.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';

@@ -5,8 +5,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { attachProducer, open } from '../../src/index.ts';
-import { s3 } from '../../src/s3/index.ts';
-import type { S3Options } from '../../src/object/s3/options.ts';
+import { s3 } from '../../src/s3.ts';
+import type { S3Options } from '../../src/backends/s3/options.ts';
 import { shortOrLong } from '../support/length.ts';
 
 const RING = { slots: 2, slotBytes: 64 * 1024 };

@@ -1,10 +1,10 @@
 /**
- * A process that runs commands one after another, each as `src/cli/main.ts` would: for tests of what many commands say,
- * which would spend most of their time on starting processes. Asked and answered by messages.
+ * A process that runs commands one after another, each as `src/products/cli/main.ts` would: for tests of what many
+ * commands say, which would spend most of their time on starting processes. Asked and answered by messages.
  */
 import { Readable } from 'node:stream';
-import { reportFailure } from '../../src/cli/failure.ts';
-import { commandOf, run } from '../../src/cli/program.ts';
+import { reportFailure } from '../../src/products/cli/failure.ts';
+import { commandOf, run } from '../../src/products/cli/program.ts';
 import type { CliRequest, CliResult } from './cli-process.ts';
 
 /** What one read of a pipe gives at most. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { suite, test, type TestContext } from 'node:test';
-import { confirmSettings } from '../../src/cli/confirm-settings.ts';
-import type { StreamSettings } from '../../src/cli/stream-settings.ts';
+import { confirmSettings } from '../../src/products/cli/confirm-settings.ts';
+import type { StreamSettings } from '../../src/products/cli/stream-settings.ts';
 import type { RecordInput, Stream } from '../../src/index.ts';
 import { coded, openStore } from '../support/test-store.ts';
 

@@ -3,7 +3,7 @@ import { closeSync, ftruncateSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { ManualClock, systemClock } from '../../src/base/clock.ts';
-import { fileInput } from '../../src/cli/file-input.ts';
+import { fileInput } from '../../src/products/cli/file-input.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 

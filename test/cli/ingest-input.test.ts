@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import fc from 'fast-check';
 import type { RecordInput, Store } from '../../src/index.ts';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
-import { jsonLinesOf } from '../../src/lines/record-lines.ts';
+import { jsonLinesOf } from '../../src/products/lines/record-lines.ts';
 import { answerOf, served } from '../server/server-fixture.ts';
 import { atEnd } from '../support/at-end.ts';
 import { cutAt, fileOf, places } from '../support/input-samples.ts';
@@ -133,8 +133,8 @@ test("the lines in front of one that exceeds a small store's limit are kept, tho
 test('a quiet pipe is not waited for when Ctrl-C came before the first read', async () => {
   const urlOf = (path: string): string => JSON.stringify(new URL(`../../src/${path}.js`, import.meta.url));
   const script = `
-    const { appendInput } = await import(${urlOf('cli/ingest-input')});
-    const { BoundedAppender } = await import(${urlOf('lines/bounded-appender')});
+    const { appendInput } = await import(${urlOf('products/cli/ingest-input')});
+    const { BoundedAppender } = await import(${urlOf('products/lines/bounded-appender')});
     await appendInput(new BoundedAppender({}), { format: 'lines' }, AbortSignal.abort('SIGINT'));
     console.log('stopped');`;
   // Its input stays open, so without the stop only the timeout ends it.
@@ -145,7 +145,7 @@ test('a quiet pipe is not waited for when Ctrl-C came before the first read', as
 test('a look at piped input leaves Node able to resolve packages behind symbolic links', async (t) => {
   const link = await newPath(t);
   symlinkSync(import.meta.dirname, link);
-  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/cli/ingest-input.js')}';
+  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/products/cli/ingest-input.js')}';
     import.meta.resolve('${pathToFileURL(link).href}/store-fixture.js');
     refuseDirectory('');
     console.log(import.meta.resolve('${pathToFileURL(link).href}/cli-process.js'));`;

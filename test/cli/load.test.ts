@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import type { LoadResult } from '../../src/load/result.ts';
+import type { LoadResult } from '../../src/products/load/result.ts';
 import { open } from '../../src/index.ts';
 import { runCli, succeed } from './cli-process.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { mountOf } from '../../src/command/machine.ts';
+import { mountOf } from '../../src/products/command/machine.ts';
 
 const MOUNTS = [
   'disk-a / ext4 rw 0 0',

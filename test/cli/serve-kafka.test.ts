@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
-import { httpOptionsOf, kafkaOptionsOf } from '../../src/cli/serve-kafka.ts';
+import { httpOptionsOf, kafkaOptionsOf } from '../../src/products/cli/serve-kafka.ts';
 import { atEnd } from '../support/at-end.ts';
 import { makeCertificate } from '../support/certificates.ts';
 import { kafkaFor, rawClient } from '../support/kafka.ts';

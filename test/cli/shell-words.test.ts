@@ -1,8 +1,8 @@
 /** What errors advise a program to do, in the words of the command line. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { forShell } from '../../src/cli/shell-words.ts';
-import { checkVersion } from '../../src/coordinator/postgres/schema-version.ts';
+import { forShell } from '../../src/products/cli/shell-words.ts';
+import { checkVersion } from '../../src/backends/postgres/schema-version.ts';
 import { ADVICE } from '../../src/errors/advice.ts';
 
 test('each advice is replaced, and no replacement spoils another', () => {

@@ -8,7 +8,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { QUIET_LOOKS_MAX } from '../../src/base/stall-watch.ts';
-import type { LoadResult } from '../../src/load/result.ts';
+import type { LoadResult } from '../../src/products/load/result.ts';
 import { atEnd } from '../support/at-end.ts';
 import { type CliProcess, type CliResult, finished, MAIN, runCli, succeed } from './cli-process.ts';
 import { type StoreFixture, storeWith, withStore } from './store-fixture.ts';

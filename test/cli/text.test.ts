@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { bytes, count, counted, duration, pairs, ratio, table, time } from '../../src/command/text.ts';
+import { bytes, count, counted, duration, pairs, ratio, table, time } from '../../src/products/command/text.ts';
 
 suite('text', () => {
   test('bytes have a unit and no more digits than mean something', () => {

@@ -19,7 +19,7 @@ import { packLayout, unpackLayout } from '../../src/compaction/rewrite/layout-me
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
-import { writerMemoryOf } from '../../src/object/s3/options.ts';
+import { writerMemoryOf } from '../../src/backends/s3/options.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { streamed } from './streamed-store.ts';

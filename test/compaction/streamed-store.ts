@@ -4,7 +4,7 @@
  */
 import { SeededRandom } from '../../src/base/random.ts';
 import type { ObjectStore, ObjectWriter, StreamRead } from '../../src/object/object-store.ts';
-import { PART_BYTES_MIN, planParts, writerMemoryOf } from '../../src/object/s3/options.ts';
+import { PART_BYTES_MIN, planParts, writerMemoryOf } from '../../src/backends/s3/options.ts';
 
 export interface StreamedStore extends ObjectStore {
   /** Streams that were begun, and reads of a range. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-import { marked } from '../../src/kafka/topics/layout.ts';
+import { marked } from '../../src/products/kafka/topics/layout.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { APIS } from '../../src/kafka/network/messages.ts';
+import { APIS } from '../../src/products/kafka/network/messages.ts';
 import { pageAt, ROOT } from './snippets.ts';
 
 suite('the Kafka docs', () => {

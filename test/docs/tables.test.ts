@@ -6,9 +6,9 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { FORMAT_VERSION, POSTGRES_SCHEMA_VERSIONS } from '../../src/base/format-versions.ts';
-import { EXIT } from '../../src/command/usage.ts';
-import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from '../../src/coordinator/postgres/migrations.ts';
-import { ROUTES } from '../../src/server/routes.ts';
+import { EXIT } from '../../src/products/command/usage.ts';
+import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from '../../src/backends/postgres/migrations.ts';
+import { ROUTES } from '../../src/products/server/routes.ts';
 import { ROOT } from './snippets.ts';
 
 /** How a command names its store, by the argument that its usage has for it. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { kafkaSettings } from '../../src/kafka/options.ts';
+import { kafkaSettings } from '../../src/products/kafka/options.ts';
 
 test('what a callback of serveKafka throws becomes a warning with a code', (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => undefined);

@@ -1,12 +1,12 @@
 /** `millrace dump` of hostile files: it describes them, or says why it cannot. */
 import { viewOf } from '../../src/base/bytes.ts';
-import { cleanMarkDumper } from '../../src/cli/dump/clean-mark-dump.ts';
-import type { Dumper } from '../../src/cli/dump/file-dump.ts';
-import { identityDumper } from '../../src/cli/dump/identity-dump.ts';
-import { openInput } from '../../src/cli/dump/input-file.ts';
-import { manifestDumper } from '../../src/cli/dump/manifest-dump.ts';
-import { segmentDumper } from '../../src/cli/dump/segment-dump.ts';
-import { slotDumper } from '../../src/cli/dump/slot-dump.ts';
+import { cleanMarkDumper } from '../../src/products/cli/dump/clean-mark-dump.ts';
+import type { Dumper } from '../../src/products/cli/dump/file-dump.ts';
+import { identityDumper } from '../../src/products/cli/dump/identity-dump.ts';
+import { openInput } from '../../src/products/cli/dump/input-file.ts';
+import { manifestDumper } from '../../src/products/cli/dump/manifest-dump.ts';
+import { segmentDumper } from '../../src/products/cli/dump/segment-dump.ts';
+import { slotDumper } from '../../src/products/cli/dump/slot-dump.ts';
 import { ReadOnlyFiles } from '../bits/read-only-files.ts';
 import { decodedAsync, type Target } from './target.ts';
 

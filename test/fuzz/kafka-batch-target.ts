@@ -1,10 +1,10 @@
 /** The record batch of a Produce request, plain and in each compression format. */
 import assert from 'node:assert/strict';
 import { LoopShare } from '../../src/base/loop-share.ts';
-import { KafkaError } from '../../src/kafka/errors.ts';
-import * as format from '../../src/kafka/records/batch-format.ts';
-import { readBatch } from '../../src/kafka/records/batch-reader.ts';
-import { readRecords } from '../../src/kafka/records/record-reader.ts';
+import { KafkaError } from '../../src/products/kafka/errors.ts';
+import * as format from '../../src/products/kafka/records/batch-format.ts';
+import { readBatch } from '../../src/products/kafka/records/batch-reader.ts';
+import { readRecords } from '../../src/products/kafka/records/record-reader.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { batchOf, sealed } from '../kafka/records/batches.ts';
 import { COMPRESSED_SAMPLES } from '../kafka/records/compressed-samples.ts';

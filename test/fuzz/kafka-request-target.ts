@@ -1,6 +1,6 @@
 import { SeededRandom } from '../../src/base/random.ts';
-import { readRequest } from '../../src/kafka/network/messages.ts';
-import { ProtocolViolation } from '../../src/kafka/wire/reader.ts';
+import { readRequest } from '../../src/products/kafka/network/messages.ts';
+import { ProtocolViolation } from '../../src/products/kafka/wire/reader.ts';
 import { randomRequests } from '../kafka/random-requests.ts';
 import type { Target } from './target.ts';
 

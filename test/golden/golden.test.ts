@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
-import { BACKUP_HEAD_BYTES } from '../../src/backup/format.ts';
+import { BACKUP_HEAD_BYTES } from '../../src/backup/target/format.ts';
 import { BLOCK_FIELD, blockBytes } from '../../src/coordinator/manifest/format.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { PAGE_BYTES, viewOf } from '../../src/base/bytes.ts';

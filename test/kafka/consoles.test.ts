@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import kafkajs from 'kafkajs';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
-import { CODES } from '../../src/kafka/errors.ts';
+import { CODES } from '../../src/products/kafka/errors.ts';
 import { atEnd } from '../support/at-end.ts';
 import { type Fields, type RawClient, startKafka } from '../support/kafka.ts';
 import { sharedStores } from '../support/shared-stores.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { Lease } from '../../src/kafka/lease.ts';
-import { Service } from '../../src/kafka/service.ts';
+import { Lease } from '../../src/products/kafka/lease.ts';
+import { Service } from '../../src/products/kafka/service.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { until } from '../support/child-processes.ts';
 import { brokerContext, type RawClient, simulatedKafka } from '../support/kafka.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { type KafkaOptions, serveKafka } from '../../src/kafka/index.ts';
+import { type KafkaOptions, serveKafka } from '../../src/products/kafka/index.ts';
 import { until } from '../support/child-processes.ts';
 import { rawClient, startKafka } from '../support/kafka.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';

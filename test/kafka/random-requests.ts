@@ -1,7 +1,7 @@
 /** Well-formed requests with arbitrary contents, for every API and version. */
 import type { Random } from '../../src/base/random.ts';
-import { APIS } from '../../src/kafka/network/messages.ts';
-import { WireReader } from '../../src/kafka/wire/reader.ts';
+import { APIS } from '../../src/products/kafka/network/messages.ts';
+import { WireReader } from '../../src/products/kafka/wire/reader.ts';
 import { requestBytes } from '../support/kafka.ts';
 
 const NUMBERS = [0, 0, 0, 1, 1, 2, 4, -1, -1, -2, -3];

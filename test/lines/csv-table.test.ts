@@ -4,11 +4,11 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
-import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
-import { type CsvOptions, CsvTable } from '../../src/lines/csv-table.ts';
-import { appendLines } from '../../src/lines/line-input.ts';
-import { LineLedger } from '../../src/lines/line-ledger.ts';
-import type { LineRecord } from '../../src/lines/record-line.ts';
+import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { type CsvOptions, CsvTable } from '../../src/products/lines/csv-table.ts';
+import { appendLines } from '../../src/products/lines/line-input.ts';
+import { LineLedger } from '../../src/products/lines/line-ledger.ts';
+import type { LineRecord } from '../../src/products/lines/record-line.ts';
 
 const memory = lineMemory(1, 4_096);
 const CLEAN = 'id,text\n007,é\n12345678901234567890,b\n';

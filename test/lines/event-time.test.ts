@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { TimestampUnit } from '../../src/lines/event-time.ts';
-import { fieldRecordReader } from '../../src/lines/field-record.ts';
+import type { TimestampUnit } from '../../src/products/lines/event-time.ts';
+import { fieldRecordReader } from '../../src/products/lines/field-record.ts';
 import { readDate } from '../../src/units/dates.ts';
 
 const names = { raw: '', lines: '', records: '', unit: 'UNIT', order: 'ORDER' };

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { lineMemory } from '../../src/codec/line-memory.ts';
-import { type AppendTarget, BoundedAppender } from '../../src/lines/bounded-appender.ts';
-import { LineAppender } from '../../src/lines/line-appender.ts';
-import { lineReader } from '../../src/lines/line-reader.ts';
+import { type AppendTarget, BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { LineAppender } from '../../src/products/lines/line-appender.ts';
+import { lineReader } from '../../src/products/lines/line-reader.ts';
 import { PackedValues } from '../../src/record/packed-values.ts';
 import type { RecordInput } from '../../src/record/record-input.ts';
 

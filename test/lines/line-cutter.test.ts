@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import type { LineMemory } from '../../src/codec/line-memory.ts';
-import { LineCutter } from '../../src/lines/line-cutter.ts';
+import { LineCutter } from '../../src/products/lines/line-cutter.ts';
 import { lineMemories } from '../support/packed-lines.ts';
 
 const AREA_BYTES = 100;

@@ -5,9 +5,9 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
-import { BoundedAppender } from '../../src/lines/bounded-appender.ts';
-import { appendLines, type LineInputOptions } from '../../src/lines/line-input.ts';
-import type { LineRecord } from '../../src/lines/record-line.ts';
+import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { appendLines, type LineInputOptions } from '../../src/products/lines/line-input.ts';
+import type { LineRecord } from '../../src/products/lines/record-line.ts';
 import { PackedValues } from '../../src/record/packed-values.ts';
 import { cutAt, fileOf, places } from '../support/input-samples.ts';
 

@@ -92,7 +92,7 @@ suite('installed into an empty project', () => {
   });
 
   test('only declarations that an entry reaches are shipped', () => {
-    const names = ['store/store.d.ts', 'cli/program.d.ts', 'object/s3/client.d.ts'];
+    const names = ['store/store.d.ts', 'products/cli/program.d.ts', 'backends/s3/client.d.ts'];
     assert.deepEqual(
       names.filter((name) => existsSync(join(installed(), 'dist/src', name))),
       ['store/store.d.ts'],

@@ -5,7 +5,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import type * as Millrace from '../../src/index.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import type * as Postgres from '../../src/postgres.ts';
-import type * as S3 from '../../src/s3/index.ts';
+import type * as S3 from '../../src/s3.ts';
 import type * as Testing from '../../src/testing/index.ts';
 import { openOver } from '../coordinator/fixture.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { SeededRandom } from '../../src/base/random.ts';
 import { backups, type BackupTarget, restore } from '../../src/index.ts';
-import { s3, type S3Options } from '../../src/s3/index.ts';
+import { s3, type S3Options } from '../../src/s3.ts';
 import { shortOrLong } from '../support/length.ts';
 import type { StoreFolder } from '../support/test-store.ts';
 import { stepsOf } from './model.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { suite, test } from 'node:test';
-import { backupKey } from '../../src/backup/format.ts';
+import { backupKey } from '../../src/backup/target/format.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { attachProducer, backups, MillraceError, open, restore, verifyBackup } from '../../src/index.ts';

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { backupKey, decodeHead, encodeHead } from '../../src/backup/format.ts';
+import { backupKey, decodeHead, encodeHead } from '../../src/backup/target/format.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { backups, MillraceError } from '../../src/index.ts';
 import { filesBelow } from '../golden/fixtures.ts';

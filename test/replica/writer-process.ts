@@ -1,7 +1,7 @@
 /** Opens a store from its replica, and plays the model until it is killed. It prints what it may be held to. */
 import { writeSync } from 'node:fs';
 import { open } from '../../src/index.ts';
-import { s3, type S3Options } from '../../src/s3/index.ts';
+import { s3, type S3Options } from '../../src/s3.ts';
 import { play, stepsOf } from './model.ts';
 
 const { dir, target } = JSON.parse(process.argv[2]!) as { dir: string; target: string | S3Options };

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import { scaled, short, shortScaled } from '../../src/report/format.ts';
-import { linePlot } from '../../src/report/line-plot.ts';
-import { linearScale, logScale, percentileScale, type Scale } from '../../src/report/scale.ts';
+import { scaled, short, shortScaled } from '../../src/products/report/format.ts';
+import { linePlot } from '../../src/products/report/line-plot.ts';
+import { linearScale, logScale, percentileScale, type Scale } from '../../src/products/report/scale.ts';
 
 function checkScale({ share, ticks }: Scale, from: number, to: number): void {
   assert.ok(ticks.length >= 2 && ticks.length <= 12, `${ticks.length} marks`);

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { QUIET_LOOKS_MAX, StallWatch } from '../../src/base/stall-watch.ts';
 import { serve } from '../../src/server.ts';
-import { ABANDONED_IN_OUTAGE_MAX, ABANDONED_MAX } from '../../src/server/connections.ts';
+import { ABANDONED_IN_OUTAGE_MAX, ABANDONED_MAX } from '../../src/products/server/connections.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';

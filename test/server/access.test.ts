@@ -6,10 +6,10 @@ import { connect } from 'node:net';
 import { suite, test } from 'node:test';
 import { text } from 'node:stream/consumers';
 import { serve } from '../../src/server.ts';
-import { Access, isLoopback } from '../../src/server/access.ts';
+import { Access, isLoopback } from '../../src/products/server/access.ts';
 import { ERROR_CODES, type ErrorCode } from '../../src/errors/codes.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
-import { problemOf } from '../../src/server/problem.ts';
+import { problemOf } from '../../src/products/server/problem.ts';
 import { coded, openStore } from '../support/test-store.ts';
 import { served } from './server-fixture.ts';
 

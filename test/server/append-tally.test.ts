@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { AppendTally, type OffsetRange } from '../../src/server/append-tally.ts';
+import { AppendTally, type OffsetRange } from '../../src/products/server/append-tally.ts';
 import { withRival } from '../support/rival-writers.ts';
 import { numbered, openStore, texts } from '../support/test-store.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { commitBatchBody } from '../../src/lines/batch-body.ts';
+import { commitBatchBody } from '../../src/products/lines/batch-body.ts';
 import { serve } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
 import { texts } from '../support/test-store.ts';

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { lineMemory } from '../../src/codec/line-memory.ts';
-import { ByteCollector } from '../../src/lines/byte-collector.ts';
-import { LineCutter } from '../../src/lines/line-cutter.ts';
-import { BodyMemory } from '../../src/server/body-memory.ts';
+import { ByteCollector } from '../../src/products/lines/byte-collector.ts';
+import { LineCutter } from '../../src/products/lines/line-cutter.ts';
+import { BodyMemory } from '../../src/products/server/body-memory.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { answerOf, served } from './server-fixture.ts';
 

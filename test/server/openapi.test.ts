@@ -1,7 +1,7 @@
 /** The OpenAPI file and the routes say the same. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { ROUTES } from '../../src/server/routes.ts';
+import { ROUTES } from '../../src/products/server/routes.ts';
 import { OPENAPI, served } from './server-fixture.ts';
 
 interface Parameter {

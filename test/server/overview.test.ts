@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { openMemoryCoordinator } from '../../src/testing/index.ts';
-import { Sampler } from '../../src/server/sampler.ts';
+import { Sampler } from '../../src/products/server/sampler.ts';
 import { numbered } from '../support/test-store.ts';
 import { served } from './server-fixture.ts';
 

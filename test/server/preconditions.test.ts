@@ -1,7 +1,7 @@
 /** `If-Match` and `If-None-Match`. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { ROUTES } from '../../src/server/routes.ts';
+import { ROUTES } from '../../src/products/server/routes.ts';
 import { type Ask, served, type ServedStore } from './server-fixture.ts';
 
 const STREAM = '/v1/streams/s';

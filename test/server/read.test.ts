@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { suite, test } from 'node:test';
-import { ROUTES } from '../../src/server/routes.ts';
+import { ROUTES } from '../../src/products/server/routes.ts';
 import { overtake } from '../support/consumer-gaps.ts';
 import { numbered } from '../support/test-store.ts';
 import { answerOf, served } from './server-fixture.ts';

@@ -21,7 +21,7 @@ export interface OpenApi {
   readonly components: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-const OPENAPI_FILE: string = join(import.meta.dirname, '..', '..', 'src', 'server', 'openapi.json');
+const OPENAPI_FILE: string = join(import.meta.dirname, '..', '..', 'src', 'products', 'server', 'openapi.json');
 
 export const OPENAPI: OpenApi = JSON.parse(readFileSync(OPENAPI_FILE, 'utf8')) as OpenApi;
 

@@ -1,10 +1,10 @@
 /** What a soak has seen, as text, and as one HTML file with its plots. */
-import { machineText } from '../../src/command/machine.ts';
-import { table } from '../../src/command/text.ts';
-import { short, significant } from '../../src/report/format.ts';
-import { escape, htmlTable } from '../../src/report/html.ts';
-import { linePlot, type Line, type LinePlot } from '../../src/report/line-plot.ts';
-import { htmlPage } from '../../src/report/page.ts';
+import { machineText } from '../../src/products/command/machine.ts';
+import { table } from '../../src/products/command/text.ts';
+import { short, significant } from '../../src/products/report/format.ts';
+import { escape, htmlTable } from '../../src/products/report/html.ts';
+import { linePlot, type Line, type LinePlot } from '../../src/products/report/line-plot.ts';
+import { htmlPage } from '../../src/products/report/page.ts';
 import type { Ending, SoakResult, SoakSample } from './result.ts';
 import type { Finding } from './verdict.ts';
 

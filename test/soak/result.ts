@@ -1,5 +1,5 @@
 /** What a soak has seen, as plain data. */
-import type { Machine } from '../../src/command/machine.ts';
+import type { Machine } from '../../src/products/command/machine.ts';
 import type { WalCompression } from '../../src/index.ts';
 import type { Sample } from '../kill/sampler.ts';
 

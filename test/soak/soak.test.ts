@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
-import { machineFacts } from '../../src/command/machine.ts';
+import { machineFacts } from '../../src/products/command/machine.ts';
 import { isPassed, soakPage, soakText } from './page.ts';
 import { nextLife, type PlannedLife } from './plan.ts';
 import type { Ending, Life, SoakResult, SoakSample } from './result.ts';

@@ -7,7 +7,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { SeededRandom } from '../../src/base/random.ts';
-import { machineFacts } from '../../src/command/machine.ts';
+import { machineFacts } from '../../src/products/command/machine.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { open } from '../../src/index.ts';
 import { checkStore } from '../kill/campaign-round.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, rmSync } from 'node:fs';
 import { after, before, suite, test } from 'node:test';
-import { s3 } from '../../src/s3/index.ts';
+import { s3 } from '../../src/s3.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { putOnce } from '../../src/store/ownership/claim-objects.ts';
 import { filesBelow } from '../golden/fixtures.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
 import { type Feed, open, type OpenOptions, type Store, type Stream, type StreamOptions } from '../../src/index.ts';
-import { CODES } from '../../src/kafka/errors.ts';
+import { CODES } from '../../src/products/kafka/errors.ts';
 import { postgres as describePostgres } from '../../src/postgres.ts';
 import { serve } from '../../src/server.ts';
 import { recordsIn } from '../kafka/fetch/decode.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { open, type Store } from '../../src/index.ts';
 import { postgres as describePostgres } from '../../src/postgres.ts';
-import { s3, type S3Options } from '../../src/s3/index.ts';
+import { s3, type S3Options } from '../../src/s3.ts';
 import { finished, runCli, startCli } from '../cli/cli-process.ts';
 import { whyNoCeph, type S3Server, startCeph } from '../support/ceph-server.ts';
 import { FaultProxy } from '../support/fault-proxy.ts';

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { streamOptionsOf } from '../../src/cli/stream-settings.ts';
+import { streamOptionsOf } from '../../src/products/cli/stream-settings.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { versionOfConfig } from '../../src/coordinator/manifest/shared-codecs.ts';
-import { storedConfig } from '../../src/coordinator/postgres/stored-config.ts';
-import { settingsOf } from '../../src/server/stream-settings.ts';
+import { storedConfig } from '../../src/backends/postgres/stored-config.ts';
+import { settingsOf } from '../../src/products/server/stream-settings.ts';
 import { checkOptionSupport, configOf, type StreamOptions } from '../../src/stream/stream-options.ts';
 
 const timed = configOf({ keyCompaction: { minLag: 5, tombstoneRetention: 0 } });

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
-import type { S3Credentials } from '../../src/object/s3/options.ts';
+import type { S3Credentials } from '../../src/backends/s3/options.ts';
 import { freePorts, hasProgram, run, ServerProcess, until } from './child-processes.ts';
 import { temporaryDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 

@@ -1,5 +1,5 @@
 /** The jobs of backups and restores in the test's own thread. */
-import { type CopyJob, runCopyJob } from '../../src/backup/copy-job.ts';
+import { type CopyJob, runCopyJob } from '../../src/backup/target/copy-job.ts';
 import { packError, unpackError } from '../../src/errors/millrace-error.ts';
 import { runFlushJob } from '../../src/flush/flush-job.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../src/object/object-store.ts';

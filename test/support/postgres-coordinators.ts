@@ -4,9 +4,9 @@ import type pg from 'pg';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { systemRandom, type Random } from '../../src/base/random.ts';
 import type { Coordinator, CoordinatorTimes } from '../../src/coordinator/coordinator.ts';
-import { checkPostgresOptions, type PostgresOptions } from '../../src/coordinator/postgres/options.ts';
-import { openPostgresCoordinator } from '../../src/coordinator/postgres/postgres-coordinator.ts';
-import { tablesOf } from '../../src/coordinator/postgres/tables.ts';
+import { checkPostgresOptions, type PostgresOptions } from '../../src/backends/postgres/options.ts';
+import { openPostgresCoordinator } from '../../src/backends/postgres/postgres-coordinator.ts';
+import { tablesOf } from '../../src/backends/postgres/tables.ts';
 import type { OpenedCoordinator } from '../../src/testing/coordinator/bench.ts';
 import type { PostgresServer } from './postgres-server.ts';
 

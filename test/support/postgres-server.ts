@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import pg from 'pg';
-import type { PostgresOptions } from '../../src/coordinator/postgres/options.ts';
+import type { PostgresOptions } from '../../src/backends/postgres/options.ts';
 import { freePorts, hasProgram, run, ServerProcess, until } from './child-processes.ts';
 import { temporaryDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 

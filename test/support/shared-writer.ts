@@ -4,7 +4,7 @@
  */
 import { open } from '../../src/index.ts';
 import { postgres, type PostgresOptions } from '../../src/postgres.ts';
-import { s3, type S3Options } from '../../src/s3/index.ts';
+import { s3, type S3Options } from '../../src/s3.ts';
 
 export interface SharedWriterTask {
   /** Begins each of its values, which are `name:index`. */

@@ -42,8 +42,8 @@ const TEXT_BANS: readonly TextBan[] = [
   },
 ];
 
-const CLOCK = /^src\/(base\/clock\.ts$|(cli|client|command|load)\/)/;
-const RANDOM = /^src\/(base\/random\.ts$|(cli|client|command|load)\/)/;
+const CLOCK = /^src\/(base\/clock\.ts$|products\/(cli|client|command|load)\/)/;
+const RANDOM = /^src\/(base\/random\.ts$|products\/(cli|client|command|load)\/)/;
 const WARNINGS = /^src\/errors\/warnings\.ts$/;
 
 /** Bans on calls in the engine: one seed and one clock must be able to replay it, and every warning has a code. */

@@ -3,31 +3,39 @@ import ts from 'typescript';
 import { importsOf } from './imports.ts';
 import { type SourceFile, type Violation, violationAt, walk } from './repository.ts';
 
+/** Folders of `src`, lowest first. */
 const RANKS: readonly (readonly string[])[] = [
   ['base', 'errors', 'limits', 'metrics', 'units'],
   ['codec', 'ring', 'thread'],
   ['record'],
   ['wal', 'memtable', 'segment', 'object', 'coordinator'],
-  ['flush', 'compaction', 'backup'],
+  ['flush', 'compaction', 'backup/target'],
   ['append', 'read'],
   ['tracking'],
   ['stream'],
+  ...['directory', 'threads', 'config', 'ownership', 'maintenance', 'producers'].map((name) => [`store/${name}`]),
+  ...['recovery', 'writer', 'space', 'tail', 'stats'].map((name) => [`store/${name}`]),
+  ['backup'],
+  ['backup/replica'],
   ['store'],
-  ['index', 's3', 'testing'],
-  ['lines', 'report'],
-  ['server'],
-  ['kafka'],
-  ['command'],
-  ['client'],
-  ['load'],
-  ['cli'],
+  ['store/open'],
+  ['backends/postgres', 'backends/s3'],
+  ['index', 'testing'],
+  ['products/lines', 'products/report'],
+  ...['server', 'kafka', 'command', 'client', 'load', 'cli'].map((name) => [`products/${name}`]),
 ];
 
-/** What is built on the engine. `src/server.ts` is the entry of `src/server`. */
-const PRODUCTS = /^src\/(server\.ts$|(cli|client|command|kafka|lines|load|report|server)\/)/;
+/** Each folder in these has a rank of its own. */
+const GROUPS: readonly string[] = ['backends', 'backup', 'products', 'store'];
+
+/** The one import of a backend by the engine: a worker loads it when a descriptor names it. */
+const BACKEND_LOADER = { from: 'src/object/open-descriptor.ts', to: 'src/backends/s3/s3-object-store.ts' };
+
+/** What is built on the engine. `src/server.ts` is the entry of `src/products/server`. */
+const PRODUCTS = /^src\/(server\.ts$|products\/)/;
 
 /** `millrace dump` prints the stored formats, so it has to know them. */
-const BOUNDARY_EXCEPTION = /^src\/cli\/dump(\.ts$|\/)/;
+const BOUNDARY_EXCEPTION = /^src\/products\/cli\/dump(\.ts$|\/)/;
 
 /** All that products may import of the engine. A path that ends in a slash is a folder. */
 const BOUNDARY: readonly string[] = [
@@ -35,7 +43,7 @@ const BOUNDARY: readonly string[] = [
   'src/index.ts',
   'src/objects.ts',
   'src/postgres.ts',
-  'src/s3/index.ts',
+  'src/s3.ts',
   'src/internal.ts',
   // Basic utilities, which know nothing of a store.
   'src/base/',
@@ -53,29 +61,13 @@ const BOUNDARY: readonly string[] = [
 /** Members that would lead a product to the coordinator, to runs or to cursors without an import. */
 const ENGINE_MEMBERS: readonly string[] = ['readParts', 'stateIn', 'storedRuns', 'findRuns'];
 
-/** The folders of `src/store`, lowest first. `.` stands for the files directly in it. */
-const STORE_ORDER: readonly string[] = [
-  'directory',
-  'threads',
-  'config',
-  'ownership',
-  'maintenance',
-  'producers',
-  'recovery',
-  'writer',
-  'space',
-  'tail',
-  'stats',
-  'backup',
-  'replica',
-  '.',
-  'open',
-];
-
-/** Likewise for `src/compaction`. `rewrite` runs on a worker, so it ranks below all that needs the coordinator. */
+/**
+ * The folders of `src/compaction`, lowest first. `.` stands for the files directly in it. `rewrite` runs on a worker,
+ * so it ranks below all that needs the coordinator.
+ */
 const COMPACTION_ORDER: readonly string[] = ['common', 'rewrite', 'view', 'plan', 'job', 'feeds', '.'];
 
-const INNER_ORDERS: Readonly<Record<string, readonly string[]>> = { store: STORE_ORDER, compaction: COMPACTION_ORDER };
+const INNER_ORDERS: Readonly<Record<string, readonly string[]>> = { compaction: COMPACTION_ORDER };
 
 /** The ground and the entries of the engine are one layer each: its folders may know each other, but form no cycle. */
 const RANKS_OF_ONE_LAYER: readonly number[] = [0, RANKS.findIndex((folders) => folders.includes('index'))];
@@ -94,9 +86,9 @@ const FILE_SYSTEM_MODULES = /^(node:)?fs(\/promises)?$/;
 const FILE_SYSTEM_USERS = new RegExp(
   [
     String.raw`^src\/base\/(address-space|journal|node-file-system|thread-priority)\.ts$`,
-    String.raw`^src\/(cli|command|load)\/`,
+    String.raw`^src\/products\/(cli|command|load)\/`,
     String.raw`^src\/base\/(descriptors|pinned-files|remove|platform)\.ts$`,
-    String.raw`^src\/server\/assets\.ts$`,
+    String.raw`^src\/products\/server\/assets\.ts$`,
     String.raw`^src\/store\/directory\/lock`,
     String.raw`^src\/base\/fence\.ts$`,
   ].join('|'),
@@ -159,9 +151,11 @@ function whyNotFile(from: string, to: string): string | undefined {
 }
 
 function whyNotRank(from: string, to: string): string | undefined {
+  if (from === BACKEND_LOADER.from && to === BACKEND_LOADER.to) return undefined;
   if (folderOf(from) === folderOf(to)) return whyNotWithin(folderOf(from), from, to);
   const fromRank = rankOf(folderOf(from));
   const toRank = rankOf(folderOf(to));
+  if (toRank < 0) return `${folderOf(to)} has no rank`;
   if (toRank < fromRank) return undefined;
   if (toRank > fromRank) return `rank ${fromRank} may not import rank ${toRank}; move what both need below them`;
   if (RANKS_OF_ONE_LAYER.includes(fromRank)) return undefined;
@@ -184,9 +178,9 @@ function rankOf(folder: string): number {
 
 /** A file directly in `src` is an entry of the package, like the index. That of the server belongs to it. */
 function folderOf(path: string): string {
-  if (path === 'src/server.ts') return 'server';
-  const parts = path.split('/');
-  return parts.length > 2 ? (parts[1] ?? '') : 'index';
+  if (path === 'src/server.ts') return 'products/server';
+  const folders = path.split('/').slice(1, -1);
+  return folders.slice(0, GROUPS.includes(folders[0] ?? '') ? 2 : 1).join('/') || 'index';
 }
 
 function topLevelOf(path: string): string {

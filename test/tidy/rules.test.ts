@@ -56,35 +56,41 @@ suite('ranks', () => {
     assert.equal(rankCheck('src/wal/writer.ts', '../segment/writer.ts'), 1);
     assert.equal(rankCheck('src/wal/writer.ts', './reader.ts'), 0);
     assert.equal(rankCheck('src/limits/limits.ts', '../base/assert.ts'), 0);
-    assert.equal(rankCheck('src/server.ts', './server/server.ts'), 0);
-    assert.equal(rankCheck('src/cli/serve.ts', '../server/server.ts'), 0);
-    assert.equal(rankCheck('src/server/append.ts', '../cli/ingest.ts'), 1);
-    assert.equal(rankCheck('src/lines/line-reader.ts', '../report/page.ts'), 1);
+    assert.equal(rankCheck('src/server.ts', './products/server/server.ts'), 0);
+    assert.equal(rankCheck('src/products/cli/serve.ts', '../server/server.ts'), 0);
+    assert.equal(rankCheck('src/products/server/append.ts', '../cli/ingest.ts'), 1);
+    assert.equal(rankCheck('src/products/lines/line-reader.ts', '../report/page.ts'), 1);
   });
 
   test('the library millrace/load knows nothing of the command line', () => {
-    for (const folder of ['load', 'client', 'command']) assert.equal(rankCheck(`src/${folder}/a.ts`, '../cli/a.ts'), 1);
-    assert.equal(rankCheck('src/cli/load.ts', '../load/load-test.ts'), 0);
-    assert.equal(rankCheck('src/internal.ts', './lines/a.ts'), 1);
+    for (const folder of ['load', 'client', 'command'])
+      assert.equal(rankCheck(`src/products/${folder}/a.ts`, '../cli/a.ts'), 1);
+    assert.equal(rankCheck('src/products/cli/load.ts', '../load/load-test.ts'), 0);
+    assert.equal(rankCheck('src/internal.ts', './products/lines/a.ts'), 1);
   });
 
   test('a product reaches the engine through its entries, its operations and the utilities', () => {
-    const found = (text: string, path = 'src/kafka/a.ts'): number =>
+    const found = (text: string, path = 'src/products/kafka/a.ts'): number =>
       boundaryViolations([parseSource(path, text)]).length;
-    const allowed = ['index', 'internal', 'base/clock', 'codec/checksum', 'lines/a'];
-    assert.equal(found(allowed.map((name) => `import { a } from '../${name}.ts';`).join('\n')), 0);
+    const allowed = ['index', 'internal', 'base/clock', 'codec/checksum', 'products/lines/a'];
+    assert.equal(found(allowed.map((name) => `import { a } from '../../${name}.ts';`).join('\n')), 0);
     const refused = [
-      `import { a } from '../stream/stream.ts';`,
-      `import type { a } from '../coordinator/coordinator.ts';`,
-      `export { a } from '../codec/lz4.ts';`,
-      `await import('../store/open/open.ts');`,
-      `type A = import('../read/halt.ts').Halt;`,
+      `import { a } from '../../stream/stream.ts';`,
+      `import type { a } from '../../coordinator/coordinator.ts';`,
+      `export { a } from '../../codec/lz4.ts';`,
+      `await import('../../store/open/open.ts');`,
+      `type A = import('../../read/halt.ts').Halt;`,
       'stream.readParts().context.coordinator;',
       `stream['readParts']();`,
       'const { storedRuns } = range;',
     ];
     for (const text of refused) {
-      const paths = ['src/kafka/a.ts', 'src/cli/dumped.ts', 'src/cli/dump.ts', 'src/store/a.ts'];
+      const paths = [
+        'src/products/kafka/a.ts',
+        'src/products/cli/dumped.ts',
+        'src/products/cli/dump.ts',
+        'src/store/open/a.ts',
+      ];
       assert.deepEqual(
         paths.map((path) => found(text, path)),
         [1, 1, 0, 0],
@@ -247,7 +253,7 @@ suite('bans', () => {
 
   test('process warnings are emitted in one file', () => {
     const check = (path: string): number => callBanViolations([parseSource(path, "process.emitWarning('a');")]).length;
-    assert.deepEqual(['src/wal/writer.ts', 'src/cli/main.ts', 'src/errors/warnings.ts'].map(check), [1, 1, 0]);
+    assert.deepEqual(['src/wal/writer.ts', 'src/products/cli/main.ts', 'src/errors/warnings.ts'].map(check), [1, 1, 0]);
   });
 
   test('every way to write a default export is one', () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import { parseBytes, parsePositiveSeconds, parseSeconds } from '../../src/cli/arguments.ts';
-import { bytes, duration, size } from '../../src/command/text.ts';
+import { parseBytes, parsePositiveSeconds, parseSeconds } from '../../src/products/cli/arguments.ts';
+import { bytes, duration, size } from '../../src/products/command/text.ts';
 import { bareDurationWarning, bareSizeWarning, readDuration, readSize } from '../../src/units/quantities.ts';
 import { coded } from '../support/test-store.ts';
 

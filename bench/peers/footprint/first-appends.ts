@@ -1,5 +1,5 @@
 /** What the first appends to a new millrace store pay for its growth. Runs in the child. */
-import { recordPool } from '../../../src/load/records.ts';
+import { recordPool } from '../../../src/products/load/records.ts';
 import type * as Millrace from '../../../src/index.ts';
 import { KIB } from '../../../src/limits/limits.ts';
 import { runClosedLoop } from '../../closed-loop.ts';

@@ -1,5 +1,5 @@
 /** `npm run bench:footprint`: what a small store and a store with many streams cost. */
-import { machineFacts, machineText, requireDisk } from '../../../src/command/machine.ts';
+import { machineFacts, machineText, requireDisk } from '../../../src/products/command/machine.ts';
 import { writeResults } from '../../results.ts';
 import { makeScratch } from '../../scratch.ts';
 import { processorTicks, stealBetween } from '../../steal.ts';

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import kafkajs from 'kafkajs';
-import { recordPool } from '../../../src/load/records.ts';
+import { recordPool } from '../../../src/products/load/records.ts';
 import type { StoreStats } from '../../../src/index.ts';
 import { KIB } from '../../../src/limits/limits.ts';
 import { runClosedLoop } from '../../closed-loop.ts';

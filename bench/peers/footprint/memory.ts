@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { recordGroups, recordPool } from '../../../src/load/records.ts';
+import { recordGroups, recordPool } from '../../../src/products/load/records.ts';
 import type * as Millrace from '../../../src/index.ts';
 import { runClosedLoop } from '../../closed-loop.ts';
 import { betterSqlite3 } from '../adapters/better-sqlite3.ts';

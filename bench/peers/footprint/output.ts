@@ -1,6 +1,6 @@
 /** The samples as Markdown tables for docs/reference/benchmarks.md, judged against the targets. */
 import { KIB, MIB } from '../../../src/limits/limits.ts';
-import { significant } from '../../../src/report/format.ts';
+import { significant } from '../../../src/products/report/format.ts';
 import { formatValue } from '../../format.ts';
 import { spreadOf } from '../../statistics.ts';
 import type { Step } from './child.ts';

@@ -3,7 +3,7 @@
  * with the first of them, for what a worker loads at its start delays the first flush.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { CopyJob } from '../../backup/copy-job.ts';
+import type { CopyJob } from '../../backup/target/copy-job.ts';
 import { systemClock } from '../../base/clock.ts';
 import { closeIdleFiles } from '../../base/descriptors.ts';
 import { GarbageLimit } from '../../base/garbage-limit.ts';
@@ -68,7 +68,7 @@ export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
 async function runJob(job: PoolJob): Promise<PoolResult> {
   await loadChecksum();
   if (job.type === 'copy') {
-    const { runCopyJob } = await import('../../backup/copy-job.ts');
+    const { runCopyJob } = await import('../../backup/target/copy-job.ts');
     return runCopyJob(job, await storeOf(job.from), await storeOf(job.to));
   }
   const objects = await storeOf(job.objects, job.owner);

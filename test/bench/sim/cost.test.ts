@@ -8,7 +8,7 @@ import { MIX, makeStreams, WORKLOAD_DEFAULT } from '../../../bench/sim/workload.
 import { DeadlineWatch } from '../../../bench/sim/deadlines.ts';
 import type { LayoutRun } from '../../../src/compaction/rewrite/layout.ts';
 import { MIB } from '../../../src/limits/limits.ts';
-import { PART_BYTES_DEFAULT } from '../../../src/object/s3/options.ts';
+import { PART_BYTES_DEFAULT } from '../../../src/backends/s3/options.ts';
 
 /** Requests of a job over so many inputs with runs like these. */
 function readsOf(inputs: number, runs: number, byteLength: number): number {

@@ -1,11 +1,11 @@
 /** An export beside a writer that is faster than it. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { storeAccessOf } from '../../../src/cli/directory-access.ts';
-import { copyRecords } from '../../../src/cli/export/copy.ts';
-import type { RowEncoder } from '../../../src/cli/export/row.ts';
-import { RemoteStore } from '../../../src/cli/remote/remote-store.ts';
-import type { RecordRange } from '../../../src/cli/store-access.ts';
+import { storeAccessOf } from '../../../src/products/cli/directory-access.ts';
+import { copyRecords } from '../../../src/products/cli/export/copy.ts';
+import type { RowEncoder } from '../../../src/products/cli/export/row.ts';
+import { RemoteStore } from '../../../src/products/cli/remote/remote-store.ts';
+import type { RecordRange } from '../../../src/products/cli/store-access.ts';
 import { served } from '../../server/server-fixture.ts';
 import { until } from '../../support/child-processes.ts';
 import { numbered, openStore } from '../../support/test-store.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import { TimeHistogram } from '../../../src/load/histogram.ts';
+import { TimeHistogram } from '../../../src/products/load/histogram.ts';
 
 suite('histograms of times', () => {
   test('percentiles are those of the sorted times, to three digits', () => {

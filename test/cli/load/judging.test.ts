@@ -1,14 +1,14 @@
 /** Thresholds, outcomes and the search, on the figures of a store that is only a formula. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compare, readBaseline } from '../../../src/load/baseline.ts';
-import { findingsOf, outcomeText } from '../../../src/load/findings.ts';
-import { settingsOf } from '../../../src/load/option-checks.ts';
-import { outcomeOf } from '../../../src/load/outcome.ts';
-import type { LoadResult, LoadVerification } from '../../../src/load/result.ts';
-import { findMax } from '../../../src/load/search.ts';
-import { judge, parseThreshold } from '../../../src/load/thresholds.ts';
-import { verdictOf } from '../../../src/load/verdict.ts';
+import { compare, readBaseline } from '../../../src/products/load/baseline.ts';
+import { findingsOf, outcomeText } from '../../../src/products/load/findings.ts';
+import { settingsOf } from '../../../src/products/load/option-checks.ts';
+import { outcomeOf } from '../../../src/products/load/outcome.ts';
+import type { LoadResult, LoadVerification } from '../../../src/products/load/result.ts';
+import { findMax } from '../../../src/products/load/search.ts';
+import { judge, parseThreshold } from '../../../src/products/load/thresholds.ts';
+import { verdictOf } from '../../../src/products/load/verdict.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 
 function times(p99: number, count = 1) {

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { load, type PayloadOptions } from '../../../src/load/index.ts';
-import { recordsOfParts } from '../../../src/load/makers.ts';
-import { formatOf } from '../../../src/load/option-checks.ts';
-import { PayloadFile } from '../../../src/load/payload-file.ts';
+import { load, type PayloadOptions } from '../../../src/products/load/index.ts';
+import { recordsOfParts } from '../../../src/products/load/makers.ts';
+import { formatOf } from '../../../src/products/load/option-checks.ts';
+import { PayloadFile } from '../../../src/products/load/payload-file.ts';
 import { coded, numbered, StoreFolder } from '../../support/test-store.ts';
 import { runCli } from '../cli-process.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
-import { recordsDue, Schedule, segmentsOf } from '../../../src/load/profile.ts';
-import { PROFILES } from '../../../src/load/settings.ts';
+import { recordsDue, Schedule, segmentsOf } from '../../../src/products/load/profile.ts';
+import { PROFILES } from '../../../src/products/load/settings.ts';
 
 const anySettings = fc.record({
   profile: fc.constantFrom(...PROFILES),

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
 import { indexOfKey, keyBuffer } from '../../../bench/peers/peer.ts';
-import { recordGroups, recordPool } from '../../../src/load/records.ts';
+import { recordGroups, recordPool } from '../../../src/products/load/records.ts';
 
 suite('records', () => {
   for (const bytes of [100, 1_024, 16_384]) {

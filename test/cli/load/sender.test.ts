@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite, test } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
-import { type LoadRecord, makerOf } from '../../../src/load/makers.ts';
-import { Sender, type SenderOptions } from '../../../src/load/sender.ts';
-import { idOf, preciseNow, writeStamp } from '../../../src/load/stamp.ts';
-import type { Appender } from '../../../src/load/targets.ts';
+import { type LoadRecord, makerOf } from '../../../src/products/load/makers.ts';
+import { Sender, type SenderOptions } from '../../../src/products/load/sender.ts';
+import { idOf, preciseNow, writeStamp } from '../../../src/products/load/stamp.ts';
+import type { Appender } from '../../../src/products/load/targets.ts';
 
 type Target = (records: readonly LoadRecord[]) => Promise<unknown>;
 type More = Partial<SenderOptions> & { keys?: number; signal?: AbortSignal; maxSeconds?: number };

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import type { Percentiles } from '../../../src/load/histogram.ts';
-import { isComplete, type LoadFigures, type LoadSample } from '../../../src/load/result.ts';
-import { verdictText } from '../../../src/load/text.ts';
-import { verdictOf } from '../../../src/load/verdict.ts';
+import type { Percentiles } from '../../../src/products/load/histogram.ts';
+import { isComplete, type LoadFigures, type LoadSample } from '../../../src/products/load/result.ts';
+import { verdictText } from '../../../src/products/load/text.ts';
+import { verdictOf } from '../../../src/products/load/verdict.ts';
 
 const KEPT_UP = 'kept up: every record was sent and acknowledged';
 

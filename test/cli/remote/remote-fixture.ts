@@ -1,7 +1,7 @@
 /** A served stream as commands reach it, through a proxy that fails on demand. */
 import type { TestContext } from 'node:test';
-import { RemoteStore } from '../../../src/cli/remote/remote-store.ts';
-import type { StreamAccess } from '../../../src/cli/store-access.ts';
+import { RemoteStore } from '../../../src/products/cli/remote/remote-store.ts';
+import type { StreamAccess } from '../../../src/products/cli/store-access.ts';
 import type { OpenOptions, Stream } from '../../../src/index.ts';
 import type { ServeOptions } from '../../../src/server.ts';
 import { served, type ServedStore } from '../../server/server-fixture.ts';

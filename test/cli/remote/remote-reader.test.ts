@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import type { StreamAccess } from '../../../src/cli/store-access.ts';
+import type { StreamAccess } from '../../../src/products/cli/store-access.ts';
 import { serve } from '../../../src/server.ts';
 import { served, type ServedStore } from '../../server/server-fixture.ts';
 import { atEnd } from '../../support/at-end.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import { SeededRandom } from '../../../src/base/random.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { Session } from '../../../src/coordinator/postgres/session.ts';
+import { Session } from '../../../src/backends/postgres/session.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
 import {
   allRuns,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
-import { Session } from '../../../src/coordinator/postgres/session.ts';
+import { Session } from '../../../src/backends/postgres/session.ts';
 import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';

@@ -4,8 +4,8 @@ import { after, afterEach, before, beforeEach, describe, test } from 'node:test'
 import { systemClock } from '../../../src/base/clock.ts';
 import { systemRandom } from '../../../src/base/random.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { checkPostgresOptions } from '../../../src/coordinator/postgres/options.ts';
-import { openPostgresCoordinator } from '../../../src/coordinator/postgres/postgres-coordinator.ts';
+import { checkPostgresOptions } from '../../../src/backends/postgres/options.ts';
+import { openPostgresCoordinator } from '../../../src/backends/postgres/postgres-coordinator.ts';
 import { open } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { makeStream, reserveKey } from '../../../src/testing/coordinator/samples.ts';

@@ -4,9 +4,9 @@ import { after, before, describe, test, type TestContext } from 'node:test';
 import pg from 'pg';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import type { FeedCoordinator } from '../../../src/coordinator/feeds.ts';
-import { FEEDS_MIGRATIONS } from '../../../src/coordinator/postgres/migrations.ts';
-import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
-import { tablesOf } from '../../../src/coordinator/postgres/tables.ts';
+import { FEEDS_MIGRATIONS } from '../../../src/backends/postgres/migrations.ts';
+import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
+import { tablesOf } from '../../../src/backends/postgres/tables.ts';
 import { FEEDS_PER_STREAM_MAX } from '../../../src/limits/limits.ts';
 import { readEntries } from '../../../src/record/feed-page.ts';
 import {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { checkPostgresOptions, type PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
+import { checkPostgresOptions, type PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import {
   commitRuns,
   makeStream,

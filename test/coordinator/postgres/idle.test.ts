@@ -8,10 +8,10 @@ import {
   completeCoordinator,
 } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { ONE_RUN } from '../../../src/coordinator/coordinator.ts';
-import { BLOCK, NOTE_BLOCKS_MAX } from '../../../src/coordinator/postgres/change-notes.ts';
-import { Session } from '../../../src/coordinator/postgres/session.ts';
+import { BLOCK, NOTE_BLOCKS_MAX } from '../../../src/backends/postgres/change-notes.ts';
+import { Session } from '../../../src/backends/postgres/session.ts';
 import type { OpenOptions, Store, StreamOptions } from '../../../src/index.ts';
-import { serveKafka } from '../../../src/kafka/listener.ts';
+import { serveKafka } from '../../../src/products/kafka/listener.ts';
 import { postgres } from '../../../src/postgres.ts';
 import { serve } from '../../../src/server.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { withValues } from '../../../src/coordinator/postgres/literals.ts';
+import { withValues } from '../../../src/backends/postgres/literals.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
 const postgres = findPostgres();

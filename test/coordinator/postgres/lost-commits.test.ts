@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { SIGHTINGS_MAX } from '../../../src/coordinator/postgres/history.ts';
-import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
+import { SIGHTINGS_MAX } from '../../../src/backends/postgres/history.ts';
+import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { open } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import {

@@ -1,7 +1,7 @@
 /** A store with more runs than one step of a job takes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PAGE_ROWS, Session } from '../../../src/coordinator/postgres/session.ts';
+import { PAGE_ROWS, Session } from '../../../src/backends/postgres/session.ts';
 import { open } from '../../../src/index.ts';
 import { postgres } from '../../../src/postgres.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';

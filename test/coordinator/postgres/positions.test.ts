@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { placeRuns } from '../../../src/coordinator/postgres/positions.ts';
+import { placeRuns } from '../../../src/backends/postgres/positions.ts';
 
 test('a run behind everything gets the next position', () => {
   assert.deepEqual(

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import { REFUSED_RANGES_MAX } from '../../../src/coordinator/postgres/offset-stamps.ts';
+import { REFUSED_RANGES_MAX } from '../../../src/backends/postgres/offset-stamps.ts';
 import type { Stream } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { PackedRecords } from '../../../src/record/packed-records.ts';

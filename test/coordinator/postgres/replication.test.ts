@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import type { PostgresOptions } from '../../../src/coordinator/postgres/options.ts';
+import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { open, type Store } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MillraceError } from '../../../src/index.ts';
-import { CODES } from '../../../src/kafka/errors.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { numbered } from '../../support/test-store.ts';
 import { DAY, Subject } from './subject.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decode, encode } from '../../../src/kafka/commits/format.ts';
+import { decode, encode } from '../../../src/products/kafka/commits/format.ts';
 
 const KEY = { partition: 2, head: 1, group: 'g"é' };
 const COMMIT = { ...KEY, topic: 't', offset: '9223372036854775807', leaderEpoch: 0, metadata: '\n', time: 5 };

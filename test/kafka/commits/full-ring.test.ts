@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { CODES } from '../../../src/kafka/errors.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
 import { until } from '../../support/child-processes.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { type RawClient, simulatedKafka } from '../../support/kafka.ts';

@@ -3,8 +3,8 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { restore, type Store } from '../../../src/index.ts';
-import { CHECKPOINT_STREAM, LOG_STREAM } from '../../../src/kafka/commits/recovery.ts';
-import { CODES } from '../../../src/kafka/errors.ts';
+import { CHECKPOINT_STREAM, LOG_STREAM } from '../../../src/products/kafka/commits/recovery.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
 import { numbered } from '../../support/test-store.ts';
 import { DAY, Subject } from './subject.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { attachProducer, type ConsumerOffset } from '../../../src/index.ts';
-import { serve } from '../../../src/server/server.ts';
+import { serve } from '../../../src/products/server/server.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { sharedStores } from '../../support/shared-stores.ts';

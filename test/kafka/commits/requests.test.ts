@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { CODES } from '../../../src/kafka/errors.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
 import { type RawClient, type StartedKafka, startKafka } from '../../support/kafka.ts';
 import type { Answer } from './subject.ts';
 

@@ -1,12 +1,12 @@
 /** Commits on simulated time, with members that a test sets directly. The topic `t` has ten records. */
 import type { TestContext } from 'node:test';
 import type { OpenOptions, Store } from '../../../src/index.ts';
-import type { Api, Call } from '../../../src/kafka/api.ts';
-import { Commits, type OffsetParts } from '../../../src/kafka/commits/commits.ts';
-import { OFFSET_COMMIT } from '../../../src/kafka/commits/offset-commit.ts';
-import { OFFSET_FETCH } from '../../../src/kafka/commits/offset-fetch.ts';
-import type { Membership } from '../../../src/kafka/groups/membership.ts';
-import { Topics } from '../../../src/kafka/topics/topics.ts';
+import type { Api, Call } from '../../../src/products/kafka/api.ts';
+import { Commits, type OffsetParts } from '../../../src/products/kafka/commits/commits.ts';
+import { OFFSET_COMMIT } from '../../../src/products/kafka/commits/offset-commit.ts';
+import { OFFSET_FETCH } from '../../../src/products/kafka/commits/offset-fetch.ts';
+import type { Membership } from '../../../src/products/kafka/groups/membership.ts';
+import { Topics } from '../../../src/products/kafka/topics/topics.ts';
 import type { Batch } from '../../../src/stream/batch.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { brokerContext } from '../../support/kafka.ts';

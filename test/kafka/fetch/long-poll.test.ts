@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { attachProducer } from '../../../src/index.ts';
-import { CODES } from '../../../src/kafka/errors.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
 import { Followers } from '../../../src/read/followers.ts';
 import { RangeWatch } from '../../../src/stream/stream-range.ts';
 import { sharedStores } from '../../support/shared-stores.ts';

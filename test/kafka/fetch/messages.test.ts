@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { REQUEST, RESPONSE } from '../../../src/kafka/fetch/messages.ts';
-import { WireReader } from '../../../src/kafka/wire/reader.ts';
-import type { Type } from '../../../src/kafka/wire/schema.ts';
-import { WireWriter } from '../../../src/kafka/wire/writer.ts';
+import { REQUEST, RESPONSE } from '../../../src/products/kafka/fetch/messages.ts';
+import { WireReader } from '../../../src/products/kafka/wire/reader.ts';
+import type { Type } from '../../../src/products/kafka/wire/schema.ts';
+import { WireWriter } from '../../../src/products/kafka/wire/writer.ts';
 import type { Fields } from '../../support/kafka.ts';
 
 const NAME = 'ab'.repeat(16);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Budget } from '../../../src/kafka/groups/budget.ts';
-import { VACANT_GROUPS_MAX, VACANT_RETENTION } from '../../../src/kafka/groups/coordinator.ts';
+import { Budget } from '../../../src/products/kafka/groups/budget.ts';
+import { VACANT_GROUPS_MAX, VACANT_RETENTION } from '../../../src/products/kafka/groups/coordinator.ts';
 import { assigned, outcome, SESSION, SimulatedGroup } from './simulated-group.ts';
 
 test('a refused join creates no group', () => {

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { Budget } from '../../../src/kafka/groups/budget.ts';
-import type { Joined, Synced } from '../../../src/kafka/groups/messages.ts';
+import { Budget } from '../../../src/products/kafka/groups/budget.ts';
+import type { Joined, Synced } from '../../../src/products/kafka/groups/messages.ts';
 import { assigned, type Client, outcome, protocols, REBALANCE, SESSION, SimulatedGroup } from './simulated-group.ts';
 
 const NAMES = ['A', 'B', 'c', 'd'];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CODES } from '../../../src/kafka/errors.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
 import { until } from '../../support/child-processes.ts';
 import { type Fields, type RawClient, simulatedKafka, startKafka } from '../../support/kafka.ts';
 import { openStore } from '../../support/test-store.ts';

@@ -1,10 +1,10 @@
 /** A coordinator on simulated time, and clients of its group `g` whose answers can be read without waiting. */
 import { SeededRandom } from '../../../src/base/random.ts';
-import { type CodeName, CODES, KafkaError } from '../../../src/kafka/errors.ts';
-import type { Budget } from '../../../src/kafka/groups/budget.ts';
-import { GroupCoordinator } from '../../../src/kafka/groups/coordinator.ts';
-import type { Heartbeat, Join, Joined, Sync, Synced } from '../../../src/kafka/groups/messages.ts';
-import { type KafkaOptions, kafkaSettings } from '../../../src/kafka/options.ts';
+import { type CodeName, CODES, KafkaError } from '../../../src/products/kafka/errors.ts';
+import type { Budget } from '../../../src/products/kafka/groups/budget.ts';
+import { GroupCoordinator } from '../../../src/products/kafka/groups/coordinator.ts';
+import type { Heartbeat, Join, Joined, Sync, Synced } from '../../../src/products/kafka/groups/messages.ts';
+import { type KafkaOptions, kafkaSettings } from '../../../src/products/kafka/options.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 
 export const SESSION = 10_000;

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { open } from '../../../src/index.ts';
-import { serveKafka } from '../../../src/kafka/index.ts';
+import { serveKafka } from '../../../src/products/kafka/index.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import type { Case } from './cases.ts';
 import type { Run } from './verdict.ts';

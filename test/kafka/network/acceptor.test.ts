@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { Server } from 'node:net';
 import { test } from 'node:test';
-import { allowedBindings } from '../../../src/kafka/network/acceptor.ts';
-import { type KafkaOptions, kafkaSettings } from '../../../src/kafka/options.ts';
+import { allowedBindings } from '../../../src/products/kafka/network/acceptor.ts';
+import { type KafkaOptions, kafkaSettings } from '../../../src/products/kafka/options.ts';
 import { rawClient, startKafka } from '../../support/kafka.ts';
 import { coded, openStore } from '../../support/test-store.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { LOGIN_TIMEOUT } from '../../../src/kafka/network/connection.ts';
+import { LOGIN_TIMEOUT } from '../../../src/products/kafka/network/connection.ts';
 import { until } from '../../support/child-processes.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { requestBytes, simulatedKafka, startKafka } from '../../support/kafka.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { LOGIN_TIMEOUT } from '../../../src/kafka/network/connection.ts';
+import { LOGIN_TIMEOUT } from '../../../src/products/kafka/network/connection.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { kafkaFor, type RawClient, simulatedKafka } from '../../support/kafka.ts';
 import { coded, openStore } from '../../support/test-store.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { CODES } from '../../../src/kafka/errors.ts';
-import { BatchAppender } from '../../../src/kafka/produce/batch-appender.ts';
+import { CODES } from '../../../src/products/kafka/errors.ts';
+import { BatchAppender } from '../../../src/products/kafka/produce/batch-appender.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { brokerContext, startKafka } from '../../support/kafka.ts';
 import { numbered, texts } from '../../support/test-store.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { writeBatch, writeGap } from '../../../src/kafka/records/batch-writer.ts';
+import { writeBatch, writeGap } from '../../../src/products/kafka/records/batch-writer.ts';
 import { collect, openStore } from '../../support/test-store.ts';
 import { batchesIn } from '../fetch/decode.ts';
 

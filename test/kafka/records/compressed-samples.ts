@@ -1,7 +1,7 @@
 /** One batch body in each compression format. The LZ4 and zstd frames were written by the reference tools. */
 import { createRequire } from 'node:module';
 import { gzipSync } from 'node:zlib';
-import { BATCH_HEADER_BYTES, CODEC } from '../../../src/kafka/records/batch-format.ts';
+import { BATCH_HEADER_BYTES, CODEC } from '../../../src/products/kafka/records/batch-format.ts';
 import { batchOf } from './batches.ts';
 
 /** The long one spans several blocks, with matches from one into the next. */

@@ -3,9 +3,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { it } from 'node:test';
 import { LoopShare } from '../../../src/base/loop-share.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { CODES, KafkaError } from '../../../src/kafka/errors.ts';
-import { CODEC } from '../../../src/kafka/records/batch-format.ts';
-import { decompress } from '../../../src/kafka/records/decompress.ts';
+import { CODES, KafkaError } from '../../../src/products/kafka/errors.ts';
+import { CODEC } from '../../../src/products/kafka/records/batch-format.ts';
+import { decompress } from '../../../src/products/kafka/records/decompress.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { COMPRESSED_SAMPLES, rawSnappy, SAMPLE_BODY } from './compressed-samples.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { MillraceError } from '../../../src/index.ts';
-import { type CodeName, CODES } from '../../../src/kafka/errors.ts';
-import type { KafkaOptions } from '../../../src/kafka/index.ts';
+import { type CodeName, CODES } from '../../../src/products/kafka/errors.ts';
+import type { KafkaOptions } from '../../../src/products/kafka/index.ts';
 import { type Fields, startKafka } from '../../support/kafka.ts';
 import { texts } from '../../support/test-store.ts';
 

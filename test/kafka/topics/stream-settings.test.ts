@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { configsInForce, settingsOf } from '../../../src/kafka/topics/stream-settings.ts';
+import { configsInForce, settingsOf } from '../../../src/products/kafka/topics/stream-settings.ts';
 
 const bound = fc.constantFrom('-1', '0', '1', '5000', '9223372036854775807');
 const time = fc.constantFrom('0', '1', '5000', '9223372036854775807');

@@ -1,7 +1,7 @@
 /** What 403 and 404 mean for a user who may not ask about the bucket. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import type { S3ObjectStore } from '../../../src/backends/s3/s3-object-store.ts';
 import type { Script, ScriptedAnswer } from '../../support/scripted-server.ts';
 import { coded, collect } from '../../support/test-store.ts';
 import { failure, page, scripted } from './scripted-fixture.ts';

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { after, afterEach, before, beforeEach, describe, test, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
-import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
 import { S3ObjectStore } from './loaded-store.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
 import { ScriptedServer, type ReceivedRequest, type ScriptedAnswer } from '../../support/scripted-server.ts';

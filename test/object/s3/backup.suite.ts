@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { backups, restore, type Store, verifyBackup } from '../../../src/index.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { killAndCheck } from '../../backup/killed-writer.ts';
 import { runCli } from '../../cli/cli-process.ts';

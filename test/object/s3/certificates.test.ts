@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { open } from '../../../src/index.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { makeCertificate, signCertificate } from '../../support/certificates.ts';
 import { hasProgram } from '../../support/child-processes.ts';
@@ -20,7 +20,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 const moduleAt = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
 
 const CLIENT = `
-  import { s3 } from ${moduleAt('../../../src/s3/index.js')};
+  import { s3 } from ${moduleAt('../../../src/s3.js')};
   const outcomes = [];
   for (const endpoint of process.argv.slice(1)) {
     const credentials = { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' };

@@ -7,8 +7,8 @@ import { createServer as createSecureServer } from 'node:https';
 import { type AddressInfo, connect, createServer as createRawServer, type Server, type Socket } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { inspect, promisify } from 'node:util';
-import { environmentProxies, isExempt } from '../../../src/object/s3/proxy-rules.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { environmentProxies, isExempt } from '../../../src/backends/s3/proxy-rules.ts';
+import { s3 } from '../../../src/s3.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { makeCertificate } from '../../support/certificates.ts';
 import { hasProgram, until } from '../../support/child-processes.ts';
@@ -97,7 +97,7 @@ test('all threads take the proxy of the option or the environment, unless it is 
 });
 
 const CLIENT = `
-  import { s3 } from ${JSON.stringify(new URL('../../../src/s3/index.js', import.meta.url))};
+  import { s3 } from ${JSON.stringify(new URL('../../../src/s3.js', import.meta.url))};
   const credentials = { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' };
   for (const [endpoint, proxy] of JSON.parse(process.argv[1])) {
     const store = await s3({ bucket: 'bucket', endpoint, proxy, credentials }).open();

@@ -9,7 +9,7 @@ import { after, before, beforeEach, test, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
 import type { ObjectStore } from '../../../src/object/object-store.ts';
 import { openDescriptor } from '../../../src/object/open-descriptor.ts';
-import { type ObjectStoreComponent, s3, type S3Options } from '../../../src/s3/index.ts';
+import { type ObjectStoreComponent, s3, type S3Options } from '../../../src/s3.ts';
 import { patternBytes, putObject } from '../../../src/testing/object-store-contract.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
-import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
 import { close, first, type Fixture, isAny, isPut, open, THE_FUTURE } from './fault-fixture.ts';
 import { keysIn, largeBytes } from './s3-fixture.ts';

@@ -18,7 +18,7 @@ import {
   TAIL_BYTES,
   TAIL_FIELD,
 } from '../../../src/segment/format.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import { collect, numbered, StoreFolder } from '../../support/test-store.ts';
 import { repairFooter } from '../../segment/fixture.ts';

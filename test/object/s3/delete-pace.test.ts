@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { DeletePace } from '../../../src/object/s3/deletion.ts';
+import { DeletePace } from '../../../src/backends/s3/deletion.ts';
 
 test('the pace stays between ten and a thousand keys, whatever the answers are', () => {
   fc.assert(

@@ -1,5 +1,5 @@
 /** A proxy in front of the real server that fails single requests, and stores on both sides of it. */
-import type { S3Options } from '../../../src/object/s3/options.ts';
+import type { S3Options } from '../../../src/backends/s3/options.ts';
 import { S3ObjectStore } from './loaded-store.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import type { FaultPlan, FaultProxy, ProxyFault } from '../../support/fault-proxy.ts';

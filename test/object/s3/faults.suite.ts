@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, test } from 'node:test';
-import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import { until } from '../../support/child-processes.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';

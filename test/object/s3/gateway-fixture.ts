@@ -1,6 +1,6 @@
 /** A bucket in memory, behind a gateway that may answer in its place. */
 import type { TestContext } from 'node:test';
-import type { S3Options } from '../../../src/object/s3/options.ts';
+import type { S3Options } from '../../../src/backends/s3/options.ts';
 import { S3ObjectStore } from './loaded-store.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { MemoryBucket } from '../../support/memory-bucket.ts';

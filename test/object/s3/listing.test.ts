@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { joinPages, ORDER_PROOF_KEYS, type Page, type PageStart } from '../../../src/object/s3/pages.ts';
+import { joinPages, ORDER_PROOF_KEYS, type Page, type PageStart } from '../../../src/backends/s3/pages.ts';
 import type { ScriptedAnswer } from '../../support/scripted-server.ts';
 import { coded, collect } from '../../support/test-store.ts';
 import { keysIn } from './s3-fixture.ts';

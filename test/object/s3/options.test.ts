@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 import { MIB } from '../../../src/limits/limits.ts';
-import { checkS3Options, planParts } from '../../../src/object/s3/options.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { checkS3Options, planParts } from '../../../src/backends/s3/options.ts';
+import { s3 } from '../../../src/s3.ts';
 import { withCode } from '../../../src/testing/object-store-contract.ts';
 
 const CREDENTIALS = { accessKeyId: 'id', secretAccessKey: 'hunter2', sessionToken: 'token3' };

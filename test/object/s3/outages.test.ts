@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { lostUploadAsOutage } from '../../../src/object/object-errors.ts';
-import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
+import { s3 } from '../../../src/s3.ts';
 import { putOnce } from '../../../src/store/ownership/claim-objects.ts';
 import { patternBytes, putObject } from '../../../src/testing/object-store-contract.ts';
 import { atEnd } from '../../support/at-end.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MIB } from '../../../src/limits/limits.ts';
-import { Patience } from '../../../src/object/s3/patience.ts';
-import { allocateStoreMemory, StoreMemory } from '../../../src/object/s3/store-memory.ts';
+import { Patience } from '../../../src/backends/s3/patience.ts';
+import { allocateStoreMemory, StoreMemory } from '../../../src/backends/s3/store-memory.ts';
 
 const TIMEOUT = 30_000;
 const LARGE = 8 * MIB;

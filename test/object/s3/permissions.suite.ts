@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { PutBucketPolicyCommand } from '@aws-sdk/client-s3';
 import type { OpenOptions, Store } from '../../../src/index.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import { coded, StoreFolder, texts } from '../../support/test-store.ts';
 import { rawClient } from './s3-fixture.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
-import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
-import type { S3ObjectStore } from '../../../src/object/s3/s3-object-store.ts';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
+import type { S3ObjectStore } from '../../../src/backends/s3/s3-object-store.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
 import type { S3Server } from '../../support/ceph-server.ts';
 import { freePorts } from '../../support/child-processes.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
-import { errorName, providerError, s3Error, statusOf } from '../../../src/object/s3/s3-errors.ts';
+import { errorName, providerError, s3Error, statusOf } from '../../../src/backends/s3/s3-errors.ts';
 
 const REQUEST = { operation: 'GetObject', key: 'k', place: 'bucket b of AWS', secrets: ['hunter2'] };
 

@@ -2,7 +2,7 @@
 import { S3Client } from '@aws-sdk/client-s3';
 import { systemClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { PART_BYTES_MIN, type S3Options } from '../../../src/object/s3/options.ts';
+import { PART_BYTES_MIN, type S3Options } from '../../../src/backends/s3/options.ts';
 import { S3ObjectStore } from './loaded-store.ts';
 import type { RetryEnvironment } from '../../../src/object/retry.ts';
 import type { S3Server } from '../../support/ceph-server.ts';

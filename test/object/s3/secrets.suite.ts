@@ -4,7 +4,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { describe, test, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
 import type { Store } from '../../../src/index.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import { serve } from '../../../src/server.ts';
 import { runCli } from '../../cli/cli-process.ts';
 import type { S3Server } from '../../support/ceph-server.ts';

@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
-import { PART_BYTES_MIN } from '../../../src/object/s3/options.ts';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
 import { describeS3Store, S3ObjectStore } from './loaded-store.ts';
 import { patternBytes, putObject, withCode } from '../../../src/testing/object-store-contract.ts';
 import type { S3Server } from '../../support/ceph-server.ts';

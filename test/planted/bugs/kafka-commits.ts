@@ -6,7 +6,7 @@ const KEPT = 'a group resumes at its last acknowledged commit';
 export const KAFKA_COMMIT_BUGS: readonly PlantedBug[] = [
   {
     name: 'commit answered before it is durable',
-    file: 'src/kafka/commits/log.ts',
+    file: 'src/products/kafka/commits/log.ts',
     source: 'await batch.commit();',
     replacement: 'void batch.commit();',
     breaks: KEPT,
@@ -14,7 +14,7 @@ export const KAFKA_COMMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit log trusted after a failed write',
-    file: 'src/kafka/commits/log.ts',
+    file: 'src/products/kafka/commits/log.ts',
     source: `this.#checkpoint = undefined;
       throw error;`,
     replacement: 'throw error;',
@@ -23,7 +23,7 @@ export const KAFKA_COMMIT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'truncated commit log taken for whole',
-    file: 'src/kafka/commits/recovery.ts',
+    file: 'src/products/kafka/commits/recovery.ts',
     source: ' && epoch === checkpoint.epoch',
     replacement: '',
     breaks: KEPT,

@@ -3,7 +3,7 @@ import { type PlantedBug, test } from '../bug.ts';
 
 const WRITER = 'src/object/directory-writer.ts';
 const DISKLESS = 'src/append/commit-durability.ts';
-const ACCESS = 'src/server/access.ts';
+const ACCESS = 'src/products/server/access.ts';
 
 export const OBJECT_BUGS: readonly PlantedBug[] = [
   {
@@ -62,7 +62,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'multipart upload not aborted',
-    file: 'src/object/s3/writer.ts',
+    file: 'src/backends/s3/writer.ts',
     source: `    await this.#upload?.abort();`,
     replacement: '',
     breaks: 'a writer that gives up leaves no parts that nobody sees and somebody pays for',
@@ -107,7 +107,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'segment of a backup not verified',
-    file: 'src/backup/copy-job.ts',
+    file: 'src/backup/target/copy-job.ts',
     source: `const expected = { objectKey, storeId, checksum:`,
     replacement: `const expected = { objectKey, storeId, ignored:`,
     breaks: 'a restored store has what was backed up, or the restore says what is damaged',

@@ -1,7 +1,7 @@
 /** Bugs of the coordinator in PostgreSQL that only its server shows. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const LOADER = 'src/coordinator/postgres/loader.ts';
+const LOADER = 'src/backends/postgres/loader.ts';
 const CONCURRENCY = 'coordinator/postgres/concurrency';
 
 export const POSTGRES_BUGS: readonly PlantedBug[] = [
@@ -28,7 +28,7 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'another server trusted without a look',
-    file: 'src/coordinator/postgres/history.ts',
+    file: 'src/backends/postgres/history.ts',
     source: 'this.#guard(this.#sequence === 0 ? undefined : this.#checkedNames())',
     replacement: 'this.#guard(undefined)',
     breaks: 'nothing is committed on top of records that a failover or a restore has undone',

@@ -3,7 +3,7 @@ import { type PlantedBug, test } from '../bug.ts';
 
 const REFUSED = 'src/append/refused-ids.ts';
 const EARLY = 'src/tracking/early-retries.ts';
-const ORDER = 'src/server/publisher-order.ts';
+const ORDER = 'src/products/server/publisher-order.ts';
 const NO_FALSE_DUPLICATE = 'a record that was never stored is not answered as a duplicate';
 const HELD_BACK = 'a higher id does not pass a refused one while its retry may still come';
 const PROGRESS = 'a publisher is not held back for ever';
@@ -35,7 +35,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'Kafka batch that an unknown producer skipped counts as stored',
-    file: 'src/kafka/produce/idempotent-producers.ts',
+    file: 'src/products/kafka/produce/idempotent-producers.ts',
     source: `if (lastId < last && beganMidway(last)) return false;`,
     replacement: ``,
     breaks: NO_FALSE_DUPLICATE,

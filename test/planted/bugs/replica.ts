@@ -1,7 +1,7 @@
 /** Bugs of the rules that protect a replica's history. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const TENURE = 'src/store/replica/tenure.ts';
+const TENURE = 'src/backup/replica/tenure.ts';
 const RIVALS = 'replica/rivals';
 const DEPLOYS = 'replica/deploys';
 const deploys = 'a deploy loses no acknowledged change';
@@ -26,7 +26,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an unconfirmed point releases objects',
-    file: 'src/store/replica/pruner.ts',
+    file: 'src/backup/replica/pruner.ts',
     source: `if (ancestors.has(facts.point)) for`,
     replacement: `for`,
     breaks,
@@ -58,7 +58,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a disk with unsent records is overwritten',
-    file: 'src/store/backup/sent-mark.ts',
+    file: 'src/backup/sent-mark.ts',
     source: ` && mark.blocks === blocks`,
     replacement: ``,
     breaks: deploys,

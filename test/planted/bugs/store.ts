@@ -1,7 +1,7 @@
 /** Bugs of what lies around the log: lanes of other threads, the place of the objects, backups. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const BACKUP = 'src/backup/backup.ts';
+const BACKUP = 'src/backup/target/backup.ts';
 const LANES = 'src/store/producers';
 const RESTORED = 'a restored store has what was backed up, or the restore says what is damaged';
 
@@ -61,7 +61,7 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'markers of spared backups ignored',
-    file: 'src/backup/retention.ts',
+    file: 'src/backup/target/retention.ts',
     source: `new Set(marked)`,
     replacement: `new Set([...marked].slice(0, 0))`,
     breaks: RESTORED,
@@ -77,7 +77,7 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'backup of the manifest alone after a trim',
-    file: 'src/store/backup/backup.ts',
+    file: 'src/backup/backup.ts',
     source: `.edits === edits;`,
     replacement: `.edits >= edits;`,
     breaks: 'a backup is a state that the store once had',

@@ -9,7 +9,7 @@ import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { openDescriptor } from '../../../src/object/open-descriptor.ts';
 import type { ObjectStoreDescriptor } from '../../../src/object/object-store.ts';
 import { LaneWords } from '../../../src/ring/lane-words.ts';
-import { withTarget } from '../../../src/store/backup/backup-target.ts';
+import { withTarget } from '../../../src/backup/backup-target.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
 import { GuardedObjectStore } from '../../../src/store/ownership/guarded-objects.ts';
 import { lockStore } from '../../../src/store/directory/lock.ts';

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import type { ObjectEntry } from '../../../src/object/object-store.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import { openGateway } from '../../object/s3/gateway-fixture.ts';
 import { until } from '../../support/child-processes.ts';
 import { SINGLE_THREAD } from '../../support/single-thread.ts';

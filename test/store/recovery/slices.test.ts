@@ -8,7 +8,7 @@ import { inSlices } from '../../../src/base/slices.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { BLOCK_MAGIC } from '../../../src/ring/block-format.ts';
 import { FIRST_BLOCK_POSITION } from '../../../src/ring/geometry.ts';
-import { capture } from '../../../src/store/backup/capture.ts';
+import { capture } from '../../../src/backup/capture.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { readIdentity } from '../../../src/store/directory/identity.ts';
 import { walkLog } from '../../../src/wal/log-walk.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Worker } from 'node:worker_threads';
 import type { Store } from '../../../src/index.ts';
-import { s3 } from '../../../src/s3/index.ts';
+import { s3 } from '../../../src/s3.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
 import { inMergeRoom } from '../../../src/store/threads/merge-room.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';

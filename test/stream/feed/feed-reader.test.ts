@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { type Feed, type FeedRecord, MillraceError, type Store, type Stream } from '../../../src/index.ts';
 import { Slicer } from '../../../src/base/slices.ts';
 import type { RunsAnswer } from '../../../src/coordinator/coordinator.ts';
-import { StandbyLag } from '../../../src/coordinator/postgres/standby-lag.ts';
+import { StandbyLag } from '../../../src/backends/postgres/standby-lag.ts';
 import { FeedWindow } from '../../../src/stream/feed/feed-window.ts';
 import { openStreamsOf } from '../../support/open-streams.ts';
 import { type Steer, steered } from '../../support/steered-object-store.ts';

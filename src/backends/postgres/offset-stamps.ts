@@ -1,0 +1,116 @@
+/**
+ * Orders the offsets that several processes store for one consumer by their calls, and not by their writes. Each write
+ * leaves a stamp: the time of its call on the server's clock. The table also holds the ids that a conflict has refused.
+ */
+import { randomInt } from 'node:crypto';
+import { required } from '../../base/assert.ts';
+import { systemClock } from '../../base/clock.ts';
+import { lru } from '../../base/lru.ts';
+import type { OffsetCalls } from '../../coordinator/coordinator.ts';
+import type { Session } from './session.ts';
+import type { Tables } from './tables.ts';
+
+/** Milliseconds. Not `wall_clock`, which is too coarse. */
+const NOW = '(extract(epoch FROM clock_timestamp()) * 1000)::float8';
+/** Milliseconds for which a stamp is kept, and so for which a process may be cut off with a buffered offset. */
+const STAMP_AGE_MAX: number = 7 * 86_400_000;
+const SWEEP_INTERVAL = 3_600_000;
+const STREAMS_REMEMBERED = 10_000;
+/** Readings of the server's clock for a call that is too close to a stamp to tell which came first. */
+const READINGS_MAX = 4;
+/** Milliseconds, against rounding. */
+const READING_ERROR = 0.002;
+/** Of one publisher's refused ids. With one more, the two oldest become one that covers both. */
+export const REFUSED_RANGES_MAX = 32;
+
+/** The reference of a publisher's row. No consumer's has a control character. */
+export function refusalsName(publisher: string): string {
+  return `\u0002${publisher}`;
+}
+
+/** Without a `time`, it is that of the statement. */
+interface Stamp {
+  readonly id: number;
+  readonly name: string;
+  readonly time?: number;
+}
+
+/** An SQL condition, which is not true without the table. */
+export function mayUseStamps({ consumer_stamps }: Tables): string {
+  return ['SELECT', 'INSERT', 'UPDATE', 'DELETE']
+    .map((privilege) => `has_table_privilege(to_regclass('${consumer_stamps}'), '${privilege}')`)
+    .join(' AND ');
+}
+
+export class OffsetStamps {
+  /** As last seen. */
+  isUsable: boolean = false;
+  readonly #table: string;
+  readonly #sweptAt = lru<number, number>(STREAMS_REMEMBERED);
+  /** A process keeps its own calls in order. */
+  readonly #writer = randomInt(2 ** 47);
+
+  constructor(tables: Tables) {
+    this.#table = tables.consumer_stamps;
+  }
+
+  /** By reference, the stamps of those calls that no later call through another process has superseded. */
+  async current(session: Session, streamId: number, calls: OffsetCalls): Promise<Map<string, number>> {
+    const text = `SELECT now::text, reference, called_at::text FROM (SELECT ${NOW} AS now) AS moment
+      LEFT JOIN ${this.#table} ON stream_id = $1 AND reference = ANY ($2::text[]) AND writer <> $3
+      AND called_at <= now`;
+    // The server's clock is ahead of this one by an amount between these two.
+    let [least, most] = [-Infinity, Infinity];
+    for (let reading = 1; ; reading += 1) {
+      const sentAt = systemClock.monotonic();
+      const rows = await session.rows<Record<string, string | null>>(text, [streamId, [...calls.keys()], this.#writer]);
+      const now = Number(required(rows[0], 'an outer join has a row').now);
+      least = Math.max(least, now - systemClock.monotonic() - READING_ERROR);
+      most = Math.min(most, now - sentAt + READING_ERROR);
+      const others = new Map(rows.map(({ reference, called_at }) => [reference, Number(called_at)]));
+      const stamps = new Map<string, number>();
+      let isClose = false;
+      for (const [reference, { at, isDurable }] of calls) {
+        const [stamp, other] = [at + (isDurable ? most : least), others.get(reference) ?? -Infinity];
+        if (stamp >= other) stamps.set(reference, Math.min(stamp, now));
+        else isClose ||= at + most >= other;
+      }
+      if (!isClose || reading === READINGS_MAX) return stamps;
+    }
+  }
+
+  /** The streams are locked, and no consumer is named twice. */
+  async write(session: Session, stamps: readonly Stamp[]): Promise<void> {
+    const text = `INSERT INTO ${this.#table} SELECT id, name, coalesce(time, ${NOW}), $2::bigint
+      FROM json_to_recordset($1::json) AS given (id bigint, name text, time float8)
+      ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, writer = excluded.writer`;
+    const { rowsAtOnce } = session.limits;
+    for (let from = 0; from < stamps.length; from += rowsAtOnce) {
+      await session.queue(text, [JSON.stringify(stamps.slice(from, from + rowsAtOnce)), this.#writer]);
+    }
+    await this.#sweep(session, stamps);
+  }
+
+  /** The stream is locked. */
+  async noteRefused(session: Session, id: number, publisher: string, from: number, to: number): Promise<void> {
+    const text = `INSERT INTO ${this.#table} AS note VALUES ($1, $2, ${NOW}, $3, $4)
+      ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, refused_ids = (
+        SELECT CASE WHEN cardinality(ids) < ${2 * REFUSED_RANGES_MAX} THEN ids
+          ELSE ARRAY[least(ids[1], ids[3]), greatest(ids[2], ids[4])] || ids[5:] END
+        FROM (SELECT note.refused_ids AS ids) AS earlier) || excluded.refused_ids`;
+    const name = refusalsName(publisher);
+    await session.queue(text, [id, name, this.#writer, [from, to]]);
+    await this.#sweep(session, [{ id, name }]);
+  }
+
+  /** Deletes the old stamps of streams that are written, so that consumers which come and go leave none for good. */
+  async #sweep(session: Session, stamps: readonly Stamp[]): Promise<void> {
+    const now = systemClock.monotonic();
+    const isDue = (id: number): boolean => now - (this.#sweptAt.get(id) ?? -Infinity) >= SWEEP_INTERVAL;
+    const due = [...new Set(stamps.map(({ id }) => id))].filter(isDue);
+    if (due.length === 0) return;
+    for (const id of due) this.#sweptAt.set(id, now);
+    const old = `called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX})`;
+    await session.queue(`DELETE FROM ${this.#table} WHERE stream_id = ANY ($1::bigint[]) AND ${old}`, [due]);
+  }
+}

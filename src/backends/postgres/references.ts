@@ -1,0 +1,169 @@
+/** Consumers and publishers of stores without a WAL. */
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
+import { isEvictionMarker } from '../../record/tracking-eviction.ts';
+import { decide } from '../../coordinator/commands/decision.ts';
+import { storeOffsets } from '../../coordinator/commands/offset-commands.ts';
+import type { OffsetCalls, TrackedOffsets } from '../../coordinator/coordinator.ts';
+import type { NotedMark } from '../../coordinator/runs.ts';
+import { change } from './change.ts';
+import type { Database } from './database.ts';
+import type { Loader } from './loader.ts';
+import { refusalsName } from './offset-stamps.ts';
+import type { ConsumerRecord, PublisherRecord, StreamRecord } from './records.ts';
+import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
+import { notFound, storableId } from './stream-queries.ts';
+
+/** A row of nulls stands for a stream that has none. */
+type OrNulls<Row> = Row | { readonly [Column in keyof Row]: null };
+
+type StreamEnd = Pick<StreamRecord, 'next_offset' | 'epoch'> & LastCommitRow;
+type MarkOfStream = StreamEnd &
+  OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>> & { readonly refused_ids: number[] | null };
+type ConsumerOfStream = StreamEnd &
+  Pick<StreamRecord, 'first_offset'> &
+  OrNulls<Pick<ConsumerRecord, 'reference' | 'stored_offset'>>;
+
+const warned = new WeakSet<Database>();
+
+type Offsets = ReadonlyMap<string, number | undefined>;
+
+/** A stream that is gone has nothing to keep, so that its deletion must be as durable as the offsets would be. */
+export async function keepOffsets(
+  database: Database,
+  streamId: number,
+  given: Offsets,
+  calls: OffsetCalls = new Map(),
+): Promise<void> {
+  let offsets = given;
+  const exists = await change(
+    database,
+    async (loader) => {
+      await loader.lockStreamEnds([streamId]);
+      await loader.loadConsumers([streamId]);
+      offsets = await stampCurrent(database, loader, streamId, given, calls);
+      loader.feedStreams = [...loader.excerpt.state.feeds.keys()];
+    },
+    (state) =>
+      state.streams.has(streamId) ? { ...storeOffsets(state, streamId, offsets), answer: true } : decide(false),
+  );
+  if (!exists) throw notFound(database, streamId);
+}
+
+/** Returns the offsets that are not superseded. One that changes nothing is stamped too, since it may be a rewind. */
+async function stampCurrent(
+  database: Database,
+  loader: Loader,
+  id: number,
+  offsets: Offsets,
+  calls: OffsetCalls,
+): Promise<Offsets> {
+  const { session, excerpt } = loader;
+  if (!excerpt.state.streams.has(id) || calls.size === 0) return offsets;
+  if (!session.writesStamps) {
+    if ([...calls.values()].some(({ isDurable }) => !isDurable)) warnOfMissingStamps(database);
+    return offsets;
+  }
+  const current = await database.stamps.current(session, id, calls);
+  await database.stamps.write(
+    session,
+    [...current].map(([name, time]) => ({ id, name, time })),
+  );
+  loader.wroteAside = current.size > 0;
+  return new Map([...offsets].filter(([name]) => current.has(name) || !calls.has(name)));
+}
+
+function warnOfMissingStamps(database: Database): void {
+  if (warned.has(database)) return;
+  warned.add(database);
+  const result = 'a buffered offset can replace a later one of another process';
+  warn('MILLRACE_OFFSETS_UNORDERED', withoutStamps(database, result));
+}
+
+function withoutStamps({ tables }: Database, result: string): string {
+  const remedy = "open the store once with migrate, as the tables' owner";
+  return `the table ${tables.consumer_stamps} is missing or not writable, so ${result}: ${remedy}`;
+}
+
+export async function noteRefusedIds(
+  database: Database,
+  streamId: number,
+  reference: string,
+  from: number,
+  to: number,
+): Promise<void> {
+  const load = async (loader: Loader): Promise<void> => {
+    const { session, excerpt } = loader;
+    await loader.lockStreamEnds([streamId]);
+    await session.flush();
+    if (!excerpt.state.streams.has(streamId)) return;
+    if (!session.writesStamps) {
+      throw new MillraceError('ERR_MILLRACE_REFUSED', withoutStamps(database, 'the conflict is not noted'));
+    }
+    await database.stamps.noteRefused(session, streamId, reference, from, to);
+    loader.wroteAside = true;
+  };
+  await change(database, load, () => decide(undefined), 'urgent');
+}
+
+export async function trackedOffsets(
+  database: Database,
+  streamId: number,
+  belowStart: boolean,
+  unwritten: OffsetCalls = new Map(),
+): Promise<TrackedOffsets> {
+  const { streams, consumer_offsets } = database.tables;
+  const text = `SELECT first_offset, next_offset, epoch, reference, stored_offset, ${lastCommit(database.tables, '$1')}
+    FROM ${streams} AS stream
+    LEFT JOIN ${consumer_offsets} AS consumer ON consumer.stream_id = stream.stream_id
+      AND ($2 OR stored_offset >= first_offset)
+    WHERE stream.stream_id = $1`;
+  const asks = unwritten.size > 0 && database.stamps.isUsable;
+  // The stamps come first, so that the rows hold what has superseded a call.
+  const [current, rows] = await database.read(
+    async (session) =>
+      [
+        asks ? await database.stamps.current(session, storableId(streamId), unwritten) : undefined,
+        await session.rows<ConsumerOfStream>(text, [storableId(streamId), belowStart]),
+      ] as const,
+  );
+  const [first] = rows;
+  if (first === undefined) throw notFound(database, streamId);
+  database.history.note(endSighting(streamId, first.next_offset, first.epoch, first));
+  const offsets = new Map<string, number>();
+  for (const row of rows) {
+    if (row.reference === null || (belowStart && isEvictionMarker(row.reference))) continue;
+    offsets.set(row.reference, row.stored_offset);
+  }
+  const tracked = { offsets, firstOffset: first.first_offset, nextOffset: first.next_offset };
+  return current ? { ...tracked, superseded: [...unwritten.keys()].filter((name) => !current.has(name)) } : tracked;
+}
+
+export async function publisherMark(
+  database: Database,
+  streamId: number,
+  reference: string,
+): Promise<NotedMark | undefined> {
+  const { streams, publisher_marks, consumer_stamps } = database.tables;
+  const refused = `(SELECT refused_ids FROM ${consumer_stamps} WHERE stream_id = $1 AND reference = $3)`;
+  const text = `SELECT publishing_id, marked_offset, next_offset, epoch, ${lastCommit(database.tables, '$1')},
+    ${database.stamps.isUsable ? refused : 'NULL'} AS refused_ids
+    FROM ${streams} AS stream LEFT JOIN ${publisher_marks} AS mark
+    ON mark.stream_id = stream.stream_id AND reference = $2 WHERE stream.stream_id = $1`;
+  // No publisher has such a name, and the server would not take it.
+  const name = reference.includes('\0') ? '' : reference;
+  const values = [storableId(streamId), name, refusalsName(name)];
+  const [row] = await database.readDurably(
+    (session) => session.rows<MarkOfStream>(text, values),
+    // Records up to the mark are acknowledged as duplicates.
+    (rows) => rows.flatMap(({ publishing_id: id }) => (id === null ? [] : [`mark ${streamId} ${id} ${reference}`])),
+  );
+  if (row === undefined) throw notFound(database, streamId);
+  database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
+  if (row.publishing_id === null) return undefined;
+  const mark = { publishingId: row.publishing_id, offset: row.marked_offset };
+  const refusedIds = row.refused_ids?.flatMap((from, at, ids) =>
+    at % 2 === 0 ? [[from, ids[at + 1] ?? from] as const] : [],
+  );
+  return refusedIds === undefined ? mark : { ...mark, refusedIds };
+}

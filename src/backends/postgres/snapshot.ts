@@ -1,0 +1,176 @@
+/** An excerpt as table rows, and what became different between two of them. */
+import { assert } from '../../base/assert.ts';
+import { mapped, type Sliced, visit } from '../../base/slices.ts';
+import { RUN } from '../../coordinator/state/run-table.ts';
+import { NO_ROW } from '../../coordinator/state/run-table.ts';
+import type { State } from '../../coordinator/state/state.ts';
+import { runKey, type Excerpt } from './excerpt.ts';
+import {
+  type ConsumerRecord,
+  jobRecordOf,
+  objectRecordOf,
+  type PublisherRecord,
+  runRecordOf,
+  streamRecordOf,
+  type JobInputRecord,
+} from './records.ts';
+import { STATE_TABLES, type StateTable } from './tables.ts';
+
+/** Of making a row, or comparing two. */
+const ROW_WORK = 2;
+const NO_CHANGE: TableChange = { inserted: [], updated: [], deleted: [] };
+
+/** Rows by primary key. */
+type Rows = Map<string | number, object>;
+export type Snapshot = Readonly<Record<StateTable, Rows>>;
+
+export interface TableChange {
+  readonly inserted: readonly object[];
+  readonly updated: readonly object[];
+  readonly deleted: readonly object[];
+  /** In any updated row. Default all, with which every commit would store its streams' metadata anew. */
+  readonly changedColumns?: ReadonlySet<string>;
+}
+export type Changes = Readonly<Record<StateTable, TableChange>>;
+
+export function* snapshotOf(excerpt: Excerpt): Sliced<Snapshot> {
+  const { state } = excerpt;
+  return {
+    counters: countersOf(state),
+    streams: yield* streamsOf(excerpt),
+    objects: new Map(
+      yield* mapped(state.objects, ROW_WORK, ([number, object]) => [number, objectRecordOf(object)] as const),
+    ),
+    runs: yield* runsOf(excerpt),
+    jobs: new Map([...state.jobs].map(([jobId, job]) => [String(jobId), jobRecordOf(job)])),
+    job_inputs: jobInputsOf(state),
+    finished_jobs: new Map(
+      [...state.finishedJobs].map(([jobId, { token, finishedAt }]) => {
+        return [String(jobId), { job_id: jobId, token, finished_at: finishedAt }];
+      }),
+    ),
+    lanes: new Map(
+      [...state.lanes].map(([lane, { slotSequence, blockSequence }]) => {
+        return [String(lane), { lane, slot_sequence: slotSequence, block_sequence: blockSequence }];
+      }),
+    ),
+    consumer_offsets: yield* consumersOf(state),
+    publisher_marks: yield* publishersOf(state),
+  };
+}
+
+function* consumersOf(state: State): Sliced<Rows> {
+  const rows: Rows = new Map();
+  for (const { streamId, consumers } of state.streams.values()) {
+    yield 0.25 + ROW_WORK * consumers.size;
+    for (const [reference, offset] of consumers) {
+      const record: ConsumerRecord = { stream_id: streamId, reference, stored_offset: offset };
+      rows.set(`${streamId}:${reference}`, record);
+    }
+  }
+  return rows;
+}
+
+function* publishersOf(state: State): Sliced<Rows> {
+  const rows: Rows = new Map();
+  for (const { streamId, publishers } of state.streams.values()) {
+    yield 0.25 + ROW_WORK * publishers.size;
+    for (const [reference, { publishingId, offset }] of publishers) {
+      const mark = { publishing_id: publishingId, marked_offset: offset };
+      const record: PublisherRecord = { stream_id: streamId, reference, ...mark };
+      rows.set(`${streamId}:${reference}`, record);
+    }
+  }
+  return rows;
+}
+
+function countersOf({ nextStreamId, nextObjectNumber, nextJobId }: State): Rows {
+  return new Map([
+    ['stream', { name: 'stream', next: nextStreamId }],
+    ['object', { name: 'object', next: nextObjectNumber }],
+    ['job', { name: 'job', next: nextJobId }],
+  ]);
+}
+
+function* streamsOf({ state, nextPositions, heldElsewhere }: Excerpt): Sliced<Rows> {
+  const rows: Rows = new Map();
+  for (const stream of state.streams.values()) {
+    const { streamId } = stream;
+    const held = heldElsewhere.get(streamId) ?? 0;
+    rows.set(streamId, streamRecordOf(stream, nextPositions.get(streamId) ?? 1, held));
+    yield ROW_WORK;
+  }
+  return rows;
+}
+
+function* runsOf({ state, positions }: Excerpt): Sliced<Rows> {
+  const rows: Rows = new Map();
+  for (const object of state.objects.values()) {
+    for (let row = object.firstRun; row !== NO_ROW; row = state.runs.get(row, RUN.nextInObject)) {
+      const key = runKey(object.number, state.runs.get(row, RUN.byteOffset));
+      const position = positions.get(state.runs.get(row, RUN.streamId))?.get(key);
+      assert(position !== undefined, 'every live run has its place in its stream');
+      rows.set(key, runRecordOf(state, row, position));
+      yield ROW_WORK;
+    }
+  }
+  return rows;
+}
+
+function jobInputsOf(state: State): Rows {
+  const rows: Rows = new Map();
+  for (const { jobId, inputs } of state.jobs.values()) {
+    for (const [ordinal, objectNumber] of inputs.entries()) {
+      const record: JobInputRecord = { object_number: objectNumber, job_id: jobId, ordinal };
+      rows.set(`${jobId}:${objectNumber}`, record);
+    }
+  }
+  return rows;
+}
+
+export function* changesBetween(before: Snapshot, after: Snapshot): Sliced<Changes> {
+  const changes = {} as Record<StateTable, TableChange>;
+  for (const table of STATE_TABLES) {
+    const isEmpty = before[table].size + after[table].size === 0;
+    changes[table] = isEmpty ? NO_CHANGE : yield* tableChange(before[table], after[table]);
+  }
+  return changes;
+}
+
+function* tableChange(before: Rows, after: Rows): Sliced<TableChange> {
+  const inserted: object[] = [];
+  const updated: object[] = [];
+  const deleted: object[] = [];
+  const changedColumns = new Set<string>();
+  yield* visit(after, 2 * ROW_WORK, ([key, record]) => {
+    const old = before.get(key);
+    if (old === undefined) inserted.push(record);
+    else if (differs(old, record, changedColumns)) updated.push(record);
+  });
+  yield* visit(before, 1, ([key, record]) => {
+    if (!after.has(key)) deleted.push(record);
+  });
+  return { inserted, updated, deleted, changedColumns };
+}
+
+/** Adds the columns in which two rows of a table differ. */
+function differs(old: object, record: object, columns: Set<string>): boolean {
+  const [one, other] = [old as Record<string, unknown>, record as Record<string, unknown>];
+  let isDifferent = false;
+  for (const column in one) {
+    if (isSame(one[column], other[column])) continue;
+    columns.add(column);
+    isDifferent = true;
+  }
+  return isDifferent;
+}
+
+/** Of the plain data in a column. */
+function isSame(left: unknown, right: unknown): boolean {
+  if (left === right) return true;
+  if (typeof left !== 'object' || typeof right !== 'object' || left === null || right === null) return false;
+  const [one, other] = [left as Record<string, unknown>, right as Record<string, unknown>];
+  for (const name in one) if (!isSame(one[name], other[name])) return false;
+  for (const name in other) if (!(name in one)) return false;
+  return true;
+}

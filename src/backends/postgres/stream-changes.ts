@@ -1,0 +1,154 @@
+/** Changes of streams and of what they keep. */
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
+import type { Decision } from '../../coordinator/commands/decision.ts';
+import { deleteEmptied } from '../../coordinator/commands/emptied-streams.ts';
+import {
+  configureStream,
+  createStream,
+  deleteStream,
+  truncateStream,
+} from '../../coordinator/commands/stream-commands.ts';
+import type { Truncation } from '../../coordinator/coordinator.ts';
+import { describeDeadline, MARKS_FROM } from '../../coordinator/object-deadline.ts';
+import type { StateEvent } from '../../coordinator/state/event.ts';
+import { markFor } from '../../coordinator/state/later-deadline.ts';
+import type { State } from '../../coordinator/state/state.ts';
+import { change, timeOf } from './change.ts';
+import type { Database } from './database.ts';
+import { FAR, type Loader } from './loader.ts';
+import { isStorable } from './records.ts';
+import { streamFact } from './find-stream.ts';
+import { loadTail } from './stream-places.ts';
+
+export interface NewStream {
+  readonly name: string;
+  readonly config: StreamConfig;
+}
+
+export interface Created {
+  readonly stream: StreamDescription;
+  readonly created: boolean;
+}
+
+/** One answer for each. `alsoWrite` runs in the same transaction, if a stream is created. */
+export async function makeStreams(
+  database: Database,
+  wanted: readonly NewStream[],
+  alsoWrite?: (loader: Loader) => Promise<void>,
+): Promise<Created[]> {
+  const names = wanted.map(({ name }) => name);
+  if (!names.every(isStorable)) throw unstorable();
+  const made = await change(
+    database,
+    async (loader) => {
+      const missing = await loader.readStreamsNamed(names);
+      if (missing.length === 0) return;
+      loader.alsoWrite = async () => alsoWrite?.(loader);
+      // Whoever has this lock is the only one to make streams: looking again is enough to keep names unique.
+      await loader.lockCounter('stream');
+      await loader.readStreamsNamed(missing);
+    },
+    (state) => createAll(state, wanted),
+  );
+  for (const { streamId, name } of made.map(({ stream }) => stream)) {
+    database.noteDurable(streamFact(streamId, name));
+    database.history.note({ streamId, name });
+  }
+  return made;
+}
+
+function createAll(state: State, wanted: readonly NewStream[]): Decision<Created[]> {
+  const events: StateEvent[] = [];
+  const made = new Map<string, StreamDescription>();
+  const answer = wanted.map(({ name, config }): Created => {
+    const stream = made.get(name);
+    if (stream !== undefined) return { stream, created: false };
+    const decision = createStream(state, name, config, state.nextStreamId + made.size);
+    events.push(...decision.events);
+    if (decision.answer.created) made.set(name, decision.answer.stream);
+    return decision.answer;
+  });
+  return { events, answer };
+}
+
+function unstorable(): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_INVALID_STREAM_NAME',
+    'stream name must be well-formed text without U+0000 in PostgreSQL',
+  );
+}
+
+export function configure(
+  database: Database,
+  streamId: number,
+  configOf: (config: StreamConfig) => StreamConfig,
+): Promise<StreamDescription> {
+  let decision: Decision<StreamDescription>;
+  return change(
+    database,
+    async (loader) => {
+      // A Kafka listener renews its lease this way, and the usual plan would scan a table of thousands of streams.
+      await loader.session.routine();
+      await loader.lockStreams([streamId]);
+      const { state } = loader.excerpt;
+      decision = configureStream(state, streamId, configOf);
+      const mark = markFor(state.stream(streamId), decision.answer.config);
+      if (mark !== undefined) await lockObjectsToMark(loader, mark);
+    },
+    () => decision,
+    database.priorityOf(streamId),
+  ).catch((error: unknown) => {
+    // Whoever opens the stream with these options again finds them set, and configures nothing.
+    if (isMillraceError(error) && error.details['inDoubt'] === true) database.noteDoubt(streamId);
+    throw error;
+  });
+}
+
+async function lockObjectsToMark(loader: Loader, mark: number): Promise<void> {
+  const text = `SELECT number FROM ${loader.tables.objects}
+    WHERE state IN ('committed', 'deleting') AND (rewrite_by IS NULL OR rewrite_by > $1
+      OR rewrite_by BETWEEN (SELECT ${timeOf(loader.tables)}) + $2::bigint AND ${MARKS_FROM})`;
+  const values = [mark, describeDeadline(mark).laterDeadline];
+  await loader.lockObjects((await loader.session.rows<{ number: number }>(text, values)).map(({ number }) => number));
+}
+
+export function removeStream(database: Database, streamId: number): Promise<boolean> {
+  return change(
+    database,
+    async (loader) => {
+      await loader.lockStreams([streamId]);
+      if (!loader.excerpt.lockedStreams.has(streamId)) return;
+      await loader.loadList(streamId, 0, FAR);
+      await loader.lockObjects(loader.excerpt.objectNumbers());
+    },
+    (state) => deleteStream(state, streamId),
+  );
+}
+
+/** A commit locks its streams too, so it either shows in their rows here or finds them deleted. */
+export function removeEmptied(database: Database, streamIds: readonly number[]): Promise<number[]> {
+  return change(
+    database,
+    async (loader) => {
+      await loader.lockStreams(streamIds);
+      const { state, lockedStreams } = loader.excerpt;
+      const empty = [...lockedStreams].filter((streamId) => state.stream(streamId).records === 0);
+      await loader.loadLists(empty.map((streamId) => ({ stream_id: streamId, first: 0, last: FAR })));
+      await loader.lockObjects(loader.excerpt.objectNumbers());
+    },
+    (state) => deleteEmptied(state, streamIds),
+  );
+}
+
+export function truncate(database: Database, truncation: Truncation): Promise<void> {
+  return change(
+    database,
+    async (loader) => {
+      await loader.lockStreams([truncation.streamId]);
+      await loadTail(loader, truncation.streamId, truncation.nextOffset);
+      await loader.lockObjects(loader.excerpt.objectNumbers());
+    },
+    (state) => truncateStream(state, truncation),
+  );
+}

@@ -1,0 +1,85 @@
+/** Where backups go: a directory, or any object store. */
+import { resolve } from 'node:path';
+import type { BackupPlace } from './target/catalogue.ts';
+import { NodeFileSystem } from '../base/node-file-system.ts';
+import { rethrowDenied } from '../errors/access-denied.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { describeDirectory } from '../object/directory-component.ts';
+import { DirectoryObjectStore } from '../object/directory-object-store.ts';
+import type { ObjectStoreComponent, ObjectStoreDescriptor } from '../object/object-store.ts';
+import { makeParents, openFailure } from '../store/directory/birth.ts';
+import { refuseInside } from '../store/directory/refuse-inside.ts';
+import { lockStore, type FencedLock } from '../store/directory/lock.ts';
+import { checkComponent, invalid, isDirectoryPath } from '../errors/argument-checks.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
+import { fencedDescriptor } from '../store/ownership/guarded-objects.ts';
+
+/** A directory, or an object store such as `s3({ bucket, prefix })` whose prefix nothing else uses. */
+export type BackupTarget = string | ObjectStoreComponent;
+
+const TARGET = 'backup target must be a directory path or an object store';
+
+/** Runs `work` on the target; `write` makes a directory that is missing, and keeps other writers out of it. */
+export async function withTarget<T>(
+  target: BackupTarget,
+  access: 'read' | 'write',
+  work: (place: BackupPlace) => Promise<T>,
+): Promise<T> {
+  const component = componentOf(target);
+  const lock = typeof target === 'string' && access === 'write' ? await claim(resolve(target)) : undefined;
+  try {
+    const objects = await openTarget(target, component, lock);
+    try {
+      // What a backup that was killed left half written: nobody else writes here.
+      if (lock !== undefined) await objects.removeUnfinished(Infinity);
+      return await work({ objects, descriptor: fencedDescriptor(component.descriptor, lock?.fence) });
+    } finally {
+      await objects.close();
+    }
+  } catch (error) {
+    return rethrowDenied(error);
+  } finally {
+    await lock?.release();
+  }
+}
+
+/** What a target is, before anything in it is touched. */
+export function descriptorOf(target: BackupTarget): ObjectStoreDescriptor {
+  return componentOf(target).descriptor;
+}
+
+function componentOf(target: BackupTarget): ObjectStoreComponent {
+  if (typeof target === 'string') return describeDirectory(checkPath(target));
+  checkComponent(TARGET, target);
+  return target;
+}
+
+/** A directory is not made by looking into it. */
+function openTarget(
+  target: BackupTarget,
+  component: ObjectStoreComponent,
+  lock: FencedLock | undefined,
+): Promise<BackupPlace['objects']> {
+  if (typeof target !== 'string') return component.open();
+  const fileSystem = lock ? fencedFileSystem(new NodeFileSystem(), lock.fence) : new NodeFileSystem();
+  return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem }));
+}
+
+async function claim(root: string): Promise<FencedLock> {
+  try {
+    refuseInside(root);
+    makeParents(new NodeFileSystem(), root, []);
+    return await lockStore(root);
+  } catch (error) {
+    if (isMillraceError(error, 'ERR_MILLRACE_LOCKED')) {
+      const message = `another backup into ${root} is in progress: wait until it has finished`;
+      throw new MillraceError('ERR_MILLRACE_LOCKED', message, { details: { directory: root }, cause: error });
+    }
+    return rethrowDenied(openFailure(root, error));
+  }
+}
+
+function checkPath(path: string): string {
+  if (!isDirectoryPath(path)) throw invalid(TARGET);
+  return path;
+}

@@ -1,0 +1,55 @@
+/** The package's functions for backups. They check their options at once, and load their code on first use. */
+import { checkProgress, optional } from '../errors/argument-checks.ts';
+import { checkOptionNames } from '../errors/option-names.ts';
+import type { VerifyReport } from '../store/maintenance/verify.ts';
+import { onFirstUse } from '../store/threads/first-use.ts';
+import type { BackupTarget } from './backup-target.ts';
+import type { BackupDescription } from './backup.ts';
+import { requestOf, type RestoreOptions, type RestoreReport, type SharedRestoreOptions } from './restore-options.ts';
+
+const loadBackup = onFirstUse(() => import('./backup.ts'));
+const loadRestore = onFirstUse(() => import('./restore.ts'));
+
+const VERIFY_OPTION_NAMES = new Set(['backup', 'signal', 'progress']);
+
+/** The complete backups in a target, or the points of a replica, oldest first. */
+export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
+  return (await loadBackup()).backups(target);
+}
+
+/**
+ * Checks a backup, by default the latest: its state, and every byte of every segment. Damage is in the report;
+ * `ERR_MILLRACE_BACKUP_NOT_FOUND`.
+ */
+export async function verifyBackup(
+  target: BackupTarget,
+  options: {
+    readonly backup?: number;
+    readonly signal?: AbortSignal;
+    readonly progress?: (doneBytes: number, totalBytes: number) => void;
+  } = {},
+): Promise<VerifyReport> {
+  checkOptionNames(options, VERIFY_OPTION_NAMES, 'verifyBackup');
+  const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
+  checkProgress(options);
+  return (await loadBackup()).verifyChecked(target, backup, options);
+}
+
+/**
+ * With `coordinator`, restores a backup as a shared store, which cannot be opened until it is whole.
+ * `ERR_MILLRACE_REFUSED` when the schema holds a store; `ERR_MILLRACE_OBJECT_EXISTS` when the location holds segments.
+ */
+export function restore(target: BackupTarget, options: SharedRestoreOptions | RestoreOptions): Promise<RestoreReport>;
+/**
+ * Restores a backup into an empty directory. Every byte is checked on the way.
+ * `ERR_MILLRACE_BACKUP_NOT_FOUND`; `ERR_MILLRACE_DIRECTORY_UNUSABLE` when the directory holds anything.
+ */
+export function restore(target: BackupTarget, options: string | RestoreOptions): Promise<RestoreReport>;
+/** The form with a directory comes last, so that types derived from the function are those of that form. */
+export async function restore(
+  target: BackupTarget,
+  options: string | RestoreOptions | SharedRestoreOptions,
+): Promise<RestoreReport> {
+  const request = requestOf(options);
+  return (await loadRestore()).restoreChecked(target, request);
+}

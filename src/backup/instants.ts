@@ -1,0 +1,94 @@
+/** The instant of a store that a backup holds. */
+import { inSlices } from '../base/slices.ts';
+import type { Instant } from './target/backup.ts';
+import type { BackupPlace } from './target/catalogue.ts';
+import type { Ancestry } from './target/origin.ts';
+import { messageOf } from '../base/any-error.ts';
+import { Announcer } from '../base/channels.ts';
+import type { Clock } from '../base/clock.ts';
+import { systemRandom } from '../base/random.ts';
+import { systemTimers } from '../base/timers.ts';
+import { COORDINATOR_TIMES_DEFAULT } from '../coordinator/coordinator.ts';
+import { EmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import { factsOfSliced, type StateImage } from '../coordinator/manifest/image.ts';
+import { scratchLedger } from '../coordinator/scratch-ledger.ts';
+import type { State } from '../coordinator/state/state.ts';
+import type { JobRunner } from '../flush/job-runner.ts';
+import { FlushScheduler } from '../flush/scheduler.ts';
+import { SegmentAccess } from '../read/segment-access.ts';
+import { snapshotsOfCuts } from '../tracking/cut-tracking.ts';
+import { codecsOf } from '../store/recovery/open-log.ts';
+import { copyPoolOf, type StoreEnvironment } from '../store/config/environment.ts';
+import { capture, type CapturedLane, type CaptureSource } from './capture.ts';
+
+/** Where an image goes: its number in the target, and its position in the object that holds it. */
+export type ImageTarget = readonly [number: number, position: number];
+
+/** The manifest by itself. */
+export function flushedInstant(image: StateImage, walProblem?: string): Instant {
+  return { objects: image.objects, walProblem, complete: () => Promise.resolve(image) };
+}
+
+/** The manifest and the WAL, whose records become segments that only the target has. */
+export async function capturedInstant(
+  environment: StoreEnvironment,
+  source: CaptureSource,
+  into: ImageTarget,
+  ancestry: (coordinator: EmbeddedCoordinator, isCaptured: boolean) => Promise<Ancestry | undefined>,
+): Promise<Instant> {
+  const { state, lanes, problems } = await capture(source);
+  const coordinator = scratchCoordinator(source.manifest.storeId, state);
+  return {
+    objects: (await inSlices(factsOfSliced(state))).objects,
+    walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
+    ancestry: () =>
+      ancestry(
+        coordinator,
+        lanes.some(({ recovered }) => recovered.fillings.length > 0),
+      ),
+    complete: async (place) => {
+      const pool = copyPoolOf(environment);
+      try {
+        for (const lane of lanes) await flushInto(place, pool, coordinator, lane, source.clock);
+      } finally {
+        await pool.close();
+      }
+      return coordinator.image(...into);
+    },
+  };
+}
+
+/** For a private copy of the state, which nobody compacts. */
+export function scratchCoordinator(storeId: Uint8Array, state: State): EmbeddedCoordinator {
+  const pauseMark = { isSet: true, set: (): void => undefined };
+  return new EmbeddedCoordinator(storeId, scratchLedger(state), systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
+}
+
+/** As recovery does, with the target in the place of the store's objects. */
+export async function flushInto(
+  { objects, descriptor }: BackupPlace,
+  runner: JobRunner,
+  coordinator: EmbeddedCoordinator,
+  { recovered, ...lane }: CapturedLane,
+  clock: Clock,
+): Promise<void> {
+  const { storeId } = coordinator;
+  const sources = { coordinator, segments: new SegmentAccess(objects, storeId, 0), announcer: new Announcer(storeId) };
+  const codecs = await codecsOf(coordinator, recovered);
+  const scheduler = new FlushScheduler({
+    coordinator,
+    runner,
+    objects: descriptor,
+    storeId,
+    clock,
+    relative: false,
+    compression: () => codecs,
+    committed: () => undefined,
+    failed: () => undefined,
+    sleep: (milliseconds) => systemTimers.sleep(milliseconds),
+  });
+  scheduler.addRecovered(lane, recovered.fillings, await snapshotsOfCuts(sources, lane.ring, recovered));
+  // A target that cannot be reached fails the backup, as it does for a copy.
+  scheduler.hurry();
+  await scheduler.drain();
+}

@@ -1,0 +1,121 @@
+/**
+ * Works the gate of a store with `restoreIfMissing`. It is shut until the target is claimed, and again after a quiet
+ * interval, in which another writer may have taken this one for gone. The store stops when one has.
+ */
+import { nameOf } from '../target/catalogue.ts';
+import { messageOf } from '../../base/any-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { rescueAdvice } from './own-changes.ts';
+import type { Progress } from './progress.ts';
+import { editsOf, NO_EDITS, type ReplicaSource } from './source.ts';
+import type { Target } from './target.ts';
+import type { Tenure } from './tenure.ts';
+
+/** How long an edit waits for a target that does not answer: for the claim, and after a quiet interval. */
+const CLAIM_PATIENCE = 5_000;
+const CHECK_PATIENCE = 1_000;
+
+export interface AdmissionParts {
+  readonly source: ReplicaSource;
+  readonly target: Target;
+  readonly tenure: Tenure;
+  readonly progress: Progress;
+  /** It has come in the place of another writer, which may be alive, so it takes no edit without the claim. */
+  readonly isNewcomer: boolean;
+  /** Starts an attempt, which opens the gate or calls `failed`. */
+  readonly claim: () => void;
+  readonly report: (error: unknown) => void;
+}
+
+export class Admission {
+  /** Why the store has stopped. */
+  cause: unknown;
+  /** Whether the last attempt has failed. Only a newcomer's edits wait for the next. */
+  isDown: boolean = false;
+  readonly #parts: AdmissionParts;
+  #checking: Promise<void> | undefined;
+  /** Edits wait for this, whatever their patience. */
+  #verdict: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: AdmissionParts) {
+    this.#parts = parts;
+    parts.source.gate.onAsked = () => void this.#admit();
+    parts.tenure.onRival = (verdict) => {
+      parts.source.gate.shut();
+      // Also if the target fails meanwhile: its last word was that of the rival.
+      this.#verdict = verdict.catch((error: unknown) => this.#replaced(error));
+    };
+  }
+
+  get #needsClaim(): boolean {
+    return this.#parts.isNewcomer && !this.#parts.source.gate.hasOpened;
+  }
+
+  /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
+  check(): Promise<void> {
+    const { source, tenure, target, report } = this.#parts;
+    const look = async (): Promise<void> => {
+      if (source.gate.refusal === undefined) await tenure.check(target);
+    };
+    return (this.#checking ??= look()
+      .catch((error: unknown) => {
+        if (!isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) return;
+        this.#replaced(error);
+        report(error);
+      })
+      .finally(() => (this.#checking = undefined)));
+  }
+
+  /** An attempt has failed. */
+  failed(error: unknown): void {
+    this.isDown = true;
+    const { hasUnsentEdits, point } = this.#parts.progress;
+    // Another new store was first.
+    const isOvertaken = !hasUnsentEdits && point === undefined && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
+    if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
+    else if (!this.#needsClaim || !isMillraceError(error) || !error.retryable) this.giveUp(error);
+  }
+
+  /** Ends the wait of the edits at the gate, if there are any. */
+  giveUp(cause: unknown): void {
+    const { source, target } = this.#parts;
+    if (!source.gate.isAsked) return;
+    const what = `${nameOf(target.descriptor)} could not be claimed (${messageOf(cause)})`;
+    if (this.#needsClaim)
+      this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
+    else source.gate.open();
+  }
+
+  async #admit(): Promise<void> {
+    const { gate, environment } = this.#parts.source;
+    const patience = gate.hasOpened ? CHECK_PATIENCE : CLAIM_PATIENCE;
+    const open = (): void => void this.#verdict.then(() => gate.open());
+    const ends = [environment.timers.hold()];
+    if (!this.#needsClaim) ends.push(environment.timers.after(this.isDown ? 0 : patience, open));
+    if (gate.hasOpened) void this.check().then(open);
+    else this.#parts.claim();
+    await gate.ask();
+    for (const end of ends) end();
+  }
+
+  #replaced(cause: unknown): void {
+    const { source, target, progress } = this.#parts;
+    const what = `another writer has taken over ${nameOf(target.descriptor)}: writing has stopped.`;
+    const mayHaveUnsent = progress.hasUnsentEdits || editsOf(source) !== NO_EDITS;
+    const advice = mayHaveUnsent
+      ? `The last changes here may never have got there: ${rescueAdvice(source.paths.root)}`
+      : 'Nothing is lost: close the store and open it again to catch up';
+    this.#stop(`${what} ${advice}`, mayHaveUnsent ? 'replaced' : 'outdated', cause);
+  }
+
+  #stop(message: string, replica: 'replaced' | 'outdated' | 'unclaimed', cause: unknown): void {
+    const { gate, paths, writer } = this.#parts.source;
+    if (gate.refusal !== undefined) return;
+    const details = { reason: 'fenced', directory: paths.root, replica };
+    const error = new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { details, cause });
+    this.cause = cause;
+    this.#parts.tenure.onRival = undefined;
+    gate.refuse(error);
+    writer.fail(error);
+  }
+}

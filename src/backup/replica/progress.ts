@@ -1,0 +1,66 @@
+/** How much of a store its replica has. The directory keeps that in `SENT`, for the next opening. */
+import { isAt, readSentMark, type SentMark, writeSentMark } from '../sent-mark.ts';
+import { editsOf, identityOf, type ReplicaSource, revisionOf, type Standing, standingOf } from './source.ts';
+import type { PointHead } from './tenure.ts';
+
+export class Progress {
+  readonly #source: ReplicaSource;
+  /** The store as it was when the target last had all of it. */
+  #sent: (Standing & { readonly mark: SentMark }) | undefined;
+  #written: SentMark | undefined;
+
+  constructor(source: ReplicaSource) {
+    this.#source = source;
+  }
+
+  /** The checksum of the point that has all edits up to the last that was sent. */
+  get point(): string | undefined {
+    return this.#sent?.mark.point;
+  }
+
+  get hasUnsentEdits(): boolean {
+    return this.#sent?.edits !== editsOf(this.#source);
+  }
+
+  /** Whether the target has the results of upkeep too. */
+  get isCurrent(): boolean {
+    return this.#sent?.revision === revisionOf(this.#source);
+  }
+
+  /** Before the first change: goes on from the mark, if the directory has not moved since. */
+  async resume(isNew: boolean): Promise<void> {
+    const { environment, paths, ledger } = this.#source;
+    const standing = await ledger.read((state) => standingOf(this.#source, state));
+    const mark = (this.#written = readSentMark(environment.fileSystem, paths.root));
+    if (isNew) this.sent(standing);
+    else if (mark !== undefined && isAt(mark, standing.position)) this.#sent = { ...standing, mark };
+  }
+
+  /** A point is confirmed. */
+  sent({ revision, edits, position }: Standing, head?: PointHead, history?: string): void {
+    const writer = identityOf(this.#source.environment, this.#source.paths.root);
+    const mark = { ...position, history, number: head?.number ?? 0, point: head?.point, writer };
+    this.#sent = { revision, edits, position, mark };
+    this.record();
+  }
+
+  /** The target has turned out to lack the marked point. */
+  forget(): void {
+    this.#sent = undefined;
+  }
+
+  /** Moves the mark past upkeep. Never throws: without it, the directory only seems to have changes of its own. */
+  record(): void {
+    const { environment, paths, ledger } = this.#source;
+    if (this.#sent === undefined) return;
+    if (this.#sent.mark.manifest !== String(ledger.revised) && !this.hasUnsentEdits)
+      this.#sent = { ...this.#sent, mark: { ...this.#sent.mark, manifest: String(ledger.revised) } };
+    if (this.#sent.mark === this.#written) return;
+    this.#written = this.#sent.mark;
+    try {
+      writeSentMark(environment.fileSystem, paths.root, this.#written);
+    } catch {
+      // As on a full disk.
+    }
+  }
+}

@@ -1,0 +1,154 @@
+/** Opens the target of a replica. Terms keep other writers out, so a directory is not locked. */
+import { join, resolve, sep } from 'node:path';
+import type { BackupPlace } from '../target/catalogue.ts';
+import { required } from '../../base/assert.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
+import { invalid } from '../../errors/argument-checks.ts';
+import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
+import type { ObjectStore, ObjectStoreComponent, ObjectStoreDescriptor } from '../../object/object-store.ts';
+import { openDescriptor } from '../../object/open-descriptor.ts';
+import { S3_MODULE } from '../../object/own-modules.ts';
+import { writeObject } from '../../object/write-object.ts';
+import { refuseSamePlace } from '../backup.ts';
+import { type BackupTarget, descriptorOf } from '../backup-target.ts';
+import { copyPoolOf, type StoreEnvironment } from '../../store/config/environment.ts';
+import type { ReplicaSettings } from '../../store/config/replica-options.ts';
+import type { DirectoryCalls, DirectoryResult } from '../../store/threads/directory-job.ts';
+import type { Copiers } from '../../store/threads/pool.ts';
+
+type Call = <Name extends keyof DirectoryCalls>(
+  name: Name,
+  ...args: Parameters<DirectoryCalls[Name]>
+) => Promise<DirectoryResult<Name>>;
+
+/** Refuses the mistakes that show without a request. */
+export function checkTarget(target: BackupTarget, dir: string, objects: ObjectStoreComponent | undefined): void {
+  if (objects !== undefined) refuseSamePlace(objects.descriptor, descriptorOf(target));
+  if (typeof target === 'string' && isWithin(target, dir))
+    throw invalid("option replica.target must be outside the store's directory");
+}
+
+export function isWithin(path: string, directory: string): boolean {
+  return (resolve(path) + sep).startsWith(join(resolve(directory), sep));
+}
+
+/** One connection for the opening of a store and all its life. */
+export class Target implements BackupPlace {
+  /** Only it touches a directory. */
+  readonly pool: Copiers;
+  readonly #settings: ReplicaSettings;
+  #place: BackupPlace | undefined;
+  #opening: Promise<void> | undefined;
+  #isClosed = false;
+
+  /** `source`: where the store's objects are, unless that is its directory. */
+  constructor(environment: StoreEnvironment, settings: ReplicaSettings, source: ObjectStoreDescriptor | undefined) {
+    this.#settings = settings;
+    this.pool = copyPoolOf(environment, source === undefined ? {} : { source });
+  }
+
+  get objects(): ObjectStore {
+    return required(this.#place, 'the target is open').objects;
+  }
+
+  get descriptor(): ObjectStoreDescriptor {
+    return this.#place?.descriptor ?? descriptorOf(this.#settings.target);
+  }
+
+  /** Unless it is open. `mayCreate`: that a directory is missing is no sign of a volume with a replica on it. */
+  async open(mayCreate: boolean): Promise<this> {
+    const { target, restoreIfMissing: warnsOfMount } = this.#settings;
+    if (this.#place !== undefined) return this;
+    await (this.#opening ??= openTarget(target, this.pool, { mayCreate, warnsOfMount })
+      .then((place) => this.#use(place))
+      .finally(() => (this.#opening = undefined)));
+    return this;
+  }
+
+  /**
+   * Writes a term or a note, whose key says it all. One precedes every other write, so it also finds out that a bucket
+   * has no conditional writes, which a replica can do without.
+   */
+  async writeNote(key: string): Promise<void> {
+    try {
+      await writeObject(this.objects, key, [Buffer.from('millrace\n')]);
+    } catch (error) {
+      // An earlier attempt has lost its answer.
+      if (isMillraceError(error, 'ERR_MILLRACE_OBJECT_EXISTS')) return;
+      const { module, options } = this.descriptor;
+      const isConditional = module === S3_MODULE && options['conditionalWrites'] !== false;
+      if (!isConditional || !isMillraceError(error, 'ERR_MILLRACE_UNSUPPORTED')) throw error;
+      const descriptor = { ...this.descriptor, options: { ...options, conditionalWrites: false } };
+      await this.#use({ descriptor, objects: await openDescriptor(descriptor) });
+      await this.writeNote(key);
+    }
+  }
+
+  /** Never rejects, but a thread that hangs in a mount cannot be ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled([this.pool.destroy(), this.#place?.objects.close()]);
+  }
+
+  async #use(place: BackupPlace): Promise<void> {
+    if (this.#isClosed) {
+      await place.objects.close();
+      throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
+    }
+    const former = this.#place;
+    this.#place = place;
+    await former?.objects.close();
+  }
+}
+
+async function openTarget(
+  target: BackupTarget,
+  pool: Copiers,
+  { mayCreate, warnsOfMount }: { readonly mayCreate: boolean; readonly warnsOfMount?: boolean },
+): Promise<BackupPlace> {
+  if (typeof target !== 'string') return { objects: await target.open(), descriptor: target.descriptor };
+  const { module, options } = descriptorOf(target);
+  const descriptor = { module, options: { ...options, onMount: true } };
+  const call: Call = (name, ...args) =>
+    pool.call({ type: 'call', objects: descriptor, name, args }) as Promise<DirectoryResult<typeof name>>;
+  const { isMountPoint } = await call('prepare', mayCreate);
+  if (isMountPoint && warnsOfMount === true)
+    warn(
+      'MILLRACE_REPLICA_MOUNT',
+      `${target} is a mount point, so without its volume a lost store would start empty: keep the replica in a ` +
+        'directory inside it',
+    );
+  return { objects: objectsBehind(call), descriptor };
+}
+
+/** It holds an object in memory until its commit. Large segments do not come this way. */
+function objectsBehind(call: Call): ObjectStore {
+  return {
+    create: async (key) => {
+      const parts: Uint8Array[] = [];
+      return {
+        write: async (bytes) => void parts.push(new Uint8Array(bytes)),
+        commit: async () => {
+          const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+          await call('write', key, parts);
+          parts.forEach(releaseMemory);
+          return bytes;
+        },
+        abort: () => Promise.resolve(),
+      };
+    },
+    read: (key, position, length) => call('read', key, position, length),
+    size: (key) => call('size', key),
+    async *list(prefix) {
+      yield* await call('list', prefix);
+    },
+    delete: async (keys, failed) => {
+      const { gone, errors } = await call('delete', keys);
+      for (const [key, error] of errors) failed?.(key, unpackError(error));
+      return gone;
+    },
+    removeUnfinished: (startedBefore, dryRun) => call('removeUnfinished', startedBefore, dryRun),
+    close: () => Promise.resolve(),
+  };
+}

@@ -1,0 +1,129 @@
+/** Takes the durable frames that are in no segment out of a lane's ring, as pieces. */
+import { encodeChunk, type Piece, type PointFilling } from '../target/point-format.ts';
+import { assert } from '../../base/assert.ts';
+import type { Random } from '../../base/random.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { State } from '../../coordinator/state/state.ts';
+import { KIB } from '../../limits/limits.ts';
+import { FRAME_FIELD, FRAME_KIND } from '../../record/frame-format.ts';
+import { BLOCK_HEADER_BYTES, blockBytes, isBlockAt, payloadBytesAt } from '../../ring/block-format.ts';
+import { FIRST_BLOCK_POSITION, slotBase } from '../../ring/geometry.ts';
+import { LaneWords } from '../../ring/lane-words.ts';
+import { followSlot } from '../../wal/block-cursor.ts';
+import type { OpenLane } from '../../store/writer/store-writer.ts';
+import { beforeNext, bytesOf, newPiece, PIECE_BYTES } from './pieces.ts';
+
+/** Small blocks are compressed together. */
+const CHUNK_BYTES: number = 64 * KIB;
+
+interface FramePiece extends Piece {
+  /** Of its last block, as a position in the slot. */
+  readonly end: number;
+  readonly records: number;
+}
+
+export interface Filling extends PointFilling {
+  readonly slotSequence: number;
+  readonly pieces: readonly FramePiece[];
+}
+
+export interface Cutting {
+  /** It must not change meanwhile: a commit would free a slot for other records. */
+  readonly state: State;
+  readonly random: Random;
+  /** Those of the previous point. */
+  readonly sent: readonly Filling[];
+  /** Receives the new pieces. */
+  readonly contents: Map<Piece, Uint8Array>;
+}
+
+/** One past the lane's last durable block. */
+export function durableBlocks({ ring, lane, start }: OpenLane, state: State): number {
+  // A lane that has lost its files is flushed beyond its durable blocks, though by less than a ring holds.
+  const known = (state.lanes.get(lane)?.blockSequence ?? 0) - 2 ** 24;
+  return new LaneWords(ring).durableBlocks(Math.max(start.blockSequence, known));
+}
+
+/** The unflushed fillings of a lane, up to `nextBlock`. */
+export function* cutLane(open: OpenLane, nextBlock: number, cutting: Cutting): Sliced<Filling[]> {
+  const { lane, ring, geometry } = open;
+  const { slotBytes } = geometry;
+  const fillings: Filling[] = [];
+  for (const [slotSequence, end] of yield* fillingEnds(open, nextBlock, cutting.state)) {
+    const sent = cutting.sent.find((each) => each.lane === lane && each.slotSequence === slotSequence)?.pieces ?? [];
+    const slot = new DataView(ring, slotBase(geometry, slotSequence), end);
+    const pieces = sent.at(-1)?.end === end ? sent : yield* extend(sent, slot, cutting);
+    fillings.push({ lane, slotBytes, slotSequence, pieces });
+  }
+  return fillings;
+}
+
+/** By the sequence of the filling, oldest first. */
+function* fillingEnds(open: OpenLane, nextBlock: number, state: State): Sliced<Map<number, number>> {
+  const { lane, ring, geometry, start, recovered } = open;
+  const flushed = state.lanes.get(lane) ?? { slotSequence: -1, blockSequence: -1 };
+  const ends = new Map<number, number>();
+  for (const { slotSequence, endPosition } of recovered)
+    if (slotSequence > flushed.slotSequence) ends.set(slotSequence, endPosition);
+  const [words, view] = [new LaneWords(ring), new DataView(ring)];
+  let next = {
+    block: Math.max(start.blockSequence, flushed.blockSequence + 1),
+    slotSequence: Math.max(start.slotSequence, flushed.slotSequence + 1),
+    position: FIRST_BLOCK_POSITION,
+  };
+  while (next.block < nextBlock) {
+    const { block, slotSequence, position } = followSlot(words, geometry, next);
+    const at = slotBase(geometry, slotSequence) + position;
+    assert(isBlockAt(view, at, block, slotSequence, position), 'a block stays in the ring until it is flushed');
+    next = { block: block + 1, slotSequence, position: position + blockBytes(payloadBytesAt(view, at)) };
+    ends.set(slotSequence, next.position);
+    yield 0.5;
+  }
+  return ends;
+}
+
+/** `slot` ends with the last block to take. */
+function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting): Sliced<FramePiece[]> {
+  const pieces = beforeNext(sent);
+  let end = pieces.at(-1)?.end ?? FIRST_BLOCK_POSITION;
+  while (end < slot.byteLength) {
+    const chunks: Chunk[] = [];
+    while (end < slot.byteLength && bytesOf(chunks) < PIECE_BYTES) {
+      const chunk = chunkAt(slot, end, cutting.state);
+      chunks.push(chunk);
+      yield (chunk.end - end) / 512;
+      end = chunk.end;
+    }
+    const content = Buffer.concat(chunks.map(({ encoded }) => encoded));
+    for (const { encoded } of chunks) if (encoded.length > Buffer.poolSize) releaseMemory(encoded);
+    const records = chunks.reduce((sum, chunk) => sum + chunk.records, 0);
+    const piece = { ...newPiece(content, cutting.random), end, records };
+    cutting.contents.set(piece, content);
+    pieces.push(piece);
+    yield content.length / 1024;
+  }
+  return pieces;
+}
+
+interface Chunk extends Pick<FramePiece, 'bytes' | 'end' | 'records'> {
+  readonly encoded: Uint8Array;
+}
+
+function chunkAt(slot: DataView, position: number, { feeds }: State): Chunk {
+  const payloads: Uint8Array[] = [];
+  let [end, records] = [position, 0];
+  for (let bytes = 0; end < slot.byteLength && bytes < CHUNK_BYTES;) {
+    const [from, length] = [end + BLOCK_HEADER_BYTES, payloadBytesAt(slot, end)];
+    for (let at = from; at < from + length; at += slot.getUint32(at + FRAME_FIELD.frameBytes, true)) {
+      const isRecords = slot.getUint8(at + FRAME_FIELD.kind) === FRAME_KIND.records;
+      if (isRecords && !feeds.has(slot.getUint32(at + FRAME_FIELD.streamId, true)))
+        records += slot.getUint32(at + FRAME_FIELD.recordCount, true);
+    }
+    payloads.push(new Uint8Array(slot.buffer, slot.byteOffset + from, length));
+    bytes += length;
+    end += blockBytes(length);
+  }
+  const encoded = encodeChunk(payloads.length === 1 ? (payloads[0] as Uint8Array) : Buffer.concat(payloads));
+  return { encoded, bytes: encoded.length, end, records };
+}

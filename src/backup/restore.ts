@@ -1,0 +1,314 @@
+/**
+ * Makes a store of a backup. The directory says from the first file on that a restore is under way, and `STORE` is
+ * written last: a restore that was cut short is no store, and is not taken for an empty directory either.
+ */
+import { join, resolve } from 'node:path';
+import type { BackupPlace } from './target/catalogue.ts';
+import { copyAll } from './target/copier.ts';
+import { checksumText, type CopyJob } from './target/copy-job.ts';
+import { SEGMENT_PREFIX, TERM_PREFIX } from './target/format.ts';
+import { readTerms } from './target/terms.ts';
+import { bytesEqual } from '../base/bytes.ts';
+import type { FileSystem } from '../base/file-system.ts';
+import { fileIdentity, NodeFileSystem } from '../base/node-file-system.ts';
+import { systemRandom } from '../base/random.ts';
+import { sideBySide } from '../base/side-by-side.ts';
+import { readFileAtSync, writeWholeSync } from '../base/whole-file.ts';
+import { loadChecksum } from '../codec/checksum.ts';
+import { factsOf, writeManifestOf } from '../coordinator/manifest/image.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import type { ObjectStore, ObjectStoreComponent } from '../object/object-store.ts';
+import { STORE_ID_BYTES } from '../ring/block-format.ts';
+import { SegmentReader } from '../segment/reader.ts';
+import { createSlotFiles } from '../wal/slot-files.ts';
+import { describe } from './backup.ts';
+import { type BackupTarget, withTarget } from './backup-target.ts';
+import { Lineage } from './lineage.ts';
+import { type ReadPoint, readPoint } from './read-point.ts';
+import { componentOf, type RestoreOptions, type RestoreReport, type RestoreRequest } from './restore-options.ts';
+import { occupied, restoreShared } from './restore-shared.ts';
+import { writeSentMark } from './sent-mark.ts';
+import { forgetSessions } from '../store/directory/sessions.ts';
+import { settleWalFolder } from '../store/directory/wal-folder.ts';
+import { makeFolders, openFailure, prepareDirectory } from '../store/directory/birth.ts';
+import { claimKey, claimPrefix, writeOwnerFile } from '../store/ownership/claim-format.ts';
+import { listClaims } from '../store/ownership/claim-objects.ts';
+import { locationOf } from '../store/ownership/claim-rules.ts';
+import { mayBeRefusal } from '../store/ownership/ownership.ts';
+import { hasIdentity, STORE_FILE, writeIdentity } from '../store/directory/identity.ts';
+import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../store/directory/lock.ts';
+import { isDirectoryPath } from '../errors/argument-checks.ts';
+import { LANE } from '../store/recovery/open-log.ts';
+import { RESTORE_MARK, STORE_NAMES, type StorePaths } from '../store/directory/paths.ts';
+import type { Fence } from '../base/fence.ts';
+import { fencedFileSystem } from '../base/fenced-file-system.ts';
+import { LOST_AND_FOUND } from '../base/volume.ts';
+import { fencedDescriptor, GuardedObjectStore } from '../store/ownership/guarded-objects.ts';
+import { copyPoolOf, type StoreEnvironment, systemEnvironment } from '../store/config/environment.ts';
+
+/** A directory with only these counts as empty. */
+const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
+/** What an attempt that was cut short leaves. */
+const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
+
+export async function restoreChecked(
+  target: BackupTarget,
+  { given, home, sameStore, ...choice }: RestoreRequest,
+): Promise<RestoreReport> {
+  await loadChecksum();
+  const fileSystem = new NodeFileSystem();
+  if (typeof home !== 'string' && isDirectoryPath(target) && hasIdentity(fileSystem, resolve(target))) {
+    const message = `${target} is a store, not a backup: run "millrace backup" first, and restore its target`;
+    throw new MillraceError('ERR_MILLRACE_BACKUP_NOT_FOUND', message);
+  }
+  return withTarget(target, 'read', async (place) => {
+    const point = await readPoint(place, choice);
+    const { head } = point;
+    const newStoreId = sameStore ? head.storeId : systemRandom.bytes(STORE_ID_BYTES);
+    const storeId =
+      typeof home !== 'string'
+        ? await restoreShared({
+            ...point,
+            ...home,
+            place: { ...place, objects: point.objects },
+            sameStore,
+            options: given,
+          })
+        : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
+            fill({ ...into, ...point, place, options: given, environment: systemEnvironment }),
+          );
+    return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
+  });
+}
+
+/**
+ * Restores the point that `read` returns under the directory's lock, to replace its store. `isOutdated`: the directory
+ * holds an earlier state, which stays whole until all segments of the point are there.
+ */
+export async function restoreSuccessor(
+  place: BackupPlace,
+  storeId: Uint8Array,
+  { environment, ...options }: RestoreOptions & Pick<Filling, 'environment'>,
+  isOutdated: boolean,
+  read: () => Promise<ReadPoint>,
+): Promise<void> {
+  await whileLocked(new NodeFileSystem(), options.dir, async (locked) => {
+    const { fileSystem, paths } = locked;
+    if (!isOutdated) findMark(fileSystem, paths);
+    const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
+    // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
+    const filling = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
+    if (isOutdated) {
+      await copyObjects({ ...filling, inherits: true });
+      settleWalFolder(fileSystem, paths);
+    }
+    writeMark(fileSystem, paths, storeId);
+    fileSystem.removeSync(join(paths.root, STORE_FILE));
+    fileSystem.syncDirectorySync(paths.root);
+    await fill(filling);
+  });
+}
+
+/** The directory that a store is restored into. */
+interface Place {
+  readonly fileSystem: FileSystem;
+  readonly fence: Fence;
+  readonly paths: StorePaths;
+  /** Of the new store. */
+  readonly storeId: Uint8Array;
+  /** An earlier attempt may have put objects of this very id into the object store. */
+  readonly resumed: boolean;
+}
+
+/**
+ * Holds the directory's lock and its mark around `work`. The mark carries the id of the store to be, so that a second
+ * attempt knows which objects the first one has made. Returns that id.
+ */
+function restoreInto(
+  unfenced: FileSystem,
+  dir: string,
+  newStoreId: Uint8Array,
+  sameStore: boolean,
+  work: (place: Place) => Promise<void>,
+): Promise<Uint8Array> {
+  return whileLocked(unfenced, dir, async (locked) => {
+    const begun = findMark(locked.fileSystem, locked.paths);
+    const resumed = begun !== undefined && !sameStore;
+    const storeId = resumed ? begun : newStoreId;
+    if (!resumed) writeMark(locked.fileSystem, locked.paths, storeId);
+    await work({ ...locked, storeId, resumed });
+    return storeId;
+  });
+}
+
+/** Removes the directory's mark if `work` succeeds. */
+async function whileLocked<T>(
+  unfenced: FileSystem,
+  dir: string,
+  work: (place: Pick<Place, 'fileSystem' | 'fence' | 'paths'>) => Promise<T>,
+): Promise<T> {
+  const { paths } = prepareDirectory(unfenced, dir);
+  try {
+    const lock = await lockStore(paths.root);
+    try {
+      const { fence } = lock;
+      const fileSystem = fencedFileSystem(unfenced, fence);
+      const result = await work({ fileSystem, fence, paths });
+      fileSystem.removeSync(markPath(paths));
+      fileSystem.syncDirectorySync(paths.root);
+      return result;
+    } finally {
+      await lock.release();
+    }
+  } catch (error) {
+    throw openFailure(paths.root, error);
+  }
+}
+
+interface Filling extends Place, ReadPoint {
+  readonly environment: StoreEnvironment;
+  readonly place: BackupPlace;
+  /** The location of the objects is that of the store that was lost, and may have outlived it. */
+  readonly inherits?: boolean;
+  readonly options: Omit<RestoreOptions, 'dir'>;
+}
+
+async function fill(filling: Filling): Promise<void> {
+  const { fileSystem, paths, head, state, storeId } = filling;
+  forgetSessions(filling);
+  makeFolders(fileSystem, paths);
+  const checksums = await copyObjects(filling);
+  const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
+  if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
+  else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
+  if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
+    const { number, point } = head;
+    const { history } = await readTerms(filling.place);
+    new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
+    const position = { manifest: String(revised), blocks: 0 };
+    writeSentMark(fileSystem, paths.root, { ...position, history, number, point });
+  }
+  writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
+  if (filling.options.objects === undefined) return;
+  const owner = fileIdentity(join(paths.root, STORE_FILE));
+  const location = locationOf(destinationOf(filling).descriptor, fileIdentity, 0);
+  writeOwnerFile(fileSystem, paths.root, { key: claimKey(claimPrefix(storeId), 1, systemRandom), owner, location });
+}
+
+function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
+  return componentOf(options.objects ?? paths.objects);
+}
+
+/** Returns the checksums of the new objects by key. */
+async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string>> {
+  const { place, head, state, storeId: newStoreId, options } = filling;
+  const component = destinationOf(filling);
+  const into = new GuardedObjectStore(await component.open(), { fence: filling.fence });
+  const pool = copyPoolOf(filling.environment);
+  try {
+    await refuseReplica(into);
+    const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);
+    // A location without segments may still have a claim of the store that this one replaces.
+    // One that cannot be listed is left to a takeover, as is one whose owner may still be running.
+    const { claims } = await listClaims(into, claimPrefix(newStoreId)).catch(() => ({ claims: [] }));
+    if (claims.length > 0 && filling.inherits !== true) await into.delete(claims.map(({ key }) => key));
+    const { storeId } = head;
+    const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, filling.fence)];
+    const jobs = factsOf(state)
+      .objects.filter(({ key }) => !present.has(key))
+      .map((object): CopyJob => ({ type: 'copy', from, to, storeId, newStoreId, ...object }));
+    return new Map([...present, ...(await copyAll(jobs, filling.through(pool), options))]);
+  } finally {
+    await pool.close();
+    await into.close();
+  }
+}
+
+/**
+ * What an earlier attempt has copied. Objects that bear the id of the store to be are its own; others in a place that
+ * was chosen for them are somebody's, and nothing is touched.
+ */
+async function presentObjects(
+  into: ObjectStore,
+  { storeId, resumed, options, state }: Filling,
+): Promise<Map<string, string>> {
+  const present = new Map<string, string>();
+  const stale: string[] = [];
+  for await (const { key, bytes: size } of into.list(SEGMENT_PREFIX)) {
+    const source = { size, read: (position: number, length: number) => into.read(key, position, length) };
+    try {
+      if (!resumed) throw occupied(key);
+      const { footer } = await SegmentReader.open(source, { storeId, objectKey: key });
+      // Each attempt makes other segments of a point's WAL. Elsewhere they are left to the search for orphans.
+      if (state.findObject(key) === undefined && options.objects === undefined) stale.push(key);
+      else present.set(key, checksumText(footer.checksum));
+    } catch {
+      if (options.objects !== undefined) throw occupied(key);
+      stale.push(key);
+    }
+  }
+  await into.delete(stale);
+  return present;
+}
+
+/** Its target need not have a segment yet, but its pruning would delete these. */
+async function refuseReplica(into: ObjectStore): Promise<void> {
+  let term: string | undefined;
+  try {
+    for await (const { key } of into.list(TERM_PREFIX)) term = key;
+  } catch (error) {
+    // A location that lists only segments holds no replica.
+    if (!mayBeRefusal(error)) throw error;
+  }
+  if (term !== undefined) throw occupied(term);
+}
+
+/** Those that the state names. Others stay, as orphans: they may hold records that the replica never got. */
+async function inheritedObjects(into: ObjectStore, { storeId, state }: Filling): Promise<Map<string, string>> {
+  const present = new Map<string, string>();
+  await sideBySide(factsOf(state).objects, async ({ key, checksum }) => {
+    const size = await into.size(key);
+    if (size === undefined) return;
+    const source = { size, read: (position: number, length: number) => into.read(key, position, length) };
+    await SegmentReader.open(source, { storeId, objectKey: key, checksum: BigInt(`0x${checksum}`) });
+    present.set(key, checksum);
+  });
+  return present;
+}
+
+function markPath({ root }: StorePaths): string {
+  return join(root, RESTORE_MARK);
+}
+
+/**
+ * The id in the mark of an earlier attempt; `undefined` in an empty directory. Throws for one that holds a store, or
+ * anything else that a restore does not make.
+ */
+function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
+  const names = fileSystem.listSync(paths.root);
+  const begun = names.includes(RESTORE_MARK) && !names.includes(STORE_FILE);
+  const stranger = names.find((name) => !IGNORED_NAMES.has(name) && !(begun && RESTORE_NAMES.has(name)));
+  if (stranger !== undefined) {
+    throw new MillraceError(
+      'ERR_MILLRACE_DIRECTORY_UNUSABLE',
+      `${paths.root} is not empty (it contains ${stranger}): restore into an empty directory`,
+      { details: { directory: paths.root } },
+    );
+  }
+  if (!begun) return undefined;
+  const storeId = new Uint8Array(STORE_ID_BYTES);
+  return readFileAtSync(fileSystem, markPath(paths), storeId) === STORE_ID_BYTES ? storeId : undefined;
+}
+
+function writeMark(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Array): void {
+  const path = markPath(paths);
+  fileSystem.removeSync(path);
+  const file = fileSystem.openSync(path, { access: 'create' });
+  try {
+    writeWholeSync(file, storeId, 0);
+    file.syncSync();
+  } finally {
+    file.closeSync();
+  }
+  fileSystem.syncDirectorySync(paths.root);
+}

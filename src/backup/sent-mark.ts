@@ -1,0 +1,66 @@
+/**
+ * The file `SENT`: at one position of its manifest and WAL, this directory held no edit that a certain point lacks.
+ * Any later change moves the position, whichever release makes it. A mark that is stale, torn or missing therefore
+ * only makes the directory seem to have changes of its own, and so it is overwritten in place.
+ */
+import { join } from 'node:path';
+import { checksumOf } from './target/point-format.ts';
+import type { Facts } from '../base/facts.ts';
+import type { FileSystem } from '../base/file-system.ts';
+import { readFileAtSync, writeWholeSync } from '../base/whole-file.ts';
+import type { State } from '../coordinator/state/state.ts';
+import { SENT_FILE } from '../store/directory/paths.ts';
+
+const FILE_BYTES = 512;
+const CHECKSUM_DIGITS = 16;
+
+/** Flushes and recovery leave it as it is. */
+export interface Position {
+  /** The checksum of the last block of the manifest that is more than bookkeeping, in decimal digits. */
+  readonly manifest: string;
+  /** Of the WAL, in all lanes together, since the directory was made. */
+  readonly blocks: number;
+}
+
+export interface SentMark extends Position {
+  /** See `Terms`. */
+  readonly history: string | undefined;
+  /** The point and its checksum; 0 and none for a new store that has had no edit. */
+  readonly number: number;
+  readonly point: string | undefined;
+  /** Identifies the directory that wrote the point; absent in one that was restored from it. */
+  readonly writer?: Facts | undefined;
+}
+
+/** `ends`: by lane, one past the last block, where that may be unflushed. */
+export function blocksOf({ lanes }: State, ends: readonly (readonly [lane: number, end: number])[]): number {
+  const all = new Map(Array.from(lanes, ([lane, { blockSequence }]) => [lane, blockSequence + 1]));
+  for (const [lane, end] of ends) all.set(lane, Math.max(end, all.get(lane) ?? 0));
+  return [...all.values()].reduce((sum, end) => sum + end, 0);
+}
+
+export function isAt(mark: Position | undefined, { manifest, blocks }: Position): boolean {
+  return mark?.manifest === manifest && mark.blocks === blocks;
+}
+
+export function readSentMark(fileSystem: FileSystem, root: string): SentMark | undefined {
+  const [path, bytes] = [join(root, SENT_FILE), Buffer.alloc(FILE_BYTES)];
+  if (fileSystem.statSync(path) === undefined) return undefined;
+  readFileAtSync(fileSystem, path, bytes);
+  const body = bytes.subarray(CHECKSUM_DIGITS);
+  const isIntact = bytes.toString('latin1', 0, CHECKSUM_DIGITS) === checksumOf(body);
+  return isIntact ? (JSON.parse(String(body)) as SentMark) : undefined;
+}
+
+/** A mark without a `writer` is synced, because it is also the right to take the store's objects over. */
+export function writeSentMark(fileSystem: FileSystem, root: string, mark: SentMark): void {
+  const path = join(root, SENT_FILE);
+  const body = Buffer.from(JSON.stringify(mark).padEnd(FILE_BYTES - CHECKSUM_DIGITS));
+  const file = fileSystem.openSync(path, { access: fileSystem.statSync(path) === undefined ? 'create' : 'write' });
+  try {
+    writeWholeSync(file, Buffer.concat([Buffer.from(checksumOf(body)), body]), 0);
+    if (mark.writer === undefined) file.syncSync();
+  } finally {
+    file.closeSync();
+  }
+}

@@ -1,0 +1,157 @@
+/** Arguments as typed values. What cannot be one is a usage error that says what can. */
+import { InvalidArgumentError } from 'commander';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { Compression, StreamMetadata } from '../../index.ts';
+import { checkReference, checkStreamName, keyField, metadataText } from '../../internal.ts';
+import { isExactNumber } from '../lines/exact-number.ts';
+import type { LineHeaders } from '../lines/json-content.ts';
+import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';
+import { DURATION_UNITS, readDuration, readSize } from '../../units/quantities.ts';
+
+const PORT_MAX = 65_535;
+const WHOLE = /^\d+$/;
+/** The tokens of valid JSON that can hold digits. */
+const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
+
+export function parseStreamName(text: string): string {
+  checked(() => checkStreamName(text));
+  return text;
+}
+
+/** Name of a consumer. */
+export function parseReference(text: string): string {
+  checked(() => checkReference(text));
+  return text;
+}
+
+export interface StoredOffset {
+  readonly reference: string;
+  readonly offset: number;
+}
+
+/** A consumer, `=` and an offset. The last `=` counts: names may hold others. */
+export function parseStoredOffset(text: string): StoredOffset {
+  const equals = text.lastIndexOf('=');
+  if (equals < 1) throw new InvalidArgumentError('Use consumer=offset, such as billing=41.');
+  return { reference: parseReference(text.slice(0, equals)), offset: parseOffset(text.slice(equals + 1)) };
+}
+
+/** `before` and one more: a name, and `=` and a value unless that is null. The first `=` counts. */
+export function parseHeader(text: string, before: LineHeaders = []): LineHeaders {
+  const equals = text.indexOf('=');
+  if (text === '' || equals === 0) throw new InvalidArgumentError('Use name=value, such as source=import.');
+  const header: LineHeaders[number] =
+    equals < 0 ? [text, null] : [text.slice(0, equals), Buffer.from(text.slice(equals + 1))];
+  const headers = [...before, header];
+  checked(() => keyField(null, headers));
+  return headers;
+}
+
+/** `none` and `null` are the empty object, which clears it. */
+export function parseMetadata(text: string): StreamMetadata {
+  if (text === 'none' || text.trim() === 'null') return {};
+  const metadata = jsonObject(text);
+  if (metadata === undefined) throw new InvalidArgumentError(`Use a JSON object, such as '{"owner":"billing"}'.`);
+  checked(() => metadataText(metadata));
+  const rounded = text.match(STRING_OR_NUMBER)?.find((token) => !token.startsWith('"') && !isExactNumber(token));
+  if (rounded !== undefined) throw new InvalidArgumentError(`${rounded} would be rounded: make it a string.`);
+  return metadata;
+}
+
+function jsonObject(text: string): StreamMetadata | undefined {
+  try {
+    return text.trimStart().startsWith('{') ? (JSON.parse(text) as StreamMetadata) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export function parseOffset(text: string): number {
+  const offset = wholeNumber(text);
+  if (offset === undefined) throw new InvalidArgumentError('Use an offset: a non-negative integer.');
+  return offset;
+}
+
+export function parsePositive(text: string): number {
+  const value = wholeNumber(text);
+  if (value === undefined || value < 1) throw new InvalidArgumentError('Use a positive integer.');
+  return value;
+}
+
+/** Milliseconds. */
+export function parseDuration(text: string): number {
+  return checked(() => readDuration(text));
+}
+
+/** Whole seconds, from 0, for an option whose bare numbers are seconds. */
+export function parseSeconds(text: string): number {
+  const seconds = /^[\d\s.]*$/.test(text) ? wholeNumber(text) : checked(() => readDuration(text, 0)) / DURATION_UNITS.s;
+  if (seconds !== undefined && Number.isInteger(seconds)) return seconds;
+  throw new InvalidArgumentError('Use whole seconds, such as 30, 90s or 5m.');
+}
+
+export function parsePositiveSeconds(text: string): number {
+  const seconds = parseSeconds(text);
+  if (seconds === 0) throw new InvalidArgumentError('Use at least 1 second.');
+  return seconds;
+}
+
+export function parseBytes(text: string): number {
+  return checked(() => readSize(text));
+}
+
+/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
+export function parseFrom(text: string): Place {
+  return undoubted(checked(() => readPlace(text)));
+}
+
+/** An offset, or `@` and a time. */
+export function parseTo(text: string): End {
+  return undoubted(checked(() => readEnd(text)));
+}
+
+/** Milliseconds since the epoch or a date, with or without `@`. */
+export function parseTime(text: string): Time {
+  return undoubted(checked(() => readTime(text)));
+}
+
+function undoubted<T extends Place | End | Time>(place: T): T {
+  if (place.doubt !== undefined) throw new InvalidArgumentError(`It would be ${place.doubt}.`);
+  return place;
+}
+
+export function parseLimit(text: string): number {
+  const limit = wholeNumber(text);
+  if (limit === undefined) throw new InvalidArgumentError('Use a non-negative integer.');
+  return limit;
+}
+
+/** 0 stands for any that is free. */
+export function parsePort(text: string): number {
+  const port = wholeNumber(text);
+  if (port === undefined || port > PORT_MAX) throw new InvalidArgumentError(`Use an integer from 0 to ${PORT_MAX}.`);
+  return port;
+}
+
+export function parseCompression(text: string): Compression {
+  if (text === 'lz4' || text === 'none') return text;
+  throw new InvalidArgumentError('Use lz4 or none.');
+}
+
+function wholeNumber(text: string): number | undefined {
+  const value = Number(text);
+  return WHOLE.test(text) && Number.isSafeInteger(value) ? value : undefined;
+}
+
+/** What the library refuses is a usage error here. */
+export function checked<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw isMillraceError(error) ? new InvalidArgumentError(sentence(error.message)) : error;
+  }
+}
+
+function sentence(text: string): string {
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
+}

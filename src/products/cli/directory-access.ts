@@ -1,0 +1,185 @@
+/** A store that the command opens itself. */
+import { open } from '../command/engine.ts';
+import { refuseMisplaced } from '../command/misplaced-objects.ts';
+import { openExisting, openOrMake } from '../command/open-existing.ts';
+import { objectsGiven, openShared } from '../command/open-place.ts';
+import { asUsage } from '../command/usage.ts';
+import type { Feed, ListStreamsOptions, ReadOptions, RecordBatch, Store, Stream, StreamInfo } from '../../index.ts';
+import {
+  changeOffsets,
+  type CheckOrder,
+  orderCheckOf,
+  type ReadStart,
+  reliesOnOrder,
+  streamPages,
+  unlessGone,
+} from '../../internal.ts';
+import { commitBatchBody } from '../lines/batch-body.ts';
+import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
+import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
+import { noteFailures } from './failure-notes.ts';
+import { note } from './output.ts';
+import type {
+  FeedAccess,
+  FeedLinesRequest,
+  Lines,
+  LinesRequest,
+  RecordRange,
+  StoreAccess,
+  StreamAccess,
+} from './store-access.ts';
+import type { StoreOptions } from './store-command.ts';
+
+/** `create` writes too, and makes the store where there is none. */
+export type AccessMode = 'read' | 'write' | 'create';
+
+/** Timers are what keeps a process alive that waits for another one's records. */
+const KEEP_ALIVE_INTERVAL = 60_000;
+const NEWLINE: Buffer = Buffer.from('\n');
+
+export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
+  const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
+  const store = await { read: open, write: openExisting, create: openOrMake }[mode](where);
+  return storeAccessOf(store);
+}
+
+export async function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
+  const store = await asUsage(() => openInMode(mode, options));
+  noteFailures(store, options.json === true);
+  return store;
+}
+
+/** The commands that create a store may run for long and be its only process, so they compact. */
+async function openInMode(mode: AccessMode, options: StoreOptions): Promise<Store> {
+  if (mode === 'read') return openShared(options, { readOnly: true });
+  await refuseMisplaced(options);
+  const diskless = { inline: options.inline === true };
+  if (mode === 'write') return openShared(options, { diskless, compaction: false });
+  return openShared(options, { diskless }, (schema) => {
+    note(`there was no store in schema ${schema}: created a new one`, options.json === true);
+  });
+}
+
+export function storeAccessOf(store: Store): StoreAccess {
+  return {
+    findStream: async (name) => {
+      const stream = await store.findStream(name);
+      return stream && accessOf(stream);
+    },
+    stream: async (name, options) => accessOf(await store.stream(name, options)),
+    list: (options) => list(store, options),
+    feeds: () => store.feeds(),
+    feed: async (name) => feedAccessOf(await store.feed(name)),
+    declareFeed: async (name, prefix) => feedAccessOf(await store.feed(name, { prefix })),
+    deleteFeed: (name) => store.deleteFeed(name),
+    commitBatch: (body) => commitBatchBody(store, body),
+    // The store has warned of a WAL that cannot be read.
+    unflushed: () => store.unflushedRecords().catch(() => new Map<string, number>()),
+    close: () => store.close(),
+  };
+}
+
+function accessOf(stream: Stream): StreamAccess {
+  return {
+    get config() {
+      return stream.config;
+    },
+    info: () => stream.info(),
+    offsets: () => stream.lags(),
+    trim: (before, options) => stream.trim(before, options),
+    configure: (options) => stream.configure(options),
+    appendOrThrow: (records, splits) => stream.appendOrThrow(records, splits),
+    appendAt: (records, expectedOffset) => stream.appendSpool(records, expectedOffset),
+    changeOffsets: (changes) => changeOffsets(stream, changes),
+    read: (range) => stream.read(range),
+    lines: (request) => lines(stream, request),
+    pages: (range) => pages(stream, range),
+  };
+}
+
+async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<StreamInfo[]> {
+  for await (const page of streamPages(store, options)) {
+    const streams: StreamInfo[] = [];
+    for (const { name } of page) {
+      // One that its writer has deleted meanwhile is not there any more.
+      const stream = await store.findStream(name);
+      const info = stream && (await unlessGone(stream.info(), undefined));
+      if (info !== undefined) streams.push(info);
+    }
+    yield streams;
+  }
+}
+
+/** Without an end, a reader that is slower than the writers would never finish. */
+async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<RecordBatch> {
+  const isLast = range.from === 'last';
+  const end = isLast ? Infinity : (await stream.info()).durableOffset;
+  for await (const batch of batches(stream, { ...range, limit: isLast ? 1 : Infinity })) {
+    yield batch.first(batch.countBefore(end));
+    if (batch.nextOffset >= end) return;
+  }
+}
+
+async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequest): AsyncGenerator<Lines> {
+  const linesOf = json ? jsonLinesOf : valueLinesOf;
+  const following = followUntil && { follow: true, signal: followUntil };
+  const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
+  try {
+    for await (const batch of batches(stream, { ...range, ...following })) {
+      yield { text: linesOf(batch), records: batch.length };
+    }
+  } finally {
+    clearInterval(keepAlive);
+  }
+}
+
+async function* batches(
+  stream: Stream,
+  { onDisorder, ...options }: ReadOptions & RecordRange,
+): AsyncGenerator<RecordBatch> {
+  let check: CheckOrder | undefined;
+  const started = (start: ReadStart): void => {
+    if (onDisorder && reliesOnOrder(options)) check = orderCheckOf(stream, stream.name, start, options);
+  };
+  const tell = async (): Promise<void> => {
+    const warning = await check?.();
+    if (warning === undefined) return;
+    check = undefined;
+    onDisorder?.(warning);
+  };
+  let isFirst = true;
+  for await (const batch of stream.readWatched({ ...options, reuse: true }, { started })) {
+    if (isFirst) await tell();
+    isFirst = false;
+    yield batch;
+  }
+  // The end of a follower's range may have come only now.
+  if (isFirst || options.follow === true) await tell();
+}
+
+function feedAccessOf(feed: Feed): FeedAccess {
+  return {
+    prefix: feed.prefix,
+    info: () => feed.info(),
+    offsets: () => feed.offsets(),
+    changeOffsets: (changes) => changeOffsets(feed, changes),
+    lines: (request) => feedLines(feed, request),
+  };
+}
+
+async function* feedLines(feed: Feed, { json, followUntil, ...range }: FeedLinesRequest): AsyncGenerator<Lines> {
+  const following = followUntil && { follow: true, signal: followUntil };
+  // Without an end, a reader that is slower than the writers would never finish.
+  const ending = following ?? { to: Math.min(range.to ?? Infinity, (await feed.info()).nextPosition) };
+  const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
+  try {
+    for await (const group of groupsOf(feed.readBatches({ ...range, ...ending }))) {
+      const text = json
+        ? feedLinesOf(group)
+        : Buffer.concat(group.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));
+      yield { text, records: group.length };
+    }
+  } finally {
+    clearInterval(keepAlive);
+  }
+}

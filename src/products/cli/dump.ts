@@ -1,0 +1,108 @@
+/** `millrace dump`: what a file of a store holds, for people and for programs. */
+import { realpathSync } from 'node:fs';
+import { basename, resolve } from 'node:path';
+import { Command } from 'commander';
+import { viewOf } from '../../base/bytes.ts';
+import { NodeFileSystem } from '../../base/node-file-system.ts';
+import { loadChecksum } from '../../codec/checksum.ts';
+import { pairs, table } from '../command/text.ts';
+import { EXIT } from '../command/usage.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { LOCK_FILE } from '../../store/directory/lock.ts';
+import { cleanMarkDumper } from './dump/clean-mark-dump.ts';
+import { type DumpOptions, type Dumper, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
+import { identityDumper } from './dump/identity-dump.ts';
+import { openInput, type InputFile } from './dump/input-file.ts';
+import { manifestDumper } from './dump/manifest-dump.ts';
+import { segmentDumper } from './dump/segment-dump.ts';
+import { slotDumper } from './dump/slot-dump.ts';
+import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
+import { print, printJson } from './output.ts';
+
+const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
+
+export function dumpCommand(): Command {
+  return new Command('dump')
+    .summary('show the contents of store files')
+    .description(
+      'Shows the contents of store files: STORE, a write-ahead log file or its shutdown marker, a segment, or a ' +
+        'manifest file. Detects the type from the first bytes. Exit code 1 if a file is corrupt.',
+    )
+    .argument('<files...>', 'paths of the files')
+    .option('--frames', 'for a write-ahead log file, also list the frames of every block')
+    .option('--json', 'print one JSON object per file')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace dump ./data/STORE',
+        'millrace dump ./data/wal/lane-000-slot-000.wal --frames',
+        "millrace dump ./data/objects/segments/*-*.seg --json | jq '.runs[].records'",
+      ),
+    )
+    .action(async (files: readonly string[], options: { readonly frames?: true; readonly json?: true }) => {
+      const json = options.json === true;
+      const dumpers = new Set<Dumper>();
+      for (const [index, file] of files.entries()) {
+        if (index > 0 && !json) await print('\n');
+        dumpers.add(await dump(file, { frames: options.frames === true }, json));
+      }
+      if (options.frames === true && !dumpers.has(slotDumper)) {
+        warnIgnored('--frames', 'without a write-ahead log file', options.json);
+      }
+    });
+}
+
+async function dump(path: string, options: DumpOptions, json: boolean): Promise<Dumper> {
+  await loadChecksum();
+  const input = openInput(new NodeFileSystem(), followed(resolve(path)), path);
+  try {
+    const dumper = await recognize(input);
+    const found = await dumper.dump(input, options);
+    if (found.problems.length > 0) process.exitCode = EXIT.failed;
+    if (json) await printJson({ file: path, kind: dumper.kind, ...found.json, problems: found.problems });
+    else await printText(path, dumper.kind, found);
+    return dumper;
+  } finally {
+    input.close();
+  }
+}
+
+/** Whoever names a link means what it leads to. */
+function followed(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    // What is wrong with the path is told by who opens it.
+    return path;
+  }
+}
+
+async function recognize(input: InputFile): Promise<Dumper> {
+  if (basename(input.name) === LOCK_FILE) throw notDumpable(input, 'it is only the lock file');
+  if (input.size === 0) throw notDumpable(input, 'it is empty');
+  const start = new Uint8Array(MAGIC_READ_BYTES);
+  start.set(await input.read(0, Math.min(input.size, start.length)));
+  const view = viewOf(start);
+  const found = DUMPERS.find(({ magic }) => view.getUint32(magic.position, true) === magic.value);
+  if (found !== undefined) return found;
+  throw notDumpable(input, `not a store file, or its header is corrupt: it starts with ${hexadecimal(start)}`);
+}
+
+function notDumpable({ name }: InputFile, reason: string): MillraceError {
+  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `cannot dump ${name}: ${reason}`, {
+    details: { file: name },
+  });
+}
+
+async function printText(path: string, kind: string, found: FileDump): Promise<void> {
+  await print(pairs([['file', path], ['kind', kind], ...found.facts]));
+  for (const { heading, rows } of found.tables) {
+    if (rows.length > 0) await print(`\n${table(heading, rows)}`);
+  }
+  for (const problem of found.problems) await print(`damaged: ${problem}\n`);
+}
+
+function hexadecimal(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('hex');
+}

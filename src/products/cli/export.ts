@@ -1,0 +1,105 @@
+/** `millrace export`: records as a file for analysis tools. */
+import { existsSync } from 'node:fs';
+import { type Command, Option } from 'commander';
+import { bytes, counted } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
+import { printable } from '../../errors/quote.ts';
+import type { End, Place } from '../../units/place.ts';
+import { parseFrom, parseStreamName, parseTo } from './arguments.ts';
+import { copyRecords, type Exported, type Selection } from './export/copy.ts';
+import { NdjsonEncoder } from './export/ndjson.ts';
+import { type Write, writeOutput } from './export/output-file.ts';
+import { parquetEncoder } from './export/parquet.ts';
+import { examples } from './help.ts';
+import { print, printJson, warn } from './output.ts';
+import { objectsOption } from './place.ts';
+import { warnOfRange } from './range-warnings.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
+
+interface ExportOptions extends StoreOptions, TimeFlags {
+  readonly prefix?: string;
+  readonly format?: 'ndjson' | 'parquet';
+  readonly output?: string;
+  readonly from?: Place;
+  readonly to?: End;
+}
+
+const EXTENSIONS = { ndjson: /\.(ndjson|jsonl|json)$/i, parquet: /\.(parquet|parq|pq)$/i } as const;
+const OTHER_EXTENSIONS =
+  /\.([ct]sv|xlsx?|xml|ya?ml|avro|orc|arrow|feather|sql|sqlite|(duck)?db|t?gz|zstd?|bz2|xz|lz4|br|zip|tar)$/i;
+
+export function exportCommand(): Command {
+  const formats = 'default: parquet if --output ends in .parquet, otherwise ndjson; parquet needs hyparquet-writer';
+  return storeCommand('export')
+    .summary('write records as NDJSON or Parquet, for analysis tools')
+    .description(
+      'Writes one row per record: its stream, offset, time, key, value and headers. JSON values stay JSON, so ' +
+        'that tools such as DuckDB can query their fields; text and binary values have columns of their own.',
+    )
+    .argument('[stream]', 'name of the stream; omit it with --prefix', parseStreamName)
+    .option('--prefix <text>', 'every stream whose name starts with this text, sorted by name')
+    .addOption(new Option('--format <format>', formats).choices(['ndjson', 'parquet']))
+    .option('-o, --output <file>', 'create or replace this file once the export is complete; default: standard output')
+    .option('--from <place>', 'first (default), last, an offset, or @time: milliseconds or a date', parseFrom)
+    .option('--to <place>', 'end before this offset or @time', parseTo)
+    .addOption(sinceOption())
+    .addOption(untilOption())
+    .addOption(objectsOption())
+    .option('--json', 'print notes, errors and the summary of --output as JSON')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace export ./data orders --format parquet --output orders.parquet',
+        'millrace export ./data --prefix order- > orders.ndjson',
+        'millrace export ./data events --since 2026-01-01 --until 2026-02-01',
+        'millrace export http://127.0.0.1:6455 events -o events.parquet',
+      ),
+    )
+    .action((store: StoreLocation, stream: string | undefined, options: ExportOptions) =>
+      exportRecords(store, selectionOf(stream, options), options),
+    );
+}
+
+function selectionOf(stream: string | undefined, options: ExportOptions): Selection {
+  const { prefix, from, to } = options;
+  const name = stream ?? prefix;
+  if (name === undefined || (stream !== undefined && prefix !== undefined)) {
+    throw usageError('specify either a stream or --prefix');
+  }
+  const range = { from: from?.from ?? 'first', ...(to && { to: to.to }), ...timeOptionsOf(options) };
+  return { name, isPrefix: stream === undefined, range };
+}
+
+async function exportRecords(location: StoreLocation, selection: Selection, options: ExportOptions): Promise<void> {
+  const { output = '-', format = /\.parquet$/i.test(output) ? 'parquet' : 'ndjson', json = false } = options;
+  const isTerminal = output === '-' && process.stdout.isTTY;
+  if (isTerminal && format === 'parquet') throw usageError('Parquet is binary: specify --output, or redirect it');
+  warnOfRange(options);
+  warnOfExtension(output, format, json);
+  const encoder = format === 'parquet' ? await parquetEncoder() : new NdjsonEncoder();
+  const store = await accessStore(location, 'read', options);
+  try {
+    const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
+    const directories = [location ?? '', options.objects ?? ''].filter((path) => existsSync(path));
+    const { warnings, ...exported } = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
+    for (const warning of warnings) warn(warning, json);
+    if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
+    if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
+  } finally {
+    await store.close();
+  }
+}
+
+function warnOfExtension(output: string, format: keyof typeof EXTENSIONS, json: boolean): void {
+  const [written, other] =
+    format === 'parquet' ? ['Parquet', EXTENSIONS.ndjson] : ['uncompressed NDJSON', EXTENSIONS.parquet];
+  const [extension] = other.exec(output) ?? OTHER_EXTENSIONS.exec(output) ?? [];
+  if (extension !== undefined) warn(`--output ends in ${extension}, but the file will hold ${written}`, json);
+}
+
+function summary(output: string, exported: Omit<Exported, 'warnings'>): string {
+  const what = `${counted(exported.records, 'record')} of ${counted(exported.streams, 'stream')}`;
+  return `exported ${what} to ${printable(output)} (${bytes(exported.bytes)})\n`;
+}

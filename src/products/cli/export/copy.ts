@@ -1,0 +1,109 @@
+/** Takes the selected records through an encoder to the output. */
+import { counted } from '../../command/text.ts';
+import { MillraceError } from '../../../errors/millrace-error.ts';
+import type { StreamInfo } from '../../../index.ts';
+import { hasTimeFilter } from '../../../internal.ts';
+import { startProgress } from '../progress.ts';
+import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
+import type { Write } from './output-file.ts';
+import { deletedMeanwhile, remainingPages, type Source } from './remaining-pages.ts';
+import { bytesOf, type RowEncoder, rowOf } from './row.ts';
+
+export interface Selection {
+  readonly name: string;
+  readonly isPrefix: boolean;
+  readonly range: RecordRange;
+}
+
+export interface Destination {
+  readonly encoder: RowEncoder;
+  readonly write: Write;
+  /** Progress would be mixed with the records there. */
+  readonly isTerminal: boolean;
+}
+
+export interface Exported {
+  streams: number;
+  records: number;
+  /** Of the output. */
+  bytes: number;
+  /** About what was removed meanwhile, and the first stream whose timestamps do not ascend as its range needs. */
+  readonly warnings: string[];
+}
+
+export async function copyRecords(store: StoreAccess, selection: Selection, to: Destination): Promise<Exported> {
+  const exported: Exported = { streams: 0, records: 0, bytes: 0, warnings: [] };
+  const write: Write = (part) => {
+    exported.bytes += part.length;
+    return to.write(part);
+  };
+  const progress = to.isTerminal ? undefined : startProgress('export', await totalBytes(store, selection));
+  let doneBytes = 0;
+  let late: string | undefined;
+  const onDisorder = (warning: string): string => (late ??= warning);
+  try {
+    for await (const [stream, access, range] of sources(store, selection, exported.warnings)) {
+      exported.streams += 1;
+      const source: Source = [stream, access, late === undefined ? { ...range, onDisorder } : range];
+      for await (const page of remainingPages(source, selection.isPrefix, exported.warnings)) {
+        for (const record of page) {
+          const part = encode(stream, record, to.encoder);
+          if (part !== undefined) await write(part);
+          exported.records += 1;
+          doneBytes += bytesOf(record);
+        }
+        progress?.update(doneBytes, counted(exported.records, 'record'));
+      }
+    }
+    if (late !== undefined) exported.warnings.push(late);
+    await write(to.encoder.end());
+    return exported;
+  } finally {
+    progress?.end();
+  }
+}
+
+function encode(stream: string, record: AccessedRecord, encoder: RowEncoder): Uint8Array | undefined {
+  try {
+    return encoder.add(rowOf(stream, record));
+  } catch (cause) {
+    if (!/Invalid string length|Cannot create a string longer/.test(String(cause))) throw cause;
+    const { offset } = record;
+    throw new MillraceError(
+      'ERR_MILLRACE_RECORD_TOO_LARGE',
+      `record ${offset} of ${JSON.stringify(stream)} is too large for a string: leave it out with --from and --to`,
+      { details: { stream, offset }, cause },
+    );
+  }
+}
+
+/** Known only for one whole stream. */
+async function totalBytes(store: StoreAccess, { name, isPrefix, range }: Selection): Promise<number | undefined> {
+  if (isPrefix || range.from !== 'first' || range.to !== undefined || hasTimeFilter(range)) return undefined;
+  return (await (await existingStream(store, name)).info()).userBytes;
+}
+
+async function* sources(
+  store: StoreAccess,
+  { name, isPrefix, range }: Selection,
+  warnings: string[],
+): AsyncGenerator<Source> {
+  if (!isPrefix) {
+    yield [name, await existingStream(store, name), range];
+    return;
+  }
+  for await (const page of store.list({ prefix: name })) {
+    for (const info of page) {
+      const stream = await store.findStream(info.name);
+      if (stream === undefined) warnings.push(deletedMeanwhile(info.name));
+      else yield [info.name, stream, within(range, info)];
+    }
+  }
+}
+
+/** One offset cannot be expected to lie in every stream. */
+function within(range: RecordRange, { firstOffset, durableOffset }: StreamInfo): RecordRange {
+  if (typeof range.from !== 'number') return range;
+  if (range.from > durableOffset) return { from: 'first', to: 0 };
+  return range.from <= firstOffset ? { ...range, from: 'first' } : range;
+}

@@ -1,0 +1,105 @@
+/** `millrace feeds`: lists, shows, declares and deletes feeds. */
+import { type Command, Option } from 'commander';
+import { bytes, pairs, table } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { checkFeedName, prefixOf, warnOfPattern } from '../../internal.ts';
+import { checked } from './arguments.ts';
+import { examples } from './help.ts';
+import { print, printJson, warn } from './output.ts';
+import { objectsOption } from './place.ts';
+import { existingFeed, type FeedAccess, noFeed, type StoreAccess, unflushedOfFeed } from './store-access.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
+
+interface FeedsOptions extends StoreOptions {
+  readonly prefix?: string;
+  readonly delete?: true;
+}
+
+export function feedsCommand(): Command {
+  return storeCommand('feeds')
+    .summary('list, show, declare or delete feeds')
+    .description(
+      'Lists the feeds of a store, or shows one. A feed gives the records of all streams whose names start with a ' +
+        'prefix, in commit order: see read --feed and offsets --feed. --prefix and --delete require exclusive access ' +
+        'to the directory, or a URL. Releases without feeds refuse a store that has one.',
+    )
+    .argument('[feed]', 'name of the feed', parseFeedName)
+    .option('--prefix <text>', "declare the feed, creating the store if needed; '' matches all streams", parsePrefix)
+    .addOption(
+      new Option('--delete', "delete the feed and its consumers' positions, but no records").conflicts('prefix'),
+    )
+    .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
+    .option('--json', 'print a JSON object')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace feeds ./data',
+        'millrace feeds ./data orders --prefix order-',
+        'millrace feeds http://127.0.0.1:6455 orders --delete',
+      ),
+    )
+    .action((store: StoreLocation, name: string | undefined, options: FeedsOptions) => feeds(store, name, options));
+}
+
+function parseFeedName(text: string): string {
+  checked(() => checkFeedName(text));
+  return text;
+}
+
+function parsePrefix(prefix: string): string {
+  checked(() => prefixOf({ prefix }));
+  return prefix;
+}
+
+async function feeds(location: StoreLocation, name: string | undefined, options: FeedsOptions): Promise<void> {
+  const { prefix, json = false } = options;
+  const mode = options.delete === true ? 'write' : prefix === undefined ? 'read' : 'create';
+  if (name === undefined && mode !== 'read') throw usageError('--prefix and --delete require the name of a feed');
+  if (prefix !== undefined) warnOfPattern(prefix, (text) => warn(text, json));
+  const store = await accessStore(location, mode, withoutInline(options));
+  try {
+    if (name === undefined) await list(store, json);
+    else if (options.delete === true) await remove(store, name, json);
+    else if (prefix !== undefined) await show(await store.declareFeed(name, prefix), 0, json);
+    else {
+      const feed = await existingFeed(store, name);
+      await show(feed, json ? await unflushedOfFeed(store, feed) : 0, json);
+    }
+    return;
+  } catch (error) {
+    const isSchemaOld = isMillraceError(error, 'ERR_MILLRACE_REFUSED') && 'needed' in error.details;
+    if (!isSchemaOld || location !== undefined || mode !== 'create' || options.upgrades === true) throw error;
+  } finally {
+    await store.close();
+  }
+  await feeds(location, name, { ...options, upgrades: true });
+}
+
+async function list(store: StoreAccess, json: boolean): Promise<void> {
+  const found = await store.feeds();
+  const rows = found.map(({ name, prefix }) => [name, JSON.stringify(prefix)]);
+  if (json) await printJson({ feeds: found });
+  else await print(rows.length === 0 ? 'no feeds\n' : table(['feed', 'prefix'], rows));
+}
+
+async function remove(store: StoreAccess, name: string, json: boolean): Promise<void> {
+  if (!(await store.deleteFeed(name))) throw noFeed(name);
+  if (json) await printJson({ feed: name, deleted: true });
+  else await print(`feed ${name} is deleted\n`);
+}
+
+async function show(feed: FeedAccess, unflushedRecords: number, json: boolean): Promise<void> {
+  const info = await feed.info();
+  if (json) return printJson({ ...info, unflushedRecords });
+  await print(
+    pairs([
+      ['feed', info.name],
+      ['prefix', JSON.stringify(info.prefix)],
+      ['next position', info.nextPosition],
+      ['index size', bytes(info.storedBytes)],
+    ]),
+  );
+}

@@ -1,0 +1,68 @@
+/** `millrace gc`: deletes objects that the store does not know. */
+import { Command } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
+import { bytes, counted, time } from '../command/text.ts';
+import type { OrphanOptions, OrphanReport } from '../../index.ts';
+import { bareDurationWarning } from '../../units/quantities.ts';
+import { parseDuration } from './arguments.ts';
+import { warnOfBareNumbers } from './bare-numbers.ts';
+import { judgeDeletion } from './deletion-note.ts';
+import { examples } from './help.ts';
+import { note, print, printJson } from './output.ts';
+import { openPlace, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
+import { forShell } from './shell-words.ts';
+
+interface GcOptions extends PlaceOptions {
+  readonly dryRun?: true;
+  readonly minAge?: number;
+  readonly json?: true;
+}
+
+export function gcCommand(): Command {
+  return warnOfBareNumbers(withPlace(new Command('gc')), { 'min-age': bareDurationWarning })
+    .summary('find and delete orphaned objects')
+    .description(
+      "Lists all objects and deletes the orphans, which the store's metadata does not reference. A process that " +
+        'was suspended for hours can leave some. Keeps objects newer than --min-age and those of other stores. ' +
+        'After metadata is restored from a backup, everything written since looks orphaned: check with --dry-run ' +
+        'first. Objects replaced by compaction are deleted without this command. Requires exclusive access to a ' +
+        'store in a directory, except with --dry-run.',
+    )
+    .option('--dry-run', 'list orphans without deleting them')
+    .option('--min-age <duration>', 'minimum age of an orphan (default: 1d, at least 1h)', parseDuration)
+    .addOption(requireOwnerOption())
+    .option('--json', 'print the report as a JSON object')
+    .addHelpText('after', examples('millrace gc ./data --dry-run', `millrace gc ${PLACE_EXAMPLE}`))
+    .action((dir: string | undefined, options: GcOptions) => collect(dir, options));
+}
+
+async function collect(dir: string | undefined, options: GcOptions): Promise<void> {
+  const dryRun = options.dryRun === true;
+  const store = await openPlace(placeOf(dir, options), dryRun, { requireOwner: options.requireOwner === true });
+  try {
+    const { minAge } = options;
+    const request: OrphanOptions = { dryRun, ...(minAge === undefined ? {} : { minAge }) };
+    const { deletionError, ...report } = await store.removeOrphans(request);
+    if (options.json === true) await printJson({ dryRun, ...report });
+    else await print(describe(report, dryRun));
+    // That the store is not the owner has a note of its own.
+    if (report.unfinishedSkipped !== undefined && store.stats().ownership?.isOwner !== false) {
+      note(`unfinished uploads were skipped: ${report.unfinishedSkipped}`, options.json === true);
+    }
+    judgeDeletion('orphans', deletionError, options.json === true);
+  } finally {
+    await store.close();
+  }
+}
+
+function describe(report: OrphanReport, dryRun: boolean): string {
+  const { orphans, orphanBytes, deleted, young, foreign, unfinished, objects, listed } = report;
+  const lines = listed.map(({ key, bytes: size, modifiedAt }) => `${key}  ${bytes(size)}  ${time(modifiedAt)}`);
+  if (orphans > listed.length) lines.push(`and ${counted(orphans - listed.length, 'more orphan')}`);
+  lines.push(...foreign.map((key) => `${forShell(key)}  not of this store, kept`));
+  const done = dryRun ? 'nothing deleted' : `${deleted} deleted`;
+  const kept = young === 0 ? '' : `, ${young} too young to tell`;
+  const parts = unfinished === 0 ? '' : `, ${counted(unfinished, 'unfinished write')}${dryRun ? '' : ' removed'}`;
+  const found = `${counted(orphans, 'orphan')} (${bytes(orphanBytes)}) among ${counted(objects, 'object')}`;
+  return `${[...lines, `${found}: ${done}${kept}${parts}`].join('\n')}\n`;
+}

@@ -1,0 +1,65 @@
+/** `millrace info`: one stream in detail. */
+import type { Command } from 'commander';
+import { bytes, type Cell, count, counted, pairs, ratio, time } from '../command/text.ts';
+import type { StreamInfo } from '../../index.ts';
+import { parseStreamName } from './arguments.ts';
+import { examples } from './help.ts';
+import { print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
+import { existingStream } from './store-access.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { describeConfig } from './stream-settings.ts';
+
+export function infoCommand(): Command {
+  return storeCommand('info')
+    .summary('describe a stream')
+    .description('Shows the contents, settings and metadata of a stream. Stored bytes are those of flushed records.')
+    .argument('<stream>', 'name of the stream', parseStreamName)
+    .addOption(objectsOption())
+    .option('--json', 'print a JSON object')
+    .addHelpText(
+      'after',
+      examples('millrace info ./data orders', 'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset'),
+    )
+    .action((store: StoreLocation, stream: string, options: StoreOptions) => info(store, stream, options));
+}
+
+async function info(location: StoreLocation, name: string, options: StoreOptions): Promise<void> {
+  const { json } = options;
+  const store = await accessStore(location, 'read', options);
+  try {
+    const stream = await existingStream(store, name);
+    const found = await stream.info();
+    const consumers = (await stream.offsets()).length;
+    if (json === true) {
+      const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
+      await printJson({ ...found, consumers, unflushedRecords });
+      return;
+    }
+    await print(pairs(describe(found, consumers)));
+  } finally {
+    await store.close();
+  }
+}
+
+function describe(stream: StreamInfo, consumers: number): readonly (readonly [string, Cell])[] {
+  const { userBytes, storedBytes, trackingBytes, firstTimestamp, lastTimestamp, config } = stream;
+  const unknown = stream.records === 0 ? '-' : 'not flushed yet';
+  return [
+    ['stream', stream.name],
+    ['records', stream.records],
+    ['first offset', stream.firstOffset],
+    ['next offset', stream.nextOffset],
+    ['first timestamp', firstTimestamp === undefined ? unknown : time(firstTimestamp)],
+    ['last timestamp', lastTimestamp === undefined ? unknown : time(lastTimestamp)],
+    ['bytes', `${bytes(userBytes)} (${count(userBytes)})`],
+    ['stored bytes', `${bytes(storedBytes)} (${count(storedBytes)}), ratio ${ratio(userBytes, storedBytes)}`],
+    ['tracking bytes', bytes(trackingBytes)],
+    ['held bytes', bytes(stream.heldBytes)],
+    ['segments', `${count(stream.segments)}, ${counted(stream.runs, 'run')}`],
+    ['truncations', stream.epoch],
+    ['consumers', consumers],
+    ...describeConfig(config),
+  ];
+}

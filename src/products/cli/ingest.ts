@@ -1,0 +1,263 @@
+/** `millrace ingest`: lines on standard input become records. */
+import type { Command } from 'commander';
+import { bytes, counted } from '../command/text.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { quote } from '../../errors/quote.ts';
+import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
+import { RecordCollector } from '../lines/record-collector.ts';
+import { parseStreamName } from './arguments.ts';
+import { confirmBesideInput } from './confirm-settings.ts';
+import { examples } from './help.ts';
+import type { IngestAccount, Stored } from './ingest-account.ts';
+import { appendInput, type InputOptions, openAccount, refuseDirectory, withInputOptions } from './ingest-input.ts';
+import { interruptible } from './interruption.ts';
+import { note, print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
+import { RenewingTarget } from './renewing-target.ts';
+import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
+import { inlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
+import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
+
+interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {}
+
+interface Outcome {
+  readonly kept: Kept;
+  /** Where the stream ends, if nothing was kept. */
+  readonly next: number;
+  readonly failure: Error | undefined;
+  readonly rest: Stored['rest'];
+}
+
+export function ingestCommand(): Command {
+  const command = storeCommand('ingest')
+    .summary('append the lines of standard input to a stream')
+    .description(
+      'Durably appends the lines of standard input to a stream, one record per line. Creates the store and the ' +
+        'stream if they do not exist. Ctrl-C stops cleanly: lines already read are stored and counted. With a URL, ' +
+        'the records of other writers may lie between them, and a lost connection ends the command.',
+    )
+    .argument('<stream>', 'name of the stream', parseStreamName);
+  return withStreamSettings(withInputOptions(command))
+    .addOption(objectsOption())
+    .addOption(inlineOption())
+    .option('--json', 'print the summary as a JSON object')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace ingest ./data access < access.log',
+        'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
+        'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
+        'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
+        'cat old/*.gz | millrace ingest ./data archive --json',
+        'millrace read ./data events --json | millrace ingest ./copy events --format records',
+        'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
+      ),
+    )
+    .action((store: StoreLocation, stream: string, options: IngestOptions) =>
+      interruptible((signal) => ingest(store, stream, options, signal)),
+    );
+}
+
+async function ingest(
+  location: StoreLocation,
+  name: string,
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  refuseDirectory('millrace ingest ./data access < access.log');
+  const account = openAccount(options, directoryOf(location));
+  const outcome = await storeInput(location, name, account, options, signal).catch(async (error: unknown) => {
+    await account.rejects?.close(Infinity);
+    throw error;
+  });
+  const stored = { records: outcome.kept.records, rest: outcome.rest };
+  const { rejected, rejectedBytes } = account.rejectsOf(stored);
+  const rejectsFailure = await attempt(async () => account.rejects?.close(rejectedBytes));
+  if (rejectsFailure !== undefined && outcome.failure !== undefined)
+    note(rejectsFailure.message, options.json === true);
+  const failure = outcome.failure ?? rejectsFailure;
+  await printSummary(name, { ...outcome, failure }, rejected, account.columns, options);
+  if (failure !== undefined) throw account.explained(failure, stored);
+}
+
+async function storeInput(
+  location: StoreLocation,
+  name: string,
+  account: IngestAccount,
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { expectedOffset } = options;
+  // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
+  const store = await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options);
+  let result: Outcome;
+  try {
+    result = await (expectedOffset === undefined
+      ? appendTo(store, name, account, options, signal)
+      : appendAt(store, name, account, { ...options, expectedOffset }, signal));
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+  // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
+  const closeFailure = await attempt(() => store.close());
+  const failure = result.failure ?? closeFailure ?? (expectedOffset === undefined ? interruption(signal) : undefined);
+  return { ...result, failure };
+}
+
+async function appendTo(
+  store: StoreAccess,
+  name: string,
+  account: IngestAccount,
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const known = await store.findStream(name, signal);
+  const before = await known?.info();
+  if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
+  const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options, known?.config));
+  let stream = known && (await configured());
+  const failed = new AbortController();
+  let expired: Kept | undefined;
+  const renew = async ({ config }: StreamAccess): Promise<AppendTarget> => {
+    stream = await store.stream(name, config);
+    expired = appender.kept;
+    note(`${name} was deleted: created it again, so its offsets start at 0`, options.json === true);
+    return stream;
+  };
+  const open = async (): Promise<AppendTarget> => {
+    const first = (stream ??= await configured());
+    const mayEnd = first.config.retention.deleteWhenEmpty === true;
+    return watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
+  };
+  // A new one is made for the first line that is good.
+  const appender = new BoundedAppender(() => abortingOnFailure(failed, open));
+  const maxAge = maxAgeOf(options, known);
+  const failure = await attempt(() =>
+    appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge, account),
+  );
+  // Of an input without a line as well, unless it was refused or cut short.
+  if (failure === undefined && !signal.aborted) stream ??= await configured();
+  // Also after a failure: what is still on the way may become durable, and is counted then.
+  await appender.settled();
+  // That of an append is about earlier lines than one of the input, and may leave their outcome unknown.
+  const appendFailure = await attempt(() => appender.finish());
+  const kept = keptOf(appender.kept, stream?.kept, expired);
+  // The summary must not depend on a server that may be gone by now.
+  const info = failure === undefined && kept.records === 0 ? await stream?.info() : before;
+  const rest = appendFailure === undefined || isRefusal(appendFailure) ? 'absent' : 'unknown';
+  return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure, rest };
+}
+
+/** A server also counts parts of batches, but not what went to the `expired` predecessors of its stream. */
+function keptOf(batches: Kept, served: Kept | undefined, expired: Kept | undefined): Kept {
+  if (expired === undefined) return served ?? batches;
+  if (served === undefined || served.records === 0) return { ...batches, firstOffset: 0 };
+  return { ...served, records: expired.records + served.records, bytes: expired.bytes + served.bytes };
+}
+
+/** All of the input or nothing. The settings come last, so that a writer that loses a race changes nothing. */
+async function appendAt(
+  store: StoreAccess,
+  name: string,
+  account: IngestAccount,
+  options: IngestOptions & { readonly expectedOffset: number },
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { expectedOffset } = options;
+  const known = await (expectedOffset === 0 ? store.findStream(name, signal) : existingStream(store, name, signal));
+  const before = await known?.info();
+  if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
+  // Settings that contradict each other must be refused before anything is stored.
+  streamOptionsOf(options, known?.config);
+  const collector = new RecordCollector();
+  const input = new BoundedAppender(collector);
+  let { kept } = input;
+  let rest: Stored['rest'] = 'void';
+  let next = before?.durableOffset ?? 0;
+  const failure = await attempt(async () => {
+    // The records are under the old retention until the new one applies.
+    const maxAge = Math.min(maxAgeOf({}, known), maxAgeOf(options, known));
+    await appendInput(input, options, signal, maxAge, account);
+    const interrupted = interruption(signal);
+    if (interrupted !== undefined) throw interrupted;
+    const stream = known ?? (await store.stream(name, {}));
+    rest = 'unknown';
+    await stream.appendAt(collector.records, expectedOffset);
+    rest = 'absent';
+    next = expectedOffset + input.kept.records;
+    kept = { ...input.kept, firstOffset: expectedOffset, nextOffset: next };
+    const settings = streamOptionsOf(options, stream.config);
+    if (Object.keys(settings).length > 0) await stream.configure(settings);
+  });
+  if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
+  return { kept, next, failure, rest: isRefusal(failure) ? 'void' : rest };
+}
+
+/** Whether an append that failed so has certainly stored no more than was counted. */
+function isRefusal(failure: Error | undefined): boolean {
+  const codes = ['ERR_MILLRACE_RECORD_TOO_LARGE', 'ERR_MILLRACE_BATCH_TOO_LARGE', 'ERR_MILLRACE_OFFSET_CONFLICT'];
+  return isMillraceError(failure) && codes.includes(failure.code);
+}
+
+/** Once the settings are applied. */
+function maxAgeOf(settings: StreamSettings, known: StreamAccess | undefined): number {
+  const maxAge = settings.maxAge ?? known?.config.retention.maxAge;
+  return typeof maxAge === 'number' ? maxAge : Infinity;
+}
+
+/** A quiet input, as of `tail -F`, must not hide a failure until its next line. */
+function watched(stream: AppendTarget, failed: AbortController): AppendTarget {
+  return { appendOrThrow: (records, splits) => abortingOnFailure(failed, () => stream.appendOrThrow(records, splits)) };
+}
+
+function abortingOnFailure<T>(failed: AbortController, work: () => Promise<T>): Promise<T> {
+  const result = work();
+  result.catch(() => failed.abort());
+  return result;
+}
+
+async function attempt(work: () => Promise<void>): Promise<Error | undefined> {
+  try {
+    await work();
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
+function interruption(signal: AbortSignal): MillraceError | undefined {
+  if (!signal.aborted) return undefined;
+  const message = `${String(signal.reason)} stopped the ingest before the input ended: the records counted are kept`;
+  return new MillraceError('ERR_MILLRACE_ABORTED', message);
+}
+
+async function printSummary(
+  name: string,
+  { kept, next, failure }: Outcome,
+  rejected: number,
+  columns: readonly string[],
+  { json, csv, rejects }: IngestOptions,
+): Promise<void> {
+  const { firstOffset = next, nextOffset = next, records } = kept;
+  if (json) {
+    const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
+    await printJson({
+      stream: name,
+      ...(csv && { columns }),
+      ...counts,
+      firstOffset,
+      nextOffset,
+      complete: failure === undefined,
+    });
+    return;
+  }
+  const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
+  const aside =
+    rejects === undefined
+      ? ''
+      : `; ${counted(rejected, csv ? 'rejected row' : 'rejected line')} set aside in ${rejects}`;
+  await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept in ${name}: ${offsets}${aside}\n`);
+  if (columns.length > 0) await print(`${counted(columns.length, 'column')}: ${quote(columns.join(', '))}\n`);
+}

@@ -1,0 +1,50 @@
+/** The options that say how an input becomes records, for `ingest` and for the payload file of `load`. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { parseSeparator } from '../command/format-options.ts';
+import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
+import { LINE_FORMATS } from '../lines/line-reader.ts';
+import { DATE_ORDERS } from '../../units/calendar-day.ts';
+import { parseHeader } from './arguments.ts';
+
+export function withFormatOptions(command: Command): Command {
+  const format = new Option(
+    '--format <format>',
+    'lines: each line is a value; records: lines as read --json prints them, with keys, timestamps and headers',
+  );
+  return command
+    .addOption(format.choices(LINE_FORMATS).default('lines'))
+    .option('--csv', 'read CSV, and store each row as a JSON object of strings, named by the header')
+    .option('--separator <character>', 'separator of CSV cells (default: a comma, semicolon, tab or |)', parseSeparator)
+    .option('--header-line <number>', 'line of the CSV header; a title above it is skipped', parseLine)
+    .option(
+      '--columns <a,b,c>',
+      'names for CSV without a header; with --header-line, they replace the header',
+      (text) => text.split(','),
+    )
+    .option('--single-header', 'store CSV rows that hold the names of the columns, instead of taking them for headers')
+    .option('--key-field <name>', 'parse lines as JSON objects and take the key from this field, such as id or user.id')
+    .option(
+      '--timestamp-field <name>',
+      'parse lines as JSON objects and take the timestamp from this field: a date as in ISO 8601, RFC 2822, ' +
+        'nginx or Go, or a number since 1970',
+    )
+    .addOption(new Option('--timestamp-unit <unit>', 'unit of numbers in the timestamp field').choices(TIMESTAMP_UNITS))
+    .addOption(
+      new Option(
+        '--date-order <order>',
+        'whether 01/02/2016 in the timestamp field has the day or the month first',
+      ).choices(DATE_ORDERS),
+    )
+    .option(
+      '--header <name=value>',
+      'add a header to every record, after those it has; can be repeated; a name alone has the value null',
+      parseHeader,
+    )
+    .option('--crlf', 'strip CRLF as well as LF line endings; otherwise the CR stays in the record')
+    .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings');
+}
+
+export function parseLine(text: string): number {
+  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Use the number of a line, counted from 1.');
+  return Number(text);
+}

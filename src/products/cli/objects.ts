@@ -1,0 +1,87 @@
+/** `millrace objects`: the objects of a store as its metadata knows them. */
+import { Command, Option } from 'commander';
+import type { PlaceOptions } from '../command/open-place.ts';
+import { bytes, pairs, table, time } from '../command/text.ts';
+import type { DescribedObject, ObjectDescription, ObjectState } from '../../index.ts';
+import { examples } from './help.ts';
+import { warnIgnored } from './ignored-options.ts';
+import { print, printJson } from './output.ts';
+import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
+
+interface ObjectsOptions extends PlaceOptions {
+  readonly state?: ObjectState;
+  readonly key?: string;
+  readonly json?: true;
+}
+
+const HEADING = ['object', 'state', 'since', 'generation', 'bytes', 'dead', 'runs'] as const;
+const RUN_HEADING = ['stream', 'first', 'next', 'records', 'bytes', 'at'] as const;
+
+export function objectsCommand(): Command {
+  return withPlace(new Command('objects'))
+    .summary('list the objects of a store, or describe one')
+    .description(
+      "Lists the objects in a store's metadata: state, generation, live and dead bytes. With --key, describes " +
+        'one object and the stream ranges it holds. `millrace dump` shows the contents of the file itself.',
+    )
+    .addOption(
+      new Option('--state <state>', 'list only objects in this state').choices([
+        'reserved',
+        'committed',
+        'deleting',
+        'gone',
+      ]),
+    )
+    .option('--key <key>', 'describe this object')
+    .option('--json', 'print a JSON object')
+    .addHelpText('after', examples('millrace objects ./data', `millrace objects ${PLACE_EXAMPLE} --state deleting`))
+    .action((dir: string | undefined, options: ObjectsOptions) => list(dir, options));
+}
+
+async function list(dir: string | undefined, options: ObjectsOptions): Promise<void> {
+  const { state, key, json } = options;
+  if (key !== undefined && state !== undefined) warnIgnored('--state', 'with --key', json);
+  const store = await openPlace(placeOf(dir, options), true);
+  try {
+    if (key !== undefined) {
+      const object = await store.describeObject(key);
+      await (json === true ? printJson({ ...object }) : print(described(object)));
+      return;
+    }
+    const objects = await store.objects(state === undefined ? {} : { state });
+    if (json === true) await printJson({ objects });
+    else await print(objects.length === 0 ? 'no objects\n' : table(HEADING, objects.map(row)));
+  } finally {
+    await store.close();
+  }
+}
+
+function row(object: ObjectDescription): (string | number)[] {
+  const { key, state, stateAt, generation, liveRuns } = object;
+  return [key, state, time(stateAt), generation, bytes(object.bytes), bytes(object.bytes - object.liveBytes), liveRuns];
+}
+
+function described({ runs, storedBytes, ...object }: DescribedObject): string {
+  const facts = pairs([
+    ['object', object.key],
+    ['state', `${object.state} since ${time(object.stateAt)}`],
+    ['committed', object.committedAt === 0 ? 'never' : time(object.committedAt)],
+    ['generation', object.generation],
+    ['bytes', object.bytes],
+    ['in the object store', storedBytes ?? 'missing'],
+    ['dead bytes', object.bytes - object.liveBytes],
+    ['checksum', object.checksum === '' ? '-' : object.checksum],
+    ['job', object.jobId ?? 'none'],
+    ['rewrite by', object.rewriteBy === undefined ? '-' : time(object.rewriteBy)],
+  ]);
+  if (runs.length === 0) return facts;
+  const rows = runs.map((run) => [
+    run.stream ?? `deleted (${run.streamId})`,
+    run.firstOffset,
+    run.endOffset,
+    run.records,
+    run.byteLength,
+    run.byteOffset,
+  ]);
+  return `${facts}\n${table(RUN_HEADING, rows)}`;
+}

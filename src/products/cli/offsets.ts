@@ -1,0 +1,82 @@
+/** `millrace offsets`: how far the consumers of a stream or a feed are. */
+import type { Command } from 'commander';
+import { table } from '../command/text.ts';
+import type { ConsumerOffset } from '../../index.ts';
+import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
+import { examples } from './help.ts';
+import { print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
+import { existingFeed, existingStream } from './store-access.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
+
+interface OffsetsOptions extends StoreOptions {
+  readonly feed?: true;
+  readonly set?: readonly StoredOffset[];
+  readonly delete?: readonly string[];
+}
+
+export function offsetsCommand(): Command {
+  return storeCommand('offsets')
+    .summary('list, set or delete consumer offsets')
+    .description(
+      'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
+        "in records. A directory shows durable offsets, the URL of the writer's server the current ones. " +
+        '--set and --delete require that URL, or exclusive access to the directory. Both can be repeated, and all ' +
+        'are checked before any applies. For one consumer, the last --set counts, and --delete overrides it.',
+    )
+    .argument('<stream>', 'name of the stream, or with --feed of the feed', parseStreamName)
+    .option('--feed', 'work on the consumers of a feed, whose offsets are its positions')
+    .option(
+      '--set <consumer=offset>',
+      "set one consumer's offset; it is not listed if the next record was removed",
+      repeated(parseStoredOffset),
+    )
+    .option('--delete <consumer>', "delete a consumer's stored offset", repeated(parseReference))
+    .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
+    .option('--json', 'print a JSON object')
+    .addHelpText(
+      'after',
+      examples(
+        'millrace offsets ./data orders',
+        'millrace offsets ./data orders --set billing=41 --set shipping=7',
+        'millrace offsets ./data --feed orders',
+        'millrace offsets http://127.0.0.1:6455 orders --delete billing',
+      ),
+    )
+    .action((store: StoreLocation, stream: string, options: OffsetsOptions) => offsets(store, stream, options));
+}
+
+function repeated<T>(parse: (text: string) => T): (text: string, before?: readonly T[]) => readonly T[] {
+  return (text, before = []) => [...before, parse(text)];
+}
+
+async function offsets(location: StoreLocation, name: string, options: OffsetsOptions): Promise<void> {
+  const { set = [], delete: deleted = [] } = options;
+  const changes = set.length + deleted.length > 0;
+  const store = await accessStore(location, changes ? 'write' : 'read', withoutInline(options));
+  try {
+    const source = await (options.feed === true ? existingFeed : existingStream)(store, name);
+    const byConsumer = Object.fromEntries(set.map(({ reference, offset }) => [reference, offset]));
+    if (changes) await source.changeOffsets({ set: byConsumer, delete: deleted });
+    await printOffsets(name, await source.offsets(), options);
+  } finally {
+    await store.close();
+  }
+}
+
+async function printOffsets(
+  name: string,
+  consumers: readonly ConsumerOffset[],
+  { feed, json }: OffsetsOptions,
+): Promise<void> {
+  if (json === true) {
+    await printJson({ [feed === true ? 'feed' : 'stream']: name, consumers });
+    return;
+  }
+  const rows = consumers.map(({ reference, offset, lag }) => [reference, offset, lag]);
+  await print(
+    rows.length === 0 ? 'no consumers\n' : table(['consumer', feed === true ? 'position' : 'offset', 'lag'], rows),
+  );
+}

@@ -1,0 +1,125 @@
+/** `millrace read`: records on standard output. */
+import { type Command, Option } from 'commander';
+import { usageError } from '../command/usage.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { End, Place } from '../../units/place.ts';
+import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
+import { examples } from './help.ts';
+import { interruptible } from './interruption.ts';
+import { print, warn } from './output.ts';
+import { objectsOption } from './place.ts';
+import { warnOfRange } from './range-warnings.ts';
+import { readFeed } from './read-feed.ts';
+import { existingStream } from './store-access.ts';
+import type { StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
+
+interface ReadCommandOptions extends StoreOptions, TimeFlags {
+  readonly from?: Place;
+  readonly to?: End;
+  readonly reverse?: true;
+  readonly limit?: number;
+  readonly feed?: true;
+  readonly follow?: true;
+}
+
+export function readCommand(): Command {
+  return storeCommand('read')
+    .summary('print the records of a stream or a feed')
+    .description(
+      "Prints the values of a stream's records as raw bytes, one per line. Use --json to see keys and headers, " +
+        'or if values may contain newlines. Works while another process has the store open.',
+    )
+    .argument('<stream>', 'name of the stream, or with --feed of the feed', parseStreamName)
+    .addOption(
+      new Option(
+        '--feed',
+        'read a feed: --from takes first, next or a position, --to a position, and --json adds position and stream',
+      ).conflicts('reverse'),
+    )
+    .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
+    .option('--to <place>', 'an offset or @time: stop before the record at which --from would start', parseTo)
+    .addOption(sinceOption())
+    .addOption(untilOption())
+    .addOption(
+      new Option(
+        '--reverse',
+        'read newest first, from the last record or from --from, inclusive; @time starts at or before that time',
+      ).conflicts('follow'),
+    )
+    .option('--limit <count>', 'stop after this many records', parseLimit)
+    .option(
+      '--follow',
+      'wait for new records until Ctrl-C, also across server restarts; they appear at once with the URL of the ' +
+        "writer's server; otherwise within 250 ms",
+    )
+    .addOption(objectsOption())
+    .option(
+      '--json',
+      'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"}) and, if the record has ' +
+        'any, headers (pairs of name and value)',
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'millrace read ./data access --limit 10',
+        'millrace read ./data access --reverse --limit 20',
+        'millrace read ./data events --since 2026-01-31T12:00:00Z --json',
+        'millrace read ./data events --since 2026-01-31 --until 2026-02-01',
+        'millrace read ./data --feed orders --json',
+        'millrace read http://127.0.0.1:6455 events --from next --follow',
+      ),
+    )
+    .action((store: StoreLocation, stream: string, options: ReadCommandOptions) => {
+      if (options.feed === true && (options.since ?? options.until) !== undefined) {
+        throw usageError('a feed cannot be read by time: use --since and --until on one of its streams');
+      }
+      const run = (until?: AbortSignal): Promise<void> =>
+        (options.feed === true ? readFeed : read)(store, stream, options, until);
+      return options.follow === true ? interruptible(run) : run();
+    });
+}
+
+async function read(
+  location: StoreLocation,
+  name: string,
+  options: ReadCommandOptions,
+  until?: AbortSignal,
+): Promise<void> {
+  const { reverse = false, limit, to: end } = options;
+  const { from }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
+  const json = options.json === true;
+  warnOfRange(options);
+  const store = await accessStore(location, 'read', options);
+  try {
+    const stream = await existingStream(store, name, until);
+    let late: string | undefined;
+    // Records in front of the limit cannot be wrong because of the end.
+    const harmless = typeof from === 'object' ? undefined : limit;
+    const request = {
+      from,
+      reverse,
+      json,
+      ...(end && { to: end.to }),
+      ...timeOptionsOf(options),
+      onDisorder: (warning: string): void => {
+        if (harmless === undefined && until !== undefined) warn(warning, json);
+        else late = warning;
+      },
+      ...(limit !== undefined && { limit }),
+      ...(until && { followUntil: until }),
+    };
+    let printed = 0;
+    for await (const { text, records } of stream.lines(request)) {
+      await print(text);
+      printed += records;
+    }
+    if (late !== undefined && printed !== harmless) warn(late, json);
+  } catch (error) {
+    // Ctrl-C is how following ends.
+    if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
+  } finally {
+    await store.close();
+  }
+}

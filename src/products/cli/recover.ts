@@ -1,0 +1,96 @@
+/** `millrace recover`: moves what a crash left in the write-ahead log into segments, where every command reads it. */
+import { Command } from 'commander';
+import { parseDirectory } from '../command/addresses.ts';
+import { openExisting } from '../command/open-existing.ts';
+import { objectsGiven } from '../command/open-place.ts';
+import { counted } from '../command/text.ts';
+import type { RecoveryReport, Store } from '../../index.ts';
+import { examples } from './help.ts';
+import { print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
+
+interface RecoverOptions {
+  readonly salvage?: true;
+  readonly objects?: string;
+  readonly json?: true;
+}
+
+/** Offsets of a stream that a salvage found no record for. */
+interface Loss {
+  readonly stream: string;
+  readonly firstOffset: number;
+  readonly nextOffset: number;
+}
+
+/** A truncation that a salvage found missing: the stream goes on at `nextOffset`. */
+interface LostCut {
+  readonly stream: string;
+  readonly nextOffset: number;
+}
+
+export function recoverCommand(): Command {
+  return new Command('recover')
+    .summary('replay the write-ahead log after a crash')
+    .description(
+      'Opens the store for writing, flushes the records that are only in the write-ahead log to segments, and ' +
+        'reports them. Requires exclusive access to the store.',
+    )
+    .argument('<dir>', 'directory of the store', parseDirectory)
+    .option('--salvage', 'skip corrupt parts of the write-ahead log, and lose their acknowledged records')
+    .addOption(objectsOption())
+    .option('--json', 'print a JSON object')
+    .addHelpText('after', examples('millrace recover ./data', 'millrace recover ./data --salvage --json'))
+    .action((dir: string, options: RecoverOptions) => recover(dir, options));
+}
+
+async function recover(dir: string, { salvage, objects, json }: RecoverOptions): Promise<void> {
+  const store = await openExisting({
+    dir,
+    salvage: salvage === true,
+    // Recovery may flush records that are past a deletion deadline, which closing then erases.
+    ...(salvage === true ? { compaction: false } : {}),
+    ...(await objectsGiven(objects)),
+  });
+  let report: RecoveryReport | undefined;
+  let lost: readonly Loss[];
+  let lostTruncations: readonly LostCut[];
+  try {
+    report = store.stats().recovery;
+    const nameOf = await streamNames(store, [...(report?.lost ?? []), ...(report?.lostTruncations ?? [])]);
+    lost = (report?.lost ?? []).map(({ streamId, ...range }) => ({ stream: nameOf(streamId), ...range }));
+    lostTruncations = (report?.lostTruncations ?? []).map(({ streamId, nextOffset }) => {
+      return { stream: nameOf(streamId), nextOffset };
+    });
+    await store.flush();
+  } finally {
+    await store.close();
+  }
+  const found = { records: report?.records ?? 0, blocks: report?.blocks ?? 0, damages: report?.damages.length ?? 0 };
+  if (json === true) {
+    await printJson({ ...found, lost, lostTruncations });
+    return;
+  }
+  await print(
+    found.records === 0
+      ? 'nothing to recover: no record was in the log only\n'
+      : `${counted(found.records, 'record')} recovered from ${counted(found.blocks, 'block')} of the log\n`,
+  );
+  if (found.damages > 0) await print(`${counted(found.damages, 'corrupt range')} of the log skipped\n`);
+  for (const { stream, firstOffset, nextOffset } of lost) {
+    await print(`lost: ${stream}: offsets ${firstOffset} to ${nextOffset - 1}\n`);
+  }
+  for (const { stream, nextOffset } of lostTruncations) {
+    await print(
+      `lost: ${stream}: a truncation; the stream continues at offset ${nextOffset}, and the records just before ` +
+        'it may be ones that were truncated\n',
+    );
+  }
+}
+
+async function streamNames(
+  store: Store,
+  losses: readonly { readonly streamId: number }[],
+): Promise<(streamId: number) => string> {
+  const names = await store.streamNames([...new Set(losses.map(({ streamId }) => streamId))]);
+  return (streamId) => names.get(streamId) ?? `stream ${streamId}`;
+}

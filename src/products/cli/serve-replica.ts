@@ -1,0 +1,83 @@
+/** `millrace serve --replica`. */
+import type { Command } from 'commander';
+import { openOrMake } from '../command/open-existing.ts';
+import { asUsage, usageError } from '../command/usage.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { silence } from '../../errors/warnings.ts';
+import type { OpenOptions, ReplicaOptions, Store } from '../../index.ts';
+import { replicaSettings } from '../../internal.ts';
+import { bareDurationWarning } from '../../units/quantities.ts';
+import { parseDuration } from './arguments.ts';
+import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
+import { warnOfBareNumbers } from './bare-numbers.ts';
+import { note } from './output.ts';
+
+export interface ReplicaFlags {
+  readonly replica?: string;
+  readonly replicaInterval?: number;
+  readonly replicaRetain?: number;
+  readonly replicaWait?: number;
+  readonly readOnly?: true;
+}
+
+export function withReplicaFlags(command: Command): Command {
+  return warnOfBareNumbers(command, {
+    'replica-interval': bareDurationWarning,
+    'replica-retain': bareDurationWarning,
+    'replica-wait': bareDurationWarning,
+  })
+    .option(
+      '--replica <target>',
+      `back up continuously, and restore the store if it is missing: ${TARGET_HELP}`,
+      parseTarget,
+    )
+    .option('--replica-interval <duration>', 'time between two points of the replica (default: 10s)', parseDuration)
+    .option('--replica-retain <duration>', 'how far back a restore can reach (default: 24h)', parseDuration)
+    .option('--replica-wait <duration>', 'how long to wait for another writer to stop (default: 1m)', parseDuration);
+}
+
+export async function replicaOptionsOf(
+  dir: string | undefined,
+  flags: ReplicaFlags,
+  signal: AbortSignal,
+): Promise<ReplicaOptions | undefined> {
+  const { replica, replicaInterval: interval, replicaRetain: retain, replicaWait: wait } = flags;
+  const times = {
+    ...(interval !== undefined && { interval }),
+    ...(retain !== undefined && { retain }),
+    ...(wait !== undefined && { wait }),
+  };
+  if (replica === undefined) {
+    if (Object.keys(times).length > 0)
+      throw usageError('--replica-interval, --replica-retain and --replica-wait require --replica');
+    return undefined;
+  }
+  if (dir === undefined || flags.readOnly === true)
+    throw usageError('--replica must not be used with --coordinator or --read-only');
+  const target = await targetOf(replica);
+  return asUsage(async () => replicaSettings({ target, ...times, restoreIfMissing: true, signal }));
+}
+
+/** Whether a store has stopped because another writer went on before its own first change. Opening it catches up. */
+export function isOutdated(error: unknown): boolean {
+  return isMillraceError(error) && error.details['replica'] === 'outdated';
+}
+
+/** As `openOrMake`, where a missing store may come back from its replica, with a WAL or without. */
+export async function openReplicated(
+  options: OpenOptions & { readonly dir: string },
+  made: () => void,
+  json: boolean,
+): Promise<Store> {
+  for (const kind of ['BEHIND', 'CAUGHT_UP', 'EMPTY', 'MOUNT', 'RETAINS', 'WAITING'] as const)
+    silence(`MILLRACE_REPLICA_${kind}`, (message) => note(message, json));
+  const report = (store: Store): void => {
+    const restored = store.stats().replica?.restored;
+    if (restored === undefined) made();
+    else note(`there was no store in ${options.dir}: restored point ${restored} of the replica`, json);
+  };
+  return openOrMake(options, report).catch((error: unknown) => {
+    if (!isMillraceError(error) || error.details['replicaHasWal'] !== false) throw error;
+    return openOrMake({ ...options, wal: false }, report);
+  });
+}

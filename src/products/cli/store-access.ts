@@ -1,0 +1,114 @@
+/** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type {
+  Feed,
+  FeedDescription,
+  ListStreamsOptions,
+  ReadFrom,
+  ReadTo,
+  Stream,
+  StreamInfo,
+  StreamOptions,
+  StreamRecord,
+} from '../../index.ts';
+import { isInFeed, type OffsetChanges, type RecordSpool, type TimeOptions, unlessGone } from '../../internal.ts';
+import type { Committed } from '../lines/batch-body.ts';
+import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
+import type { ReadRecords } from './confirm-settings.ts';
+
+export interface StoreAccess {
+  /** `signal` ends the wait for a server. */
+  findStream(name: string, signal?: AbortSignal): Promise<StreamAccess | undefined>;
+  /** Creates the stream if necessary, and applies the options. */
+  stream(name: string, options: StreamOptions): Promise<StreamAccess>;
+  /** Pages of streams, in the order of their names. */
+  list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
+  feeds(): Promise<FeedDescription[]>;
+  /** Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if there is none. */
+  feed(name: string, signal?: AbortSignal): Promise<FeedAccess>;
+  declareFeed(name: string, prefix: string): Promise<FeedAccess>;
+  deleteFeed(name: string): Promise<boolean>;
+  /** `body` is that of `POST /v1/batch`. */
+  commitBatch(body: Buffer): Promise<Committed>;
+  /** Durable records that are only in the WAL, by stream. */
+  unflushed(): Promise<ReadonlyMap<string, number>>;
+  close(): Promise<void>;
+}
+
+export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'info' | 'offsets' | 'trim' | 'configure'> {
+  /** What appends have stored, where a batch can be stored in part or between the records of other writers. */
+  readonly kept?: Kept;
+  read(...range: Parameters<ReadRecords>): ReturnType<ReadRecords>;
+  /** Stores all records from that offset on, or none. */
+  appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown>;
+  changeOffsets(changes: OffsetChanges): Promise<void>;
+  /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
+  lines(request: LinesRequest): AsyncIterable<Lines>;
+  /** Each page is to be used before the next is asked for. */
+  pages(range: RecordRange): AsyncIterable<Iterable<AccessedRecord>>;
+}
+
+export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, Pick<StreamAccess, 'changeOffsets'> {
+  lines(request: FeedLinesRequest): AsyncIterable<Lines>;
+}
+
+export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse' | 'since' | 'until' | 'onDisorder'> {
+  readonly from: 'first' | 'next' | number;
+  readonly to?: number;
+}
+
+export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
+export type RecordRange = Pick<LinesRequest, 'from' | 'to' | 'since' | 'until' | 'onDisorder'>;
+
+export interface LinesRequest extends TimeOptions {
+  readonly from: ReadFrom;
+  readonly to?: ReadTo;
+  readonly reverse?: boolean;
+  readonly limit?: number;
+  readonly json: boolean;
+  /** Told at most once that a time in `from` or `to` does not give the records of that time. */
+  readonly onDisorder?: (warning: string) => unknown;
+  /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */
+  readonly followUntil?: AbortSignal;
+  /** Only for a feed: told where missed records begin, possibly more than once. */
+  readonly skipped?: (position: number) => void;
+}
+
+export interface Lines {
+  readonly text: string | Uint8Array;
+  readonly records: number;
+}
+
+/** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
+export async function existingStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<StreamAccess> {
+  const stream = await store.findStream(name, signal);
+  if (stream !== undefined) return stream;
+  // Only for the advice: an older server has no feeds.
+  const feed = await store.feed(name, signal).catch(() => undefined);
+  const advice =
+    feed === undefined
+      ? '"millrace ls" lists the streams'
+      : 'it is a feed, so use "millrace feeds", or --feed with read and offsets';
+  throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)}: ${advice}`, {
+    details: { stream: name },
+  });
+}
+
+export async function existingFeed(store: StoreAccess, name: string, signal?: AbortSignal): Promise<FeedAccess> {
+  const feed = await unlessGone(store.feed(name, signal), undefined);
+  if (feed === undefined) throw noFeed(name);
+  return feed;
+}
+
+export function noFeed(name: string): MillraceError {
+  const message = `there is no feed ${JSON.stringify(name)}: "millrace feeds" lists the feeds`;
+  return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { feed: name } });
+}
+
+/** Durable records of the feed that are only in the WAL. */
+export async function unflushedOfFeed(store: StoreAccess, { prefix }: FeedAccess): Promise<number> {
+  return [...(await store.unflushed())].reduce(
+    (sum, [name, records]) => sum + (isInFeed(name, prefix) ? records : 0),
+    0,
+  );
+}

@@ -1,0 +1,60 @@
+/** `millrace trim`: removes the beginning of a stream. */
+import type { Command } from 'commander';
+import { counted } from '../command/text.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { parseOffset, parseStreamName } from './arguments.ts';
+import { examples } from './help.ts';
+import { note, print, printJson } from './output.ts';
+import { objectsOption } from './place.ts';
+import { existingStream } from './store-access.ts';
+import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
+import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
+
+interface TrimFlags extends StoreOptions {
+  readonly wait: boolean;
+}
+
+export function trimCommand(): Command {
+  return storeCommand('trim')
+    .summary('remove the records below an offset')
+    .description(
+      'Permanently removes the records of a stream below an offset. They become unreadable at once, and ' +
+        'compaction frees their space later. Requires exclusive access to the directory, or a URL.',
+    )
+    .argument('<stream>', 'name of the stream', parseStreamName)
+    .argument('<offset>', 'the first offset to keep', parseOffset)
+    .option('--no-wait', "do not wait for the stream's pending appends at a server")
+    .addOption(objectsOption())
+    .addOption(ignoredInlineOption())
+    .option('--json', 'print a JSON object')
+    .addHelpText(
+      'after',
+      examples('millrace trim ./data orders 1000', 'millrace trim http://127.0.0.1:6455 orders 1000'),
+    )
+    .action((store: StoreLocation, stream: string, offset: number, options: TrimFlags) =>
+      trim(store, stream, offset, options),
+    );
+}
+
+async function trim(
+  location: StoreLocation,
+  name: string,
+  offset: number,
+  { wait, ...options }: TrimFlags,
+): Promise<void> {
+  const json = options.json === true;
+  const store = await accessStore(location, 'write', withoutInline(options));
+  try {
+    const stream = await existingStream(store, name);
+    await stream.trim(offset, { wait });
+    const { firstOffset, nextOffset, records } = await stream.info();
+    if (json) await printJson({ stream: name, firstOffset, nextOffset, records });
+    else await print(`${name} starts at offset ${firstOffset} and holds ${counted(records, 'record')}\n`);
+  } finally {
+    await store.close().catch((error: unknown) => {
+      // The stream is trimmed, and the room that it gave back is there for the next opening.
+      if (!isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) throw error;
+      note('the disk was full: records that are only in the log stay there until the store is opened again', json);
+    });
+  }
+}

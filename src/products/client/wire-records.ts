@@ -1,0 +1,46 @@
+/** Records as the server sends them, and what commands make of them. */
+import type { StreamRecord } from '../../index.ts';
+
+type Content = string | { readonly base64: string } | null;
+
+export interface WireRecord {
+  /** Its JSON, which is also what `read --json` prints. */
+  readonly line: string;
+  readonly fields: {
+    /** Only in a feed. */
+    readonly position?: number;
+    readonly offset: number;
+    readonly timestamp: number;
+    readonly key: Content;
+    readonly value: Content;
+    readonly headers?: readonly (readonly [string, Content])[];
+  };
+}
+
+const NEWLINE: Buffer = Buffer.from('\n');
+
+/** Of one record or more: what `jsonLinesOf` or `valueLinesOf` makes of them. */
+export function linesOf(records: readonly WireRecord[], json: boolean): string | Buffer {
+  const lines = records.map(({ line, fields }) => (json ? line : (fields.value ?? '')));
+  if (lines.every((line) => typeof line === 'string')) return `${lines.join('\n')}\n`;
+  return Buffer.concat(lines.flatMap((line) => [bytesOf(line), NEWLINE]));
+}
+
+export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch'> {
+  const { offset, timestamp, key, value, headers = [] } = fields;
+  return {
+    offset,
+    timestamp,
+    key: bytesOrNull(key),
+    value: bytesOrNull(value),
+    headers: headers.map(([name, content]) => [name, bytesOrNull(content)]),
+  };
+}
+
+function bytesOrNull(content: Content): Buffer | null {
+  return content === null ? null : bytesOf(content);
+}
+
+function bytesOf(content: NonNullable<Content>): Buffer {
+  return typeof content === 'string' ? Buffer.from(content) : Buffer.from(content.base64, 'base64');
+}

@@ -1,0 +1,101 @@
+/** How an input becomes records, for `ingest` and for the payload file of `load`. */
+import { InvalidArgumentError } from 'commander';
+import { quote } from '../../errors/quote.ts';
+import { LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
+import type { TimestampUnit } from '../lines/event-time.ts';
+import type { OptionNames, Warn } from '../lines/input-forms.ts';
+import type { LineHeaders } from '../lines/json-content.ts';
+import type { LineInputOptions } from '../lines/line-input.ts';
+import type { LineFormat } from '../lines/line-reader.ts';
+import type { DateOrder } from '../../units/calendar-day.ts';
+import { usageError } from './usage.ts';
+
+export interface FormatOptions {
+  readonly format: LineFormat;
+  readonly keyField?: string;
+  readonly timestampField?: string;
+  readonly timestampUnit?: TimestampUnit;
+  readonly dateOrder?: DateOrder;
+  readonly header?: LineHeaders;
+  readonly csv?: true;
+  readonly separator?: string;
+  readonly headerLine?: number;
+  readonly columns?: readonly string[];
+  readonly singleHeader?: true;
+  readonly crlf?: true;
+  readonly raw?: true;
+}
+
+const NAMES: OptionNames = {
+  raw: '--raw',
+  lines: '--format lines',
+  records: '--format records',
+  unit: '--timestamp-unit',
+  order: '--date-order',
+  csv: '--csv',
+};
+
+export function checkFormat(given: FormatOptions): FormatOptions {
+  if (given.timestampUnit !== undefined && given.timestampField === undefined) {
+    throw usageError('--timestamp-unit requires --timestamp-field');
+  }
+  if (given.dateOrder !== undefined && given.timestampField === undefined) {
+    throw usageError('--date-order requires --timestamp-field');
+  }
+  if (given.columns !== undefined) checkColumns(given.columns, given);
+  if (given.csv === undefined && (given.separator ?? given.headerLine) !== undefined) {
+    throw usageError(`${given.separator === undefined ? '--header-line' : '--separator'} requires --csv`);
+  }
+  if (given.csv === undefined && given.singleHeader) throw usageError('--single-header requires --csv');
+  if (given.csv && given.raw) throw usageError('--csv reads text, and must not be combined with --raw');
+  if (given.format === 'lines') return given;
+  if (given.csv) throw usageError('--csv must not be combined with --format records');
+  if (given.keyField !== undefined)
+    throw usageError('--key-field requires --format lines: records have their own keys');
+  if (given.timestampField === undefined) return given;
+  throw usageError('--timestamp-field requires --format lines: records have their own timestamps');
+}
+
+function checkColumns(columns: readonly string[], { csv, keyField, timestampField }: FormatOptions): void {
+  if (csv === undefined) throw usageError('--columns requires --csv');
+  const names = columns.map((name) => name.trim()).filter((name) => name !== '');
+  if (names.length === 0) throw usageError('--columns must name a column, as in --columns time,item,count');
+  const repeated = names.find((name, index) => names.indexOf(name) < index);
+  if (repeated !== undefined) throw usageError(`--columns has ${quote(repeated)} twice: rename one`);
+  const missing = [keyField, timestampField].find((field) => field !== undefined && !names.includes(field));
+  if (missing === undefined) return;
+  throw usageError(`--columns has no column ${quote(missing)}: match its spelling, and separate the names by commas`);
+}
+
+export function parseSeparator(text: string): string {
+  if (text === 'tab' || text === String.raw`\t`) return '\t';
+  if (!/^[^"\r\n]$/u.test(text)) throw new InvalidArgumentError('Use tab, or one character other than a quote.');
+  return text;
+}
+
+/** For one pass over an input. `onHeader` is shown each CSV header. */
+export async function lineOptionsOf(
+  options: FormatOptions,
+  warn: Warn,
+  onHeader: (text: Buffer, names: readonly (string | undefined)[]) => void = () => undefined,
+): Promise<LineInputOptions> {
+  const { format, keyField, timestampField, timestampUnit, dateOrder, header, crlf, raw } = options;
+  // Only this loads the parser.
+  const csv = options.csv && (await import('../lines/csv-table.ts'));
+  return {
+    format,
+    keyField,
+    timestampField,
+    timestampUnit,
+    dateOrder,
+    headers: header,
+    crlf: crlf === true,
+    raw: raw === true,
+    maxLineBytes: LINE_BYTES_DEFAULT,
+    maxRecordBytes: RECORD_BYTES_DEFAULT,
+    names: NAMES,
+    pace: (taken) => taken,
+    warn,
+    table: csv && new csv.CsvTable({ ...options, maxRowBytes: RECORD_BYTES_DEFAULT, warn, onHeader }),
+  };
+}

@@ -1,0 +1,94 @@
+/** Opens the shared store, the coordinator or the objects that `--coordinator` and `--objects` name. */
+import { type ErrorDetails, isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { OpenOptions, Store } from '../../index.ts';
+import { loadS3, parseConnectionString } from '../../internal.ts';
+import type { ObjectStoreComponent } from '../../objects.ts';
+import type { CoordinatorComponent } from '../../postgres.ts';
+import { parseDirectory } from './addresses.ts';
+import { open } from './engine.ts';
+import { s3Parameters } from './s3-parameters.ts';
+import { asUsage, usageError } from './usage.ts';
+
+export interface PlaceOptions {
+  readonly coordinator?: string | undefined;
+  readonly objects?: string | undefined;
+  readonly requireOwner?: boolean;
+  /** No flag: a command sets it once it has found that it needs a newer schema. */
+  readonly upgrades?: boolean;
+}
+
+export const PLACES = 'a directory, or s3://bucket/prefix/?endpoint=url&region=name';
+
+/**
+ * Creates a missing store only if there is a `made` to call then. Upgrades a schema only for `diskless.inline` or a
+ * feed, because other processes may still run older code.
+ */
+export async function openShared(
+  { coordinator = '', objects = '', upgrades = false, requireOwner = false }: PlaceOptions,
+  options: Partial<OpenOptions>,
+  made?: (schema: string) => void,
+): Promise<Store> {
+  const attempt = async (migrate: boolean): Promise<Store> =>
+    open({
+      requireOwner,
+      ...options,
+      wal: false,
+      coordinator: await coordinatorAt(coordinator, migrate),
+      objects: await objectsAt(objects),
+    });
+  try {
+    return await attempt(upgrades);
+  } catch (error) {
+    const { schema, version } = isMillraceError(error, 'ERR_MILLRACE_REFUSED') ? error.details : ({} as ErrorDetails);
+    const mayMigrate = version === 0 ? made !== undefined : version !== undefined && options.diskless?.inline === true;
+    if (!mayMigrate) throw version === 0 ? noStore(error as MillraceError) : error;
+    const store = await attempt(true);
+    if (version === 0) made?.(String(schema));
+    return store;
+  }
+}
+
+function noStore({ code, details }: MillraceError): MillraceError {
+  const advice =
+    'check the parameter schema of --coordinator, or create a store with "millrace ingest" or "millrace serve"';
+  return new MillraceError(code, `schema ${String(details.schema)} holds no store: ${advice}`, { details });
+}
+
+export async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
+  const url = await asUsage(() => parseConnectionString(text, '--coordinator'));
+  const schema = url.searchParams.get('schema');
+  const { postgres } = await loaded('pg', () => import('../../postgres.ts'));
+  return postgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
+}
+
+/** The option of `open`, if the command line has it. */
+export async function objectsGiven(text: string | undefined): Promise<Pick<OpenOptions, 'objects'>> {
+  return text === undefined ? {} : { objects: await objectsAt(text) };
+}
+
+/** Errors give the `name` of the argument and not its text, which may hold a password. */
+export async function objectsAt(text: string, name: string = '--objects'): Promise<ObjectStoreComponent | string> {
+  if (!text.startsWith('s3:')) return parseDirectory(text);
+  if (!URL.canParse(text)) throw usageError(`${name} must be ${PLACES}`);
+  const url = new URL(text);
+  if (url.username !== '' || url.password !== '') {
+    throw usageError(`${name} must not contain credentials: set them in the environment, as for AWS tools`);
+  }
+  const options = { bucket: url.hostname, prefix: url.pathname.slice(1), ...s3Parameters(url.searchParams, name) };
+  // What the SDK thinks of the version of Node, once in each thread, is no error: those are one line.
+  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+  const s3 = await loadS3();
+  return asUsage(() => s3(options));
+}
+
+export async function loaded<T>(peer: string, load: () => Promise<T>): Promise<T> {
+  try {
+    return await load();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_MODULE_NOT_FOUND') throw error;
+    throw new MillraceError(
+      'ERR_MILLRACE_UNSUPPORTED',
+      `this command requires the package ${peer}: npm install ${peer}`,
+    );
+  }
+}

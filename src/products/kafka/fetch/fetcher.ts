@@ -1,0 +1,122 @@
+/** Runs the fetches of all connections. */
+import { messageOf } from '../../../base/any-error.ts';
+import { lru } from '../../../base/lru.ts';
+import type { BrokerContext, Call, Peer } from '../api.ts';
+import { CODES, failureOf } from '../errors.ts';
+import type { KafkaSettings } from '../options.ts';
+import { BATCH_HEADER_BYTES } from '../records/batch-format.ts';
+import type { TopicLookup } from '../topics/topic.ts';
+import { totalBytes } from '../wire/writer.ts';
+import { type Interest, type Listed, listOf } from './interests.ts';
+import { LongPoll } from './long-poll.ts';
+import { FetchMemory } from './memory.ts';
+import { type FetchRequest, type FetchResponse, NO_RECORDS, TOPIC_IDS_FROM } from './messages.ts';
+import type { PartitionOutcome } from './partition-fetch.ts';
+import { ResponseBuffer } from './response-buffer.ts';
+import { Session } from './session.ts';
+import { WatchedPartitions } from './watched-partitions.ts';
+
+/** Milliseconds for which the same error does not go to `onError` again: clients retry many times a second. */
+const REPORT_INTERVAL = 60_000;
+const REPORTS_REMEMBERED = 1_024;
+const STORAGE_ERROR_FROM = 6;
+/** kafka-python 2.0, which fetches with version 4, crashes when a partition has batches but no record. */
+const LONE_GAP_FROM = 5;
+const READ_COMMITTED = 1;
+
+export class Fetcher {
+  readonly memory: FetchMemory;
+  readonly #context: BrokerContext;
+  readonly #partitions: WatchedPartitions;
+  readonly #sessions = new WeakMap<Peer, Session>();
+  readonly #reportedAt = lru<string, number>(REPORTS_REMEMBERED);
+  readonly #reporting: KafkaSettings;
+
+  constructor(context: BrokerContext, topics: TopicLookup) {
+    this.#partitions = new WatchedPartitions(topics, context.clock);
+    this.#context = context;
+    this.memory = new FetchMemory(context.settings.maxBufferedFetchBytes, context.timers);
+    this.#reporting = { ...context.settings, onError: (error) => this.#report(error) };
+  }
+
+  async fetch(request: FetchRequest, call: Pick<Call, 'version' | 'peer' | 'whenSent'>): Promise<FetchResponse> {
+    const { clock, timers } = this.#context;
+    const { version, peer } = call;
+    const session = this.#sessionOf(peer);
+    const byId = version >= TOPIC_IDS_FROM;
+    const isReadCommitted = request.isolationLevel === READ_COMMITTED;
+    const refusal = session.refusalOf(request, byId);
+    if (refusal !== undefined) return { errorCode: CODES[refusal], sessionId: 0, isReadCommitted, topics: new Map() };
+    const all = session.begin(request, byId);
+    const topics: Listed = all ?? new Map<string, Interest[]>();
+    const { id, interests, cursors } = session;
+    // Clients expect an incremental response to keep the id. If the session ends, their next request learns that.
+    const keepsId = all === undefined && interests.size > 0;
+    const response = new ResponseBuffer(this.memory, request.minBytes, request.maxBytes);
+    const poll = new LongPoll(interests, {
+      clock,
+      timers,
+      response,
+      memory: this.memory,
+      cursors,
+      ending: peer.ending,
+    });
+    try {
+      await poll.run(request.maxWaitMs, session.unserved);
+      session.unserved = undefined;
+      for (const [interest, partition] of poll.partitions) {
+        if (partition.isUnserved) session.unserved ??= interest.watched.key;
+        const isNews = this.#answer(interest, partition.outcome(), version);
+        if (isNews && all === undefined) listOf(topics, interest.topic).push(interest);
+      }
+    } finally {
+      for (const partition of poll.partitions.values()) partition.close();
+      session.end();
+      call.whenSent(() => {
+        for (const interest of poll.partitions.keys()) interest.records = NO_RECORDS;
+        response.release();
+      });
+    }
+    return { errorCode: CODES.NONE, sessionId: keepsId ? id : session.id, isReadCommitted, topics };
+  }
+
+  /** As `failureOf`, without repeating itself to `onError`. */
+  codeOf(error: unknown): number {
+    return failureOf(error, { settings: this.#reporting }).errorCode;
+  }
+
+  /** Returns whether an incremental response must list the partition. */
+  #answer(interest: Interest, outcome: PartitionOutcome, version: number): boolean {
+    if ('error' in outcome) {
+      const code = this.codeOf(outcome.error);
+      const isTooNew = code === CODES.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_FROM;
+      interest.errorCode = isTooNew ? CODES.NOT_LEADER_OR_FOLLOWER : code;
+      interest.highWatermark = interest.logStartOffset = -1;
+      return true;
+    }
+    const { highWatermark, logStartOffset, records } = outcome;
+    const hasMoved = highWatermark !== interest.highWatermark || logStartOffset !== interest.logStartOffset;
+    interest.errorCode = CODES.NONE;
+    interest.highWatermark = highWatermark;
+    interest.logStartOffset = logStartOffset;
+    interest.records = version < LONE_GAP_FROM && totalBytes(records) === BATCH_HEADER_BYTES ? NO_RECORDS : records;
+    return hasMoved || records.length > 0;
+  }
+
+  #report(error: unknown): void {
+    const { clock, settings } = this.#context;
+    const message = messageOf(error);
+    if (clock.monotonic() < (this.#reportedAt.get(message) ?? -Infinity) + REPORT_INTERVAL) return;
+    this.#reportedAt.set(message, clock.monotonic());
+    settings.onError(error);
+  }
+
+  #sessionOf(peer: Peer): Session {
+    let session = this.#sessions.get(peer);
+    if (session === undefined) {
+      session = new Session(this.#context, this.memory, this.#partitions, peer.ending);
+      this.#sessions.set(peer, session);
+    }
+    return session;
+  }
+}

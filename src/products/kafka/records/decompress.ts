@@ -1,0 +1,47 @@
+/** Decompresses the records of a batch, within a bound and without holding up the event loop. */
+import { promisify } from 'node:util';
+import { gunzip, gunzipSync } from 'node:zlib';
+import { loadXxhash, type Xxhash } from '../../../codec/foreign-checksums.ts';
+import { messageOf } from '../../../base/any-error.ts';
+import type { LoopShare } from '../../../base/loop-share.ts';
+import { MIB } from '../../../limits/limits.ts';
+import { CODEC } from './batch-format.ts';
+import { Input, malformed, Output, STEP_BYTES, tooLarge } from './codecs/buffers.ts';
+import { decodeLz4 } from './codecs/lz4.ts';
+import { decodeSnappy } from './codecs/snappy.ts';
+import { decodeZstd } from './codecs/zstd.ts';
+
+const USUAL_RATIO = 4;
+
+let xxhash: Xxhash | undefined;
+
+/** Rejects with `MESSAGE_TOO_LARGE` beyond `maxBytes`, and with `INVALID_RECORD` for malformed input. */
+export async function decompress(codec: number, bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
+  if (codec === CODEC.gzip) return decodeGzip(bytes, maxBytes, share);
+  xxhash ??= await loadXxhash();
+  const framed = codec === CODEC.lz4 ? decodeLz4 : decodeZstd;
+  const decode = codec === CODEC.snappy ? decodeSnappy : framed;
+  const output = new Output(USUAL_RATIO * bytes.length, maxBytes);
+  for (const work of decode(new Input(bytes), output, xxhash)) await share.pause(work);
+  return output.from(0);
+}
+
+async function decodeGzip(bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
+  const small = bytes.length <= STEP_BYTES ? gunzipSmall(bytes, Math.min(MIB, maxBytes)) : undefined;
+  await share.pause(small?.length ?? 0);
+  try {
+    return small ?? (await promisify(gunzip)(bytes, { maxOutputLength: maxBytes, chunkSize: MIB }));
+  } catch (error) {
+    const isTooLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
+    throw isTooLarge ? tooLarge(maxBytes) : malformed(messageOf(error));
+  }
+}
+
+/** Saves most batches the trip to the thread pool, which then reports any error. */
+function gunzipSmall(bytes: Buffer, maxOutputLength: number): Buffer | undefined {
+  try {
+    return gunzipSync(bytes, { maxOutputLength });
+  } catch {
+    return undefined;
+  }
+}

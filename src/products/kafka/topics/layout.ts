@@ -1,0 +1,63 @@
+/** How a topic is kept in streams: their names, and the mark in their metadata. */
+import type { StreamConfig, StreamDescription } from '../../../index.ts';
+import { TOPIC_MARK_FORMAT, TOPIC_MARK_KEY } from '../../../internal.ts';
+import { KafkaError } from '../errors.ts';
+import { type Configs, SETTINGS, type Setting } from './stream-settings.ts';
+
+/** Of one topic, and of all that one request creates. */
+export const PARTITIONS_MAX = 10_000;
+
+const LEGAL_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
+
+/** Partition 0's mark decides. The other partitions have copies, because older processes replace metadata whole. */
+export interface Mark {
+  /** The topic's name, so that metadata copied to another stream means nothing there. */
+  readonly topic: string;
+  readonly partitions: number;
+  readonly configs: Configs;
+  /** In partition 0, while the others may be missing or out of date: the settings that they must take from it. */
+  readonly unsettled?: readonly Setting[];
+  /** In the others: the stream id of partition 0. */
+  readonly head?: number;
+  /** In the others: a client has asked to delete the topic. */
+  readonly deleting?: true;
+}
+
+export function isTopicName(name: string): boolean {
+  return LEGAL_NAME.test(name);
+}
+
+export function checkTopicName(name: string): void {
+  if (isTopicName(name)) return;
+  const rule = 'must be 1 to 249 ASCII letters, digits, dots, underscores or hyphens, and not "." or ".."';
+  throw new KafkaError('INVALID_TOPIC_EXCEPTION', `a topic name ${rule}`);
+}
+
+export function partitionName(topic: string, index: number): string {
+  return index === 0 ? topic : `${topic}@${index}`;
+}
+
+/** Of a stream that has a mark. */
+export function partitionIndexOf(name: string): number {
+  return Number(name.split('@')[1] ?? 0);
+}
+
+/** `undefined` also for anything under the mark's key that the listener cannot have written. */
+export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'config'>): Mark | undefined {
+  const mark = config.metadata?.[TOPIC_MARK_KEY] as Partial<Mark> | null | undefined;
+  if (mark?.topic !== name.replace(/@[1-9]\d*$/, '')) return undefined;
+  const { partitions = 0, configs, unsettled = [], head } = mark;
+  if (!Number.isInteger(partitions) || partitions < 1 || partitions > PARTITIONS_MAX) return undefined;
+  if (!configs || Object.values(configs).some((value) => typeof value !== 'string')) return undefined;
+  if (name === mark.topic ? head !== undefined : !Number.isSafeInteger(head)) return undefined;
+  const isSound = Array.isArray(unsettled) && unsettled.every((setting: Setting) => SETTINGS.includes(setting));
+  return isSound ? (mark as Mark) : undefined;
+}
+
+/** The stream's metadata with this mark. A topic that an ordinary stream can stand for needs none. */
+export function marked({ metadata }: Pick<StreamConfig, 'metadata'>, mark: Mark): object | null {
+  const entries = Object.entries(metadata ?? {}).filter(([key]) => key !== TOPIC_MARK_KEY);
+  const isPlain = mark.head === undefined && mark.partitions === 1 && Object.keys(mark.configs).length === 0;
+  if (!isPlain) entries.push([TOPIC_MARK_KEY, { format: TOPIC_MARK_FORMAT, ...mark }]);
+  return entries.length === 0 ? null : Object.fromEntries(entries);
+}

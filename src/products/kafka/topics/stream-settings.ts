@@ -1,0 +1,104 @@
+/** Translates between Kafka's topic configs and the settings of a stream. */
+import type { KeyCompaction, StreamConfig } from '../../../index.ts';
+import { KEY_TIMES } from '../../../internal.ts';
+
+/** The configs that are set for a topic, by Kafka's names. */
+export type Configs = Readonly<Record<string, string>>;
+
+export const SETTINGS = ['compression', 'cleanup', 'retention', 'keyCompaction'] as const;
+export type Setting = (typeof SETTINGS)[number];
+
+const TIME_CONFIGS = {
+  minLag: 'min.compaction.lag.ms',
+  maxLag: 'max.compaction.lag.ms',
+  tombstoneRetention: 'delete.retention.ms',
+} as const;
+
+const SOURCES: Record<Setting, readonly string[]> = {
+  compression: ['compression.type'],
+  cleanup: ['cleanup.policy'],
+  retention: ['cleanup.policy', 'retention.ms', 'retention.bytes'],
+  keyCompaction: ['cleanup.policy', ...Object.values(TIME_CONFIGS)],
+};
+
+/** The settings that depend on any of these configs. */
+export function settingsBehind(names: readonly string[]): Setting[] {
+  return SETTINGS.filter((setting) => SOURCES[setting].some((name) => names.includes(name)));
+}
+
+export function listOf(text: string): string[] {
+  return text.trim() === '' ? [] : text.split(',').map((item) => item.trim());
+}
+
+export function policiesOf(configs: Configs): string[] {
+  return listOf(configs['cleanup.policy'] ?? 'delete');
+}
+
+/** `storeRetention` is the store's `compaction.tombstoneRetention`. */
+export function settingsOf(configs: Configs, storeRetention: number): Required<Pick<StreamConfig, Setting>> {
+  const policies = policiesOf(configs);
+  const maxAge = boundOf(configs['retention.ms']);
+  const maxBytes = boundOf(configs['retention.bytes']);
+  return {
+    compression: configs['compression.type'] === 'uncompressed' ? 'none' : 'lz4',
+    cleanup: policies.includes('compact') ? 'compact' : 'delete',
+    retention: policies.includes('delete') ? { ...(maxBytes && { maxBytes }), ...(maxAge && { maxAge }) } : {},
+    keyCompaction: policies.includes('compact') ? timesOf(configs, storeRetention) : {},
+  };
+}
+
+/**
+ * As `settingsOf`, for a stream that has the times `before`. A `delete.retention.ms` equal to the store's is kept too
+ * where that needs no newer format, so that it holds when the store is opened with another.
+ */
+export function settingsToStore(
+  configs: Configs,
+  storeRetention: number,
+  before?: KeyCompaction,
+): ReturnType<typeof settingsOf> {
+  const settings = settingsOf(configs, storeRetention);
+  const isTimed = Object.keys(settings.keyCompaction).length > 0 || before?.tombstoneRetention === storeRetention;
+  if (!isTimed || settings.cleanup !== 'compact' || configs['delete.retention.ms'] === undefined) return settings;
+  return { ...settings, keyCompaction: { tombstoneRetention: storeRetention, ...settings.keyCompaction } };
+}
+
+/** Leaves out what the store does anyway: 0.3.0 accepts those values, and cannot open a store with any such time. */
+function timesOf(configs: Configs, storeRetention: number): KeyCompaction {
+  const defaults = { minLag: 0, maxLag: Number.MAX_SAFE_INTEGER, tombstoneRetention: storeRetention };
+  const times = KEY_TIMES.map((name) => {
+    return [name, Math.min(Number(configs[TIME_CONFIGS[name]] ?? defaults[name]), Number.MAX_SAFE_INTEGER)] as const;
+  });
+  return Object.fromEntries(times.filter(([name, time]) => time !== defaults[name]));
+}
+
+/** The engine's least bound is 1. Clients also say "for ever" with the largest 64-bit integer. */
+function boundOf(text: string | undefined): number | undefined {
+  const bound = Number(text);
+  return Number.isSafeInteger(bound) && bound >= 0 ? Math.max(bound, 1) : undefined;
+}
+
+/** What clients have set, corrected where the application has configured the stream otherwise. */
+export function configsInForce(
+  stored: Configs,
+  { compression, cleanup, retention, keyCompaction = {} }: StreamConfig,
+  storeRetention: number,
+): Configs {
+  const configs = { ...stored };
+  const meant = settingsOf(stored, storeRetention);
+  const { maxAge, maxBytes } = retention;
+  if (meant.compression !== compression) configs['compression.type'] = compression === 'none' ? 'uncompressed' : 'lz4';
+  const expires = (maxAge ?? maxBytes) !== undefined;
+  if (meant.cleanup !== cleanup || (expires && !policiesOf(stored).includes('delete'))) {
+    configs['cleanup.policy'] = cleanup === 'compact' && expires ? 'compact,delete' : cleanup;
+  }
+  const { retention: bounds, keyCompaction: times } = settingsOf(configs, storeRetention);
+  if (bounds.maxAge !== maxAge) configs['retention.ms'] = String(maxAge ?? -1);
+  if (bounds.maxBytes !== maxBytes) configs['retention.bytes'] = String(maxBytes ?? -1);
+  for (const name of KEY_TIMES) {
+    const time = keyCompaction[name];
+    if (time === times[name]) continue;
+    if (time === undefined) Reflect.deleteProperty(configs, TIME_CONFIGS[name]);
+    else configs[TIME_CONFIGS[name]] = String(time);
+  }
+  return configs;
+}

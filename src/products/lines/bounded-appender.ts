@@ -1,0 +1,168 @@
+/** Appends batch after batch with a bounded number of bytes on the way, and counts what is durable. */
+import { Signal } from '../../base/signal.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { RecordInput } from '../../index.ts';
+import { exactValueRoom, type GroupSplit, isBareValue, PackedValues } from '../../internal.ts';
+import { MIB } from '../../limits/limits.ts';
+
+/** Enough to keep the WAL worker busy with full writes. */
+const IN_FLIGHT_BYTES_MAX: number = 16 * MIB;
+/** What a record takes beside its value: short lines are mostly this. */
+const RECORD_OVERHEAD_BYTES = 16;
+
+export interface AppendTarget {
+  appendOrThrow(
+    records: readonly RecordInput[] | PackedValues,
+    splits?: GroupSplit[],
+    signal?: AbortSignal,
+  ): Promise<number>;
+}
+type Records = readonly RecordInput[] | PackedValues;
+
+/** Records that are durable. */
+export interface Kept {
+  readonly records: number;
+  /** Bytes of their values. */
+  readonly bytes: number;
+  /** Offset of the first; `undefined` without any. */
+  readonly firstOffset: number | undefined;
+  /** One past the last; `undefined` without any. */
+  readonly nextOffset: number | undefined;
+}
+
+/** Records that came before there was where to append them. */
+interface Early {
+  readonly records: Records;
+  readonly bytes: number;
+  readonly weight: number;
+}
+
+export class BoundedAppender {
+  readonly #open: (() => Promise<AppendTarget>) | undefined;
+  #target: AppendTarget | undefined;
+  #early: Early[] = [];
+  readonly #inFlightBytesMax: number;
+  readonly #settled = new Signal();
+  #inFlightBytes = 0;
+  #failure: { readonly error: unknown } | undefined;
+  #kept: Kept = { records: 0, bytes: 0, firstOffset: undefined, nextOffset: undefined };
+
+  /** Where to append; a function is called for the first records, so that without any no stream is made. */
+  constructor(target: AppendTarget | (() => Promise<AppendTarget>), inFlightBytesMax: number = IN_FLIGHT_BYTES_MAX) {
+    this.#open = typeof target === 'function' ? target : undefined;
+    this.#target = typeof target === 'function' ? undefined : target;
+    this.#inFlightBytesMax = inFlightBytesMax;
+  }
+
+  /** What was acknowledged so far. */
+  get kept(): Kept {
+    return this.#kept;
+  }
+
+  /**
+   * Throws when the records are refused, or earlier ones were: nothing comes behind those. `bytes` is the sum of the
+   * values, `keyBytes` that of keys and headers. The memory of packed values may be used again when it returns; `room`
+   * says when to go on.
+   */
+  append(records: Records, bytes: number, keyBytes = 0): void {
+    this.#throwFailure();
+    if (records.length === 0) return;
+    const weight = bytes + keyBytes + records.length * RECORD_OVERHEAD_BYTES;
+    this.#inFlightBytes += weight;
+    if (this.#target === undefined) {
+      this.#early.push({ records: records instanceof PackedValues ? records.kept() : records, bytes, weight });
+      if (this.#early.length === 1) void this.#sendEarly();
+      return;
+    }
+    this.#send(this.#target, records, bytes, weight);
+    this.#throwFailure();
+  }
+
+  /** Resolves when there is room for more; rejects when an append failed. */
+  async room(): Promise<void> {
+    await this.#until(this.#inFlightBytesMax);
+  }
+
+  /** Resolves when everything appended is durable; rejects with the first failure. */
+  async finish(): Promise<void> {
+    await this.#until(0);
+  }
+
+  /** Resolves when nothing is on the way any more, whatever became of it. */
+  async settled(): Promise<void> {
+    while (this.#inFlightBytes > 0) await this.#settled.wait();
+  }
+
+  async #sendEarly(): Promise<void> {
+    try {
+      this.#target = await this.#open?.();
+    } catch (error) {
+      this.#failure = { error };
+    }
+    for (const { records, bytes, weight } of this.#early) {
+      if (this.#failure !== undefined || this.#target === undefined) this.#settle(weight);
+      else this.#send(this.#target, records, bytes, weight);
+    }
+    this.#early = [];
+  }
+
+  async #until(inFlightBytes: number): Promise<void> {
+    while (this.#inFlightBytes > inFlightBytes && this.#failure === undefined) await this.#settled.wait();
+    this.#throwFailure();
+  }
+
+  #throwFailure(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  /** Notes a refusal. Not async: that would keep the records, which are in the ring soon, until they are durable. */
+  #send(target: AppendTarget, records: Records, bytes: number, weight: number): void {
+    const splits: GroupSplit[] = [];
+    let appended: Promise<number>;
+    try {
+      appended = target.appendOrThrow(records, splits);
+    } catch (error) {
+      if (records.length > 1 && isMillraceError(error, 'ERR_MILLRACE_RECORD_TOO_LARGE'))
+        this.#sendEach(target, records);
+      this.#fail(error, weight);
+      return;
+    }
+    const { length } = records;
+    appended.then(
+      (firstOffset) => {
+        // In a shared store, records of other processes may lie between the parts.
+        const last = splits.at(-1) ?? { index: 0, offset: firstOffset };
+        this.#kept = {
+          records: this.#kept.records + length,
+          bytes: this.#kept.bytes + bytes,
+          firstOffset: this.#kept.firstOffset ?? firstOffset,
+          nextOffset: last.offset + length - last.index,
+        };
+        this.#settle(weight);
+      },
+      (error: unknown) => {
+        this.#fail(error, weight);
+      },
+    );
+  }
+
+  /** Up to the one that is refused: which others share its batch depends on how the input was chunked. */
+  #sendEach(target: AppendTarget, records: Records): void {
+    for (const record of records instanceof PackedValues ? records.kept().values() : records) {
+      if (this.#failure !== undefined) return;
+      const bytes = exactValueRoom(isBareValue(record) ? record : record.value);
+      this.#inFlightBytes += RECORD_OVERHEAD_BYTES;
+      this.#send(target, [record], bytes, RECORD_OVERHEAD_BYTES);
+    }
+  }
+
+  #fail(error: unknown, weight: number): void {
+    this.#failure ??= { error };
+    this.#settle(weight);
+  }
+
+  #settle(weight: number): void {
+    this.#inFlightBytes -= weight;
+    this.#settled.notify();
+  }
+}

@@ -1,0 +1,294 @@
+/** Finds the separator and the header of CSV text. Where the first rows leave a doubt, the user has to say. */
+import { isUtf8 } from 'node:buffer';
+import { required } from '../../base/assert.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { quote } from '../../errors/quote.ts';
+import { reorderedTest } from './csv-reordered.ts';
+import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
+import { formOf, type Warn } from './input-forms.ts';
+import { refuse } from './json-line.ts';
+
+export interface HeaderOptions {
+  readonly separator?: string | undefined;
+  /** The number of the header's line. Default: the first row that is not empty, unless it looks like a title. */
+  readonly headerLine?: number | undefined;
+  /** The names of the columns. The input then has no header, unless `headerLine` gives one to replace. */
+  readonly columns?: readonly string[] | undefined;
+  /** Rows are data even if they hold the names of the columns. */
+  readonly singleHeader?: boolean | undefined;
+  readonly keyField?: string | undefined;
+  readonly timestampField?: string | undefined;
+  readonly warn: Warn;
+}
+
+export interface CsvHeader {
+  readonly separator: string;
+  /** `undefined` for a column without a name, which must stay empty unless it is the first. */
+  readonly names: readonly (string | undefined)[];
+  /** The cells of a header that `columns` replaces. */
+  readonly replaced?: readonly string[] | undefined;
+  /** Where the rows below it begin in the text, and on which line. */
+  readonly end: number;
+  readonly nextLine: number;
+}
+
+/** The first rows that are not empty, as one separator cuts them. */
+interface Sample {
+  readonly separator: string;
+  readonly rows: readonly CsvRow[];
+  /** The most rows that have the same number of cells, and more than one. */
+  readonly table: readonly CsvRow[];
+}
+
+/** The options that read the input with its header on this line, if there are any. */
+type Suggest = (line: number) => string | undefined;
+
+export const NOT_UTF8 = 'invalid UTF-8: if the input is Windows-1252, convert it with iconv -f WINDOWS-1252 -t UTF-8';
+
+const SEPARATORS: readonly string[] = [',', ';', '\t', '|'];
+const SAMPLE_ROWS = 100;
+const NEWLINE = 10;
+/** Excel takes the separator from such a first line. */
+const DECLARATION = /^"?sep=([^"\r\n])"?\1*\r*\n/i;
+const LEADING_EMPTY_ROWS = /^[ ,;\t|\r\n]*\n/;
+const NO_HEADER = 'if the input has no header, name its columns with --columns a,b,c';
+const OTHER_NAMES = '--columns a,b,c names the columns of an input without a header, or with --header-line replaces it';
+const NUMBER_OR_DATE = /^-?\d[\d.,:/ TZ+-]*$/;
+
+/** `text` ends with LF. `undefined` if it has no row, or if more text has to decide and `canWait` is set. */
+export function findHeader(text: Buffer, canWait: boolean, options: HeaderOptions): CsvHeader | undefined {
+  if (options.columns !== undefined) return givenHeader(text, canWait, options.columns, options);
+  return writtenHeader(text, canWait, options, (line) => suggestion(text, { ...options, headerLine: line }));
+}
+
+/** Where the first row or the header's line begins, and the separator if it is known. */
+function startOf(text: Buffer, options: HeaderOptions): { start: number; line: number; given: string | undefined } {
+  const [declaration = '', declared] = DECLARATION.exec(text.toString('utf8', 0, text.indexOf(NEWLINE) + 1)) ?? [];
+  const skipped = Buffer.byteLength(declaration) || (LEADING_EMPTY_ROWS.exec(text.toString('latin1'))?.[0].length ?? 0);
+  let [start, line] = [0, 1];
+  for (; start < text.length && (start < skipped || line < (options.headerLine ?? 1)); line += 1) {
+    start = text.indexOf(NEWLINE, start) + 1;
+  }
+  return { start, line, given: options.separator ?? declared };
+}
+
+/** The separator is the one that cuts most of the first rows into as many cells as there are names. */
+function givenHeader(
+  text: Buffer,
+  canWait: boolean,
+  columns: readonly string[],
+  options: HeaderOptions,
+): CsvHeader | undefined {
+  const { start, line, given } = startOf(text, options);
+  const rest = text.subarray(start);
+  const isKnown = given !== undefined || columns.length === 1;
+  const [best, second] = (isKnown ? [given ?? ','] : SEPARATORS)
+    .map((separator) => {
+      const { rows } = sampleOf(rest, separator, line, true);
+      return { separator, rows, table: rows.filter(({ cells }) => cells.length === columns.length) };
+    })
+    .sort((a, b) => b.table.length - a.table.length);
+  const { separator, rows, table } = required(best, 'there is a separator');
+  const [first] = rows;
+  if (first === undefined) return undefined;
+  if (table.length === second?.table.length) {
+    if (canWait && rows.length < SAMPLE_ROWS) return undefined;
+    const problem =
+      table.length === 0
+        ? `the rows do not have the ${columns.length} cells of --columns: name every column, end the names with a ` +
+          'comma if rows end with a separator, or set --separator'
+        : `the separator could be ${quote(separator)} or ${quote(second.separator)}: set --separator`;
+    throw refuse(first.line, problem);
+  }
+  if (options.headerLine === undefined && first.cells.some((cell) => cell !== cell.trim()))
+    options.warn(`line ${first.line}: spaces around values are stored`);
+  if (columns.length === 1 && given === undefined && SEPARATORS.some((each) => columns[0]?.includes(each)))
+    options.warn(`--columns names one column, ${quote(columns.join())}: separate several names by commas`);
+  const names = columns.map((name) => name.trim() || undefined);
+  // The header's line may be among the empty ones that were skipped.
+  if (first.line !== options.headerLine) return { separator, names, end: start, nextLine: line };
+  if (first.fault === 'open' && canWait) return undefined;
+  if (first.fault === 'open' || first.fault === 'unpaired') throw refuse(first.line, QUOTE_FAULTS[first.fault]);
+  const replaced = first.cells.length === names.length ? first.cells.map((cell) => cell.trim()) : undefined;
+  return { separator, names, replaced, end: start + first.text.length + 1, nextLine: first.nextLine };
+}
+
+function writtenHeader(
+  text: Buffer,
+  canWait: boolean,
+  options: HeaderOptions,
+  suggest: Suggest,
+): CsvHeader | undefined {
+  const { headerLine } = options;
+  const { start, line, given } = startOf(text, options);
+  const [best, second] = (given === undefined ? SEPARATORS : [given])
+    .map((separator) => sampleOf(text.subarray(start), separator, line, headerLine !== undefined))
+    .sort((a, b) => b.table.length - a.table.length);
+  const sample = required(best, 'there is a separator');
+  const { separator, rows, table } = sample;
+  const [header] = rows;
+  if (header === undefined) return undefined;
+  const isTied = table.length > 0 && table.length === second?.table.length;
+  const isAgreed = headerLine === undefined ? table.length > 1 && table[0] === header : header.fault === undefined;
+  if (canWait && rows.length < SAMPLE_ROWS && (isTied || !isAgreed)) return undefined;
+  checkText(header);
+  if (headerLine === undefined) refuseTitle(header, sample, suggest);
+  if (header.fault !== undefined) throw refuse(header.line, QUOTE_FAULTS[header.fault]);
+  if (isTied && header.cells.length > 1) {
+    const both = `${quote(separator)} or ${quote(second.separator)}`;
+    throw refuse(header.line, `the separator could be ${both}: set --separator${ifTitle(rows[1], suggest)}`);
+  }
+  const names = namesOf(header, rows, suggest);
+  checkFields(header, names, rows, options, suggest);
+  warnOfDoubts(header, rows, options, suggest);
+  const end = start + header.start + header.text.length + 1;
+  return { separator: names.length > 1 ? separator : (given ?? ','), names, end, nextLine: header.nextLine };
+}
+
+/** Tries the header's line on the first rows, so that no message suggests one that fails again. */
+function suggestion(text: Buffer, options: HeaderOptions & { readonly headerLine: number }): string | undefined {
+  try {
+    const header = writtenHeader(text, false, { ...options, warn: () => undefined }, () => undefined);
+    if (header === undefined) return undefined;
+    const { rows } = sampleOf(text.subarray(header.end), header.separator, header.nextLine, true);
+    const isReordered = reorderedTest(header.names.map((name) => name ?? ''));
+    if (options.singleHeader !== true && rows.some(({ cells }) => isReordered(cells))) return undefined;
+    // More text may close a quote.
+    const needed = [options.keyField, options.timestampField].flatMap((field) =>
+      field === undefined ? [] : header.names.indexOf(field),
+    );
+    const fits = ({ cells, text: row }: CsvRow): boolean =>
+      cells.length === header.names.length && isUtf8(row) && needed.every((index) => cells[index] !== '');
+    const misfits = rows.filter((row) => row.fault !== 'open' && !fits(row));
+    const [misfit] = misfits;
+    const option = `--header-line ${options.headerLine}`;
+    if (misfit === undefined) return option;
+    const isTable = 2 * misfits.length <= rows.length && misfits.every(({ fault }) => fault !== 'unpaired');
+    return isTable ? `${option} --rejects FILE (line ${misfit.line} does not fit that header)` : undefined;
+  } catch (error) {
+    if (isMillraceError(error)) return undefined;
+    throw error;
+  }
+}
+
+/** A clause that offers `row` as the header, or nothing. */
+function ifTitle(row: CsvRow | undefined, suggest: Suggest): string {
+  const options = row && suggest(row.line);
+  return options === undefined ? '' : `; if this is a title above the header, add ${options}`;
+}
+
+function sampleOf(text: Buffer, separator: string, line: number, beginsWithHeader: boolean): Sample {
+  const rows: CsvRow[] = [];
+  for (const row of csvRows(text, separator, line)) if (!isEmptyRow(row) && rows.push(row) === SAMPLE_ROWS) break;
+  const widths = new Set((beginsWithHeader ? rows.slice(0, 1) : rows).map(({ cells }) => cells.length));
+  const [table = []] = [...widths]
+    .map((width) => rows.filter(({ cells }) => width > 1 && cells.length === width))
+    .filter((alike) => alike.length > 1 || (alike.length === 1 && alike[0] === rows[0]))
+    .sort((a, b) => b.length - a.length);
+  return { separator, rows, table };
+}
+
+function checkText({ line, text }: CsvRow): void {
+  const [first = ''] = text.toString('latin1').split('\n', 1);
+  const form = /^\s*\{\s*"/.test(first)
+    ? 'the input looks like JSON lines, which need no --csv'
+    : formOf(Buffer.from(first.trimEnd(), 'latin1'));
+  if (form !== undefined) throw refuse(line, `expected a CSV header; ${form}`);
+  if (!isUtf8(text)) throw refuse(line, NOT_UTF8);
+}
+
+function refuseTitle(header: CsvRow, { separator, table }: Sample, suggest: Suggest): void {
+  const [first] = table;
+  if (first === undefined || first === header || header.fault !== undefined) return;
+  const { length } = header.cells;
+  if (length > 1 && table.every(({ cells }) => cells.length === length + 1 && cells[length] === '')) {
+    const remedy = `add one to the header${ifTitle(first, suggest)}; ${OTHER_NAMES}`;
+    throw refuse(header.line, `later rows end with a ${quote(separator)} that this one lacks: ${remedy}`);
+  }
+  const [below, here] = [suggest(first.line), suggest(header.line)];
+  const remedies = [
+    ...(below === undefined ? [] : [`add ${below} if the header is there`]),
+    ...(here === undefined ? [] : [`add ${here} if this is the header`]),
+    `name the ${first.cells.length} columns with --columns a,b,c, and give --header-line the last line above the data`,
+  ];
+  throw refuse(
+    header.line,
+    `this looks like a title above the header, because later rows have ${first.cells.length} cells separated by ` +
+      `${quote(separator)} and it has ${header.cells.length}: ${remedies.join(', or ')}`,
+  );
+}
+
+/** pandas and R leave the first name empty. Other unnamed columns are padding: values there suggest a title. */
+function namesOf(header: CsvRow, rows: readonly CsvRow[], suggest: Suggest): (string | undefined)[] {
+  const alike = rows.filter(({ cells }) => cells.length === header.cells.length);
+  const seen = new Set<string>();
+  return header.cells.map((cell, index) => {
+    const name = cell.trim();
+    const filled = alike.find(({ cells }) => cells[index]?.trim() !== '');
+    if (filled === undefined || (name === '' && index === 0)) return undefined;
+    if (name === '') {
+      const [fullest = filled] = alike.toSorted((a, b) => filledCells(b) - filledCells(a));
+      throw refuse(
+        header.line,
+        `column ${index + 1} has no name, but line ${filled.line} has a value in it: name the column` +
+          `${ifTitle(fullest, suggest)}; ${OTHER_NAMES}`,
+      );
+    }
+    if (seen.has(name)) {
+      throw refuse(header.line, `the header has two columns named ${quote(name)}: rename one; ${OTHER_NAMES}`);
+    }
+    seen.add(name);
+    return name;
+  });
+}
+
+function filledCells({ cells }: CsvRow): number {
+  return cells.filter((cell) => cell.trim() !== '').length;
+}
+
+function checkFields(
+  { line }: CsvRow,
+  names: CsvHeader['names'],
+  rows: readonly CsvRow[],
+  { keyField, timestampField }: HeaderOptions,
+  suggest: Suggest,
+): void {
+  const missing = [keyField, timestampField].find((field) => field !== undefined && !names.includes(field));
+  if (missing === undefined) return;
+  const naming = rows.find((row) => row.line > line && row.text.includes(missing));
+  const remedy = names.length === 1 ? 'set --separator if these are several' : 'match its spelling and case';
+  const advice = `${remedy}${ifTitle(naming, suggest)}; ${NO_HEADER}`;
+  throw refuse(line, `the header has no column ${quote(missing)}, only ${quote(names.join(', '))}: ${advice}`);
+}
+
+function warnOfDoubts(
+  header: CsvRow,
+  [, next, third]: readonly CsvRow[],
+  { separator, headerLine, warn }: HeaderOptions,
+  suggest: Suggest,
+): void {
+  const { line, cells } = header;
+  if (cells.length === 1 && separator === undefined) {
+    warn(`line ${line}: the header has one column, ${quote(cells.join())}: set --separator if these are several`);
+  }
+  if (cells.some((cell) => cell !== cell.trim())) {
+    warn(`line ${line}: spaces around the names of columns are removed, but those around values are stored`);
+  }
+  if (headerLine !== undefined) return;
+  const value = cells.find(isValue);
+  if (value !== undefined) {
+    warn(`line ${line} is taken as the header, although ${quote(value)} looks like a value: ${NO_HEADER}`);
+  } else if (next !== undefined && next.line > header.nextLine) {
+    warn(`line ${line} is taken as the header, although an empty row follows${ifTitle(next, suggest)}`);
+  } else if (
+    next?.cells.length === cells.length &&
+    next.cells.every((cell) => cell !== '' && !isValue(cell)) &&
+    third?.cells.some(isValue) === true
+  ) {
+    warn(`line ${line} is taken as the header, but may be a title${ifTitle(next, suggest)}`);
+  }
+}
+
+function isValue(cell: string): boolean {
+  return NUMBER_OR_DATE.test(cell.trim());
+}

@@ -1,0 +1,97 @@
+/**
+ * Finds values that were meant as JSON and would stop a JSON reader. They are stored all the same. Scanning them all
+ * would take longer than storing them, so most are judged by their ends.
+ */
+import type { PackedValues } from '../../internal.ts';
+import { isJson, type Warn } from './input-forms.ts';
+import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, QUOTE, scanJson, TO_CLOSING } from './json-scanner.ts';
+
+const [NEWLINE, SPACE] = [0x0a, 0x20];
+const SCANNED_BYTES = 4_096;
+/** An escape or a literal that is cut off looks wrong from its first byte on. */
+const TOKEN_BYTES = 6;
+const REMEDY = "json().read() stops at such a record unless it has onInvalid: 'skip'";
+
+/** Warns of the first line that is no JSON, in an input that begins with a JSON object or array. */
+export class JsonLinesWatch {
+  readonly #warn: Warn;
+  #state: 'undecided' | 'json' | 'done' = 'undecided';
+
+  constructor(warn: Warn) {
+    this.#warn = warn;
+  }
+
+  /** `first` is the number of the first of the lines. An unended line may be cut off behind any inner brace. */
+  see(lines: PackedValues, first: number, isUnended: boolean): void {
+    let index = 0;
+    for (; this.#state === 'undecided' && index < lines.length; index += 1) {
+      this.#decide(lines.value(index), first + index);
+    }
+    for (; this.#state === 'json'; index += 1) {
+      if (!isUnended) index = nextOpenLine(lines, index);
+      if (index >= lines.length) return;
+      const line = lines.value(index);
+      if (!isJson(line)) this.#say(first + index, afterSpace(line, 0) === line.length ? 'blank' : 'not valid JSON');
+    }
+  }
+
+  #decide(line: Buffer, number: number): void {
+    const start = afterSpace(line, 0);
+    if (start === line.length) return;
+    const isUsual = line[start] === OPEN_BRACE && line[start + 1] === QUOTE;
+    this.#state = isEnclosed(line, start, line.length) && (isUsual || isJson(line)) ? 'json' : 'done';
+    if (this.#state === 'json' && number > 1) this.#say(1, 'blank');
+  }
+
+  #say(line: number, what: string): void {
+    this.#state = 'done';
+    this.#warn(`line ${line} is ${what}, but is stored as a record among JSON lines: ${REMEDY}`);
+  }
+}
+
+/** The warning, in ASCII, for a request's body that is stored as one record. */
+export function singleBodyWarning(body: Buffer, mediaType: string): string | undefined {
+  const start = afterSpace(body, body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf ? 3 : 0);
+  const isDeclared = mediaType === 'application/json';
+  if (!isDeclared && (mediaType !== 'text/plain' || body[start] !== OPEN_BRACE)) return undefined;
+  const end = body.indexOf(NEWLINE, start);
+  if (end > 0 && afterSpace(body, end) < body.length && isJson(body.subarray(start, end))) {
+    return 'the body looks like JSON lines, but is stored as one record: format=lines stores one per line';
+  }
+  if (!isDeclared || mayBeJson(body, start)) return undefined;
+  return `the body is not one JSON value in UTF-8 without a byte order mark, but is stored as one record: ${REMEDY}`;
+}
+
+function mayBeJson(body: Buffer, start: number): boolean {
+  if (body.length <= SCANNED_BYTES) return isJson(body);
+  try {
+    scanJson(body.subarray(0, SCANNED_BYTES));
+  } catch (error) {
+    if (!(error instanceof JsonProblem)) throw error;
+    if (error.position < SCANNED_BYTES - TOKEN_BYTES) return false;
+  }
+  return body[start] === QUOTE || isEnclosed(body, start, body.length) || isJson(body);
+}
+
+/** The index of the first line from `from` on that is not enclosed, or the number of lines. */
+function nextOpenLine({ bytes, ranges }: PackedValues, from: number): number {
+  let at = 2 * from;
+  for (const { length } = ranges; at < length; at += 2) {
+    const start = ranges[at] as number;
+    const end = ranges[at + 1] as number;
+    // `{` and `}`: this runs for each line, and the usual one needs no more.
+    if (bytes[start] === 0x7b && bytes[end - 1] === 0x7d) continue;
+    if (!isEnclosed(bytes, start, end)) break;
+  }
+  return at / 2;
+}
+
+/** Whether the range begins and ends as an object or an array does. */
+function isEnclosed(bytes: Buffer, start: number, end: number): boolean {
+  let first = start;
+  let last = end - 1;
+  while (first < last && (bytes[first] as number) <= SPACE) first += 1;
+  while (first < last && (bytes[last] as number) <= SPACE) last -= 1;
+  const opening = bytes[first];
+  return first < last && (opening === OPEN_BRACE || opening === OPEN_BRACKET) && bytes[last] === opening + TO_CLOSING;
+}

@@ -1,0 +1,72 @@
+/** What became of the lines of an input, so that an import that stops can name the line at which to resume. */
+import { required } from '../../base/assert.ts';
+import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
+
+/** Takes a line or a CSV row without its last LF, and returns the number of bytes that it wrote. */
+export type SetAside = (text: Buffer, reason: MillraceError) => number;
+
+/** The beginning of a line, and what came before it. */
+export interface InputPosition {
+  readonly line: number;
+  readonly records: number;
+  readonly rejected: number;
+  readonly rejectedBytes: number;
+}
+
+export class LineLedger {
+  /** Earlier lines are skipped. */
+  readonly fromLine: number;
+  readonly #setAside: SetAside | undefined;
+  readonly #end: Record<keyof InputPosition, number>;
+  /** From each of these to the next, records come from consecutive lines. */
+  readonly #marks: InputPosition[] = [];
+  #couldSetAside = false;
+
+  constructor(fromLine: number = 1, setAside?: SetAside) {
+    this.fromLine = fromLine;
+    this.#setAside = setAside;
+    this.#end = { line: fromLine, records: 0, rejected: 0, rejectedBytes: 0 };
+  }
+
+  /** Whether the input stopped at a line only because there was nowhere to put it. */
+  get couldSetAside(): boolean {
+    return this.#couldSetAside;
+  }
+
+  /** The lines from `line` on became `count` records. */
+  take(line: number, count: number): void {
+    const mark = this.#marks.at(-1);
+    if (mark === undefined || line - mark.line !== this.#end.records - mark.records) {
+      this.#marks.push({ ...this.#end, line });
+    }
+    this.#end.records += count;
+  }
+
+  /** Sets the line aside, or throws the reason. */
+  reject(text: Buffer, reason: unknown): void {
+    if (!isMillraceError(reason)) throw reason;
+    this.#couldSetAside = this.#setAside === undefined;
+    if (this.#setAside === undefined) throw reason;
+    this.#end.rejectedBytes += this.#setAside(text, reason);
+    this.#end.rejected += 1;
+  }
+
+  /** All lines before `line` are dealt with. */
+  reach(line: number): void {
+    this.#end.line = Math.max(this.#end.line, line);
+  }
+
+  /** Nobody will ask about fewer than `records`. */
+  forget(records: number): void {
+    const needed = this.#marks.findLastIndex((mark) => mark.records <= records);
+    this.#marks.splice(0, needed);
+  }
+
+  /** Where the input goes on if its first `records` records are stored. */
+  positionAfter(records: number): InputPosition {
+    if (records >= this.#end.records) return { ...this.#end };
+    const found = this.#marks.findLast((mark) => mark.records <= records);
+    const mark = required(found, 'the lines of records in flight are known');
+    return { ...mark, records, line: mark.line + records - mark.records };
+  }
+}

@@ -1,0 +1,113 @@
+/** How lines that are parsed become records. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { keyField, recordTooLarge } from '../../internal.ts';
+import { expiredWarning } from './expired-warning.ts';
+import { type FieldOptions, fieldRecordReader } from './field-record.ts';
+import type { LineHeaders } from './json-content.ts';
+import { refuse, type Where } from './json-line.ts';
+import { afterSpace } from './json-scanner.ts';
+import { type LineRecord, recordOf } from './record-line.ts';
+import { secondsWarning } from './seconds-warning.ts';
+
+/** What a line is. */
+export type LineFormat =
+  /** An object with `value`, and maybe `key`, `timestamp` and `headers`. */
+  | 'records'
+  /** The value itself. */
+  | 'lines';
+
+export const LINE_FORMATS: readonly LineFormat[] = ['lines', 'records'];
+
+/** The record of a line, which may be a view of it; `undefined` for a blank one. `line` is its number, from 1. */
+export type LineReader = (bytes: Buffer, line: number) => LineRecord | undefined;
+
+export interface ReaderOptions extends FieldOptions {
+  readonly format: LineFormat;
+  /** The stream's `retention.maxAge`, for a warning. */
+  readonly maxAge?: number | undefined;
+  /** Every record gets these, behind its own. */
+  readonly headers?: LineHeaders | undefined;
+  /** Of key, value and headers together. */
+  readonly maxRecordBytes: number;
+  /** Nothing is decoded or skipped. */
+  readonly raw?: boolean;
+  /** Of a publisher's input, in which each record takes an id. */
+  readonly firstPublishingId?: number | undefined;
+}
+
+/** Whether each line has to be a JSON object. */
+export function parsesLines({ format, keyField, timestampField }: ReaderOptions): boolean {
+  return format === 'records' || keyField !== undefined || timestampField !== undefined;
+}
+
+/** `undefined` when lines are values as they are, and need no reader. */
+export function lineReader(options: ReaderOptions, isParsed: boolean = parsesLines(options)): LineReader | undefined {
+  const { headers = [], maxRecordBytes } = options;
+  if (!isParsed && headers.length === 0) return undefined;
+  const read: LineReader = isParsed ? parser(options) : (value) => ({ value });
+  return (bytes, line) => {
+    let record = read(bytes, line);
+    if (record === undefined) return undefined;
+    if (headers.length > 0) record = { ...record, headers: record.headers?.concat(headers) ?? headers };
+    checkLimits(record, line, maxRecordBytes);
+    return record;
+  };
+}
+
+function parser(options: ReaderOptions): LineReader {
+  const { format, raw, maxAge, firstPublishingId, names, warn } = options;
+  const checkId = firstPublishingId === undefined ? undefined : idCheck(firstPublishingId);
+  const fieldRecord = fieldRecordReader(options);
+  const advice = `; ${names.lines} stores lines unparsed`;
+  let warning: string | undefined;
+  let expired: string | undefined;
+  let current = 0;
+  let hasIgnored = false;
+  const ignored = (what: string): void => {
+    if (!hasIgnored) warn(`line ${current}: ${what}`);
+    hasIgnored = true;
+  };
+  return (given, line) => {
+    current = line;
+    // Of files that were concatenated, each may begin with a byte order mark.
+    const isMarked = given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf && raw !== true;
+    const bytes = isMarked ? given.subarray(3) : given;
+    if (afterSpace(bytes, 0) === bytes.length) return undefined;
+    const record: LineRecord =
+      format === 'records' ? recordOf(bytes, line, advice, ignored, checkId !== undefined) : fieldRecord(bytes, line);
+    checkId?.(record, line);
+    if (warning === undefined && format === 'records') {
+      warning = secondsWarning(record.timestamp);
+      if (warning !== undefined) warn(`line ${line}: ${warning}`);
+    }
+    if (expired === undefined) {
+      expired = expiredWarning(record.timestamp, maxAge);
+      if (expired !== undefined) warn(`line ${line}: ${expired}`);
+    }
+    return record;
+  };
+}
+
+/** An id that does not rise would pass for a duplicate, and requests are ordered by the first id that they announce. */
+function idCheck(firstId: number): (record: LineRecord, line: number) => void {
+  let last: number | undefined;
+  return ({ publishingId = last === undefined ? firstId : last + 1 }, line) => {
+    if (last === undefined && publishingId !== firstId) {
+      throw refuse(line, `the first publishingId must equal Millrace-Publishing-Id, ${firstId}, not ${publishingId}`);
+    }
+    if (last !== undefined && publishingId <= last) {
+      throw refuse(line, `publishingId must be above that of the record before, ${last}, not ${publishingId}`);
+    }
+    last = publishingId;
+  };
+}
+
+/** The store would refuse the whole batch, and what that holds of the lines in front depends on the chunks. */
+export function checkLimits({ key, value, headers }: LineRecord, where: Where, maxRecordBytes: number): void {
+  try {
+    const bytes = (keyField(key, headers)?.length ?? 0) + (value?.length ?? 0);
+    if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
+  } catch (error) {
+    throw isMillraceError(error) ? refuse(where, error.message, error.code, error.details) : error;
+  }
+}

@@ -1,0 +1,55 @@
+/** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
+import { isUtf8 } from 'node:buffer';
+import type { RecordBatch } from '../../index.ts';
+import type { LineHeaders } from './json-content.ts';
+
+const NEWLINE = 10;
+
+/** Every value followed by a newline. A tombstone is an empty line. */
+export function valueLinesOf(batch: RecordBatch): Buffer {
+  const values: Buffer[] = [];
+  let bytes = batch.length;
+  for (let index = 0; index < batch.length; index += 1) {
+    const value = batch.value(index) ?? Buffer.alloc(0);
+    bytes += value.length;
+    values.push(value);
+  }
+  const lines = Buffer.allocUnsafe(bytes);
+  let end = 0;
+  for (const value of values) {
+    end += value.copy(lines, end);
+    lines[end] = NEWLINE;
+    end += 1;
+  }
+  return lines;
+}
+
+/** Every record as a JSON object on a line. Put together by hand: half the time of `JSON.stringify` on an object. */
+export function jsonLinesOf(batch: RecordBatch): string {
+  let lines = '';
+  for (let index = 0; index < batch.length; index += 1) lines += `${jsonRecordOf(batch, index)}\n`;
+  return lines;
+}
+
+/** Record `index` of the batch as a JSON object. */
+export function jsonRecordOf(batch: RecordBatch, index: number): string {
+  const place = `"offset":${batch.offset(index)},"timestamp":${batch.timestamp(index)}`;
+  return `{${place},${jsonContentOf(batch.key(index), batch.value(index), batch.headers(index))}}`;
+}
+
+/** The last members of a record's JSON object. */
+export function jsonContentOf(key: Buffer | null, value: Buffer | null, headers: LineHeaders): string {
+  const rest = headers.length === 0 ? '' : `,"headers":${jsonHeadersOf(headers)}`;
+  return `"key":${jsonOf(key)},"value":${jsonOf(value)}${rest}`;
+}
+
+/** Headers as a JSON array of pairs. */
+export function jsonHeadersOf(headers: LineHeaders): string {
+  return `[${headers.map(([name, value]) => `[${JSON.stringify(name)},${jsonOf(value)}]`).join()}]`;
+}
+
+/** Bytes that are no text become `{"base64":"..."}`. */
+function jsonOf(bytes: Buffer | null): string {
+  if (bytes === null) return 'null';
+  return isUtf8(bytes) ? JSON.stringify(bytes.toString()) : `{"base64":"${bytes.toString('base64')}"}`;
+}

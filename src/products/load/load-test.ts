@@ -1,0 +1,159 @@
+/** A load test from its options to its report, for scripts and for the command. */
+import { randomBytes } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
+import { closeSync, existsSync, openSync, statSync, writeFileSync } from 'node:fs';
+import { messageOf } from '../../base/any-error.ts';
+import { removeFileSync, removeTreeSync } from '../../base/remove.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { awaitOutcome } from '../command/awaited-outcomes.ts';
+import { usageError } from '../command/usage.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import { isInFeed } from '../../internal.ts';
+import type { Warn } from '../lines/input-forms.ts';
+import { compare, readBaseline } from './baseline.ts';
+import { ConnectionPool } from './connection-pool.ts';
+import { Ledger } from './ledger.ts';
+import { recordsOfFunction } from './makers.ts';
+import { formatOf, settingsOf } from './option-checks.ts';
+import type { LoadOptions } from './options.ts';
+import { outcomeOf } from './outcome.ts';
+import { loadPage } from './page.ts';
+import { PayloadFile } from './payload-file.ts';
+import { planOf } from './plan.ts';
+import type { LoadFigures, LoadResult } from './result.ts';
+import { type Run, runLoad } from './run.ts';
+import { findMax } from './search.ts';
+import { ServerTarget } from './server-target.ts';
+import { openDirectoryTarget, openSharedTarget } from './store-target.ts';
+import { STREAM_PREFIX, streamName, type Target, type TargetStream } from './targets.ts';
+import { judge, parseThreshold } from './thresholds.ts';
+import { verdictOf } from './verdict.ts';
+import { Verifier } from './verification.ts';
+
+export interface Caller {
+  /** How the test is repeated. */
+  readonly command: string;
+  readonly warn: Warn;
+  /** Called before the report is written, which may fail. */
+  readonly finished?: (result: LoadResult) => Promise<void>;
+}
+
+type Measured = LoadFigures & Pick<LoadResult, 'verification'>;
+
+export async function loadTest(options: LoadOptions, caller: Caller): Promise<LoadResult> {
+  const warn = onceEach(caller.warn);
+  const common = settingsOf(options, warn);
+  const { payloadFile, record, report, progress, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
+  const signal = AbortSignal.any(options.signal === undefined ? [] : [options.signal]);
+  setMaxListeners(0, signal);
+  const limits = (options.thresholds ?? []).map((text) => parseThreshold(text, common.followers));
+  const baseline = options.baseline === undefined ? undefined : readBaseline(options.baseline);
+  if (report !== undefined) checkReport(report, [payloadFile, options.baseline]);
+  throwIfAborted(signal);
+  const payload =
+    payloadFile === undefined ? undefined : await PayloadFile.open(payloadFile, formatOf(options), warn, signal);
+  const parts = { command: caller.command, signal, progress, warn, payload, own: record && recordsOfFunction(record) };
+  const isSearch = options.findMax === true;
+  const prefix = common.target === 'directory' ? STREAM_PREFIX : `${STREAM_PREFIX}${randomBytes(6).toString('hex')}-`;
+  const tried = new Set<number>();
+  const pool = common.url === undefined ? undefined : new ConnectionPool({ url: common.url, token });
+  const openTarget = async (): Promise<Target> => {
+    const { coordinator, objects, inline = false } = options;
+    if (common.dir !== undefined) return openDirectoryTarget(common.dir, common, warn);
+    if (pool !== undefined) return new ServerTarget(pool, signal, warn, tried.size > 0);
+    return openSharedTarget({ coordinator, objects }, inline, warn);
+  };
+  const test = async (rate: number): Promise<LoadResult> => {
+    const settings = { ...common, prefix, rate };
+    const plan = planOf(settings, isSearch);
+    const ledger = settings.verify ? new Ledger(plan.records, settings) : undefined;
+    // A request that one trial has given up could otherwise land in the next.
+    const own = isSearch && common.target !== 'directory' ? `${rate}-${tried.has(rate) ? 'again-' : ''}` : '';
+    const figures = await testOnce({ ...parts, settings, plan, ledger, prefix: prefix + own }, options, openTarget);
+    tried.add(rate);
+    const judged = { ...figures, verdict: verdictOf(figures), thresholds: limits.map((one) => judge(one, figures)) };
+    return { ...judged, outcome: outcomeOf(judged) };
+  };
+  const testing = isSearch ? findMax(common.rate, test, options) : test(common.rate);
+  const found = await testing.finally(() => pool?.close()).finally(() => payload?.close());
+  const result = baseline === undefined ? found : { ...found, baseline: compare(baseline, found) };
+  await caller.finished?.(result);
+  if (report !== undefined) writeFileSync(report, loadPage(result));
+  return result;
+}
+
+async function testOnce(run: Run, options: LoadOptions, openTarget: () => Promise<Target>): Promise<Measured> {
+  const { dir } = run.settings;
+  let doomed = options.remove === true ? dir : undefined;
+  if (doomed !== undefined && existsSync(doomed)) {
+    run.warn('--remove is ignored because the directory exists already');
+    doomed = undefined;
+  }
+  try {
+    const target = await openTarget();
+    const testing = testStreams(target, run, options).finally(() => target.close());
+    // In an outage, the store's time limits add up to more than a stall, which would end the command without a result.
+    return await (run.settings.target === 'shared' ? awaitOutcome(testing) : testing);
+  } finally {
+    if (doomed !== undefined) removeTreeSync(doomed);
+  }
+}
+
+async function testStreams(target: Target, run: Run, options: LoadOptions): Promise<Measured> {
+  const { settings, prefix, ledger, signal, warn } = run;
+  const isGuest = settings.target !== 'directory';
+  const names = Array.from({ length: settings.streams }, (_, index) => streamName(prefix, index));
+  const streams: TargetStream[] = [];
+  let begun = 0;
+  try {
+    await sideBySide(names, async (name) => {
+      throwIfAborted(signal);
+      streams[begun++] = await target.stream(name, settings.keys === 0 ? {} : { cleanup: 'compact' });
+    });
+    if (settings.verify && settings.records !== 'made up' && streams.some(({ isCompacted }) => isCompacted)) {
+      throw usageError('--verify needs another directory: an earlier test with --keys left these streams compacted');
+    }
+    for (const feed of isGuest ? await target.feeds() : []) {
+      if (isInFeed(prefix, feed.prefix)) warn(`the consumers of the feed ${feed.name} will get the test's records`);
+    }
+    const figures = await runLoad(target, streams, run);
+    if (ledger === undefined) return figures;
+    return { ...figures, verification: await new Verifier(ledger, streams, settings).verify(signal) };
+  } finally {
+    if (isGuest && options.remove === true) {
+      const remove = async (name: string): Promise<void> => {
+        await target.deleteStream(name);
+      };
+      await sideBySide(names.slice(0, begun), remove).catch((error: unknown) => {
+        if (streams.length > 0) warn(`streams with the prefix ${prefix} were not removed: ${messageOf(error)}`);
+      });
+    }
+  }
+}
+
+/** Before the test: what it found would be lost. */
+function checkReport(path: string, inputs: readonly unknown[]): void {
+  const isNew = !existsSync(path);
+  try {
+    closeSync(openSync(path, 'a'));
+    if (isNew) removeFileSync(path);
+  } catch (error) {
+    throw usageError(`the report cannot be written (${String(error)}): pass a writable file to --report`);
+  }
+  const identityOf = (file: unknown): string | undefined => {
+    const stat = typeof file === 'string' && existsSync(file) ? statSync(file, { bigint: true }) : undefined;
+    return stat && `${stat.dev}:${stat.ino}`;
+  };
+  if (!isNew && inputs.map(identityOf).includes(identityOf(path))) {
+    throw usageError('--report must not name the payload file or the baseline, which it would overwrite');
+  }
+}
+
+/** Each trial of a search has the same warnings. */
+function onceEach(warn: Warn): Warn {
+  const told = new Set<string>();
+  return (warning) => {
+    if (!told.has(warning)) warn(warning);
+    told.add(warning);
+  };
+}

@@ -1,0 +1,176 @@
+/** Checks the options of a test, and applies their defaults. Messages about combinations name the flags. */
+import { Client } from '../client/client.ts';
+import { parseDirectory, SERVER_URL } from '../command/addresses.ts';
+import { checkFormat, type FormatOptions, parseSeparator } from '../command/format-options.ts';
+import { usageError } from '../command/usage.ts';
+import { checkFunction, checkSignal, flag, invalid, optional } from '../../errors/argument-checks.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { checkOptionNames } from '../../errors/option-names.ts';
+import { keyField } from '../../internal.ts';
+import { MIB, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
+import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
+import type { Warn } from '../lines/input-forms.ts';
+import { LINE_FORMATS } from '../lines/line-reader.ts';
+import { DATE_ORDERS } from '../../units/calendar-day.ts';
+import type { LoadOptions, PayloadOptions } from './options.ts';
+import { DEFAULTS, type LoadSettings, PROFILES, STAMP_BYTES } from './settings.ts';
+import { STREAM_PREFIX } from './targets.ts';
+
+type Name = keyof LoadOptions;
+type Check = (name: string, value: never) => unknown;
+
+/** A server may allow larger records than the default. A follower gets each as one string. */
+const SERVER_RECORD_BYTES_MAX: number = 256 * MIB;
+/** Of the rate, where none is given. */
+const LOW_SHARE = 0.1;
+
+const positive: Check = (name, value) => optional(name, value, 1, Number.MAX_SAFE_INTEGER);
+const count: Check = (name, value) => optional(name, value, 0, Number.MAX_SAFE_INTEGER);
+const text = must('a string', (value) => typeof value === 'string');
+const texts = must('an array of strings', (all) => Array.isArray(all) && all.every((one) => typeof one === 'string'));
+const oneOf = (names: readonly string[]): Check =>
+  must(`one of ${names.join(', ')}`, (value) => names.includes(value as string));
+
+const PAYLOAD_CHECKS: Readonly<Record<keyof PayloadOptions, Check>> = {
+  ...each(flag, 'csv', 'singleHeader', 'crlf', 'raw'),
+  ...each(text, 'separator', 'keyField', 'timestampField'),
+  format: oneOf(LINE_FORMATS),
+  timestampUnit: oneOf(TIMESTAMP_UNITS),
+  dateOrder: oneOf(DATE_ORDERS),
+  headerLine: positive,
+  columns: texts,
+  headers: (_name, headers) => keyField(null, headers),
+};
+
+const CHECKS: Readonly<Record<Name, Check>> = {
+  ...each(text, 'target', 'token', 'coordinator', 'objects', 'payloadFile', 'report'),
+  ...each(positive, 'rate', 'lowRate', 'seconds', 'period', 'batch', 'streams', 'producers'),
+  ...each(positive, 'maxInFlight', 'connections', 'slots', 'slotBytes'),
+  ...each(count, 'size', 'warmUp', 'keys', 'threads', 'followers'),
+  ...each(flag, 'inline', 'remove', 'publishers', 'eagerCompaction', 'preallocate', 'findMax', 'verify'),
+  ...each(checkFunction, 'record', 'progress', 'onTrial'),
+  ...PAYLOAD_CHECKS,
+  profile: oneOf(PROFILES),
+  thresholds: texts,
+  baseline: must('a path or a result', (value) => typeof value === 'string' || typeof value === 'object'),
+  signal: (_name, signal) => checkSignal(signal),
+};
+
+export function settingsOf(options: LoadOptions, warn: Warn): LoadSettings {
+  checkOptionNames(options, new Set(Object.keys(CHECKS)), 'load');
+  for (const [name, check] of Object.entries(CHECKS)) {
+    if (options[name as Name] !== undefined) check(name, options[name as Name] as never);
+  }
+  const given = <N extends keyof typeof DEFAULTS>(name: N): NonNullable<LoadOptions[N]> =>
+    options[name] ?? DEFAULTS[name];
+  const place = placeOf(options);
+  const isServer = place.target === 'server';
+  const settings: LoadSettings = {
+    ...place,
+    prefix: STREAM_PREFIX,
+    profile: given('profile'),
+    rate: given('rate'),
+    lowRate: options.lowRate ?? Math.max(1, Math.round(given('rate') * LOW_SHARE)),
+    seconds: given('seconds'),
+    warmUpSeconds: given('warmUp'),
+    period: given('period'),
+    records: options.payloadFile !== undefined ? 'file' : options.record === undefined ? 'made up' : 'function',
+    recordBytes: given('size'),
+    batch: options.batch ?? (isServer ? 100 : 1),
+    streams: given('streams'),
+    producers: given('producers'),
+    publishers: options.publishers === true,
+    threads: given('threads'),
+    followers: given('followers'),
+    keys: given('keys'),
+    eagerCompaction: options.eagerCompaction === true,
+    slots: options.slots,
+    slotBytes: options.slotBytes,
+    preallocate: options.preallocate === true,
+    maxInFlight: given('maxInFlight'),
+    connections: isServer ? given('connections') : undefined,
+    verify: options.verify === true,
+  };
+  checkSizes(settings);
+  checkCombinations(options, settings, warn);
+  return settings;
+}
+
+export function formatOf(options: PayloadOptions): FormatOptions {
+  const { format = 'lines', separator, headers } = options;
+  const names = (Object.keys(PAYLOAD_CHECKS) as (keyof PayloadOptions)[]).filter((name) => isSet(options[name]));
+  return checkFormat({
+    ...Object.fromEntries(names.map((name) => [name, options[name]])),
+    format,
+    ...(separator !== undefined && { separator: parseSeparator(separator) }),
+    header: (headers ?? []).map(([name, value]) => [name, value === null ? null : Buffer.from(value)]),
+  });
+}
+
+function placeOf({ target, coordinator, objects }: LoadOptions): Pick<LoadSettings, 'target' | 'dir' | 'url'> {
+  if (target === undefined && coordinator !== undefined && objects !== undefined) return { target: 'shared' };
+  if (target === undefined || (coordinator ?? objects) !== undefined) {
+    throw usageError('specify either a target, which is a directory or a URL, or both --coordinator and --objects');
+  }
+  if (SERVER_URL.test(target)) return { target: 'server', url: new Client(target, '').url };
+  return { target: 'directory', dir: parseDirectory(target) };
+}
+
+function checkSizes({ target, recordBytes, threads, streams }: LoadSettings): void {
+  const most = target === 'server' ? SERVER_RECORD_BYTES_MAX : RECORD_BYTES_DEFAULT;
+  if (recordBytes > most) {
+    throw new MillraceError('ERR_MILLRACE_RECORD_TOO_LARGE', `the size of a record must be at most ${most / MIB} MiB`);
+  }
+  if (recordBytes < STAMP_BYTES) {
+    throw usageError(`--size must be at least ${STAMP_BYTES} bytes, because each record carries its number`);
+  }
+  if (threads > streams) {
+    throw usageError(`Each thread needs its own stream: use --streams ${threads} or more with --threads ${threads}`);
+  }
+}
+
+function checkCombinations(options: LoadOptions, settings: LoadSettings, warn: Warn): void {
+  const { target, profile, records, threads, publishers } = settings;
+  const refuse = (names: readonly Name[], why: string): void => {
+    const name = names.find((one) => isSet(options[one]));
+    if (name !== undefined) throw usageError(`${flagOf(name)} ${why}`);
+  };
+  if (threads > 0 && publishers) {
+    throw usageError("Publishers run in the store's thread: omit --threads or --publishers");
+  }
+  if (target !== 'server') refuse(['token', 'connections'], 'requires the URL of a server');
+  if (target !== 'shared') refuse(['inline'], 'requires --coordinator');
+  else refuse(['threads'], 'must not be combined with --coordinator: run several tests at once instead');
+  if (target !== 'directory') refuse(['eagerCompaction', 'slots', 'slotBytes', 'preallocate'], 'requires a directory');
+  if (records !== 'file') refuse(Object.keys(PAYLOAD_CHECKS) as Name[], 'requires --payload-file');
+  if (records !== 'made up') refuse(['size', 'keys'], 'is for made-up records, and must not be used with your own');
+  if (options.record !== undefined) refuse(['payloadFile', 'threads'], 'must not be combined with --record');
+  if (profile !== 'steady') refuse(['findMax'], 'requires --profile steady');
+  else if (isSet(options.lowRate)) warn('--low-rate is ignored without --profile ramp or burst');
+  if (profile !== 'burst' && isSet(options.period)) warn('--period is ignored without --profile burst');
+}
+
+/** For a script, which has options where the command has flags. */
+export function withOptionNames(message: string): string {
+  const names = new Map((Object.keys(CHECKS) as Name[]).map((name) => [flagOf(name), name]));
+  return message.replaceAll(/(?<!\S)--[a-z-]+/g, (found) => names.get(found) ?? found);
+}
+
+function flagOf(name: Name): string {
+  const single = name === 'headers' || name === 'thresholds' ? name.slice(0, -1) : name;
+  return `--${single.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
+function isSet(value: unknown): boolean {
+  return value !== undefined && value !== false && value !== 0;
+}
+
+function must(what: string, holds: (value: unknown) => boolean): Check {
+  return (name, value) => {
+    if (!holds(value)) throw invalid(`option ${name} must be ${what}`);
+  };
+}
+
+function each<N extends Name>(check: Check, ...names: readonly N[]): Record<N, Check> {
+  return Object.fromEntries(names.map((name) => [name, check])) as Record<N, Check>;
+}

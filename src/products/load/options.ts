@@ -1,0 +1,122 @@
+/** The options of a load test. They are the flags of `millrace load`. */
+import type { RecordInput } from '../../index.ts';
+import type { LoadResult, LoadSample, LoadTrial } from './result.ts';
+import type { ProfileName } from './settings.ts';
+
+/** How a payload file is read: as by the flags of `millrace ingest`. */
+export interface PayloadOptions {
+  /** `lines`, the default: each line is a value. `records`: lines as `millrace read --json` prints them. */
+  readonly format?: 'lines' | 'records' | undefined;
+  /** Reads CSV, and sends each row as a JSON object. */
+  readonly csv?: boolean | undefined;
+  /** The character between CSV cells. By default it is detected. */
+  readonly separator?: string | undefined;
+  /** The line of the CSV header, from 1. */
+  readonly headerLine?: number | undefined;
+  /** The names for CSV without a header. With `headerLine`, they replace the header. */
+  readonly columns?: readonly string[] | undefined;
+  /** Takes no later CSV row for a header. */
+  readonly singleHeader?: boolean | undefined;
+  /** The JSON field that holds the key, such as `user.id`. */
+  readonly keyField?: string | undefined;
+  /** The JSON field that holds the timestamp. */
+  readonly timestampField?: string | undefined;
+  /** The unit of numbers in that field. */
+  readonly timestampUnit?: 's' | 'ms' | 'us' | 'ns' | undefined;
+  /** Whether a date such as `01/02/2016` in that field has the day or the month first. */
+  readonly dateOrder?: 'dmy' | 'mdy' | undefined;
+  /** Added to every record. */
+  readonly headers?: readonly (readonly [name: string, value: string | Uint8Array | null])[] | undefined;
+  /** Strips CRLF as well as LF line endings. */
+  readonly crlf?: boolean | undefined;
+  /** Splits at LF only, and decodes nothing. */
+  readonly raw?: boolean | undefined;
+}
+
+/** How far a test has come. A search counts each trial by itself. */
+export interface LoadProgress {
+  /** What happened since the call before. */
+  readonly sample: LoadSample;
+  /** Records so far. */
+  readonly acknowledged: number;
+  /** Records of the whole schedule. */
+  readonly total: number;
+  /** The mean size of the values sent so far. */
+  readonly recordBytes: number;
+}
+
+/** Options of `load`. Give either `target`, or `coordinator` and `objects`. */
+export interface LoadOptions extends PayloadOptions {
+  /** A directory, or the http(s) URL of a server. */
+  readonly target?: string | undefined;
+  /** The server's token. Default: the environment variable `MILLRACE_TOKEN`. */
+  readonly token?: string | undefined;
+  /** The database of a shared store: `postgresql://user@host/database?schema=name`. */
+  readonly coordinator?: string | undefined;
+  /** Its objects: a directory, or `s3://bucket/prefix/`. */
+  readonly objects?: string | undefined;
+  /** As `diskless.inline`, for a shared store. It upgrades the schema. */
+  readonly inline?: boolean | undefined;
+  /** Deletes the test's streams afterwards. A directory is deleted if the test created it. */
+  readonly remove?: boolean | undefined;
+  /** The shape of the load. Default `steady`. */
+  readonly profile?: ProfileName | undefined;
+  /** Records per second: the peak of ramps and bursts, and the start of a search. Default 10,000. */
+  readonly rate?: number | undefined;
+  /** The start of a ramp, and the rate between bursts. Default: a tenth of `rate`. */
+  readonly lowRate?: number | undefined;
+  /** Whole seconds of measurement. Default 10. */
+  readonly seconds?: number | undefined;
+  /** Whole seconds before it. Default 1. */
+  readonly warmUp?: number | undefined;
+  /** Whole seconds from burst to burst. Default 4. */
+  readonly period?: number | undefined;
+  /** Bytes of a made-up record, at least 8. Default 1,024. */
+  readonly size?: number | undefined;
+  /** Distinct keys of made-up records, in streams compacted by key. Default 0, for no keys. */
+  readonly keys?: number | undefined;
+  /** Sends the records of this file, again and again. `-` is standard input. */
+  readonly payloadFile?: string | undefined;
+  /** Makes each record when it is sent. `index` counts from 0 and includes the warm-up. Not with `threads`. */
+  readonly record?: ((index: number) => RecordInput) | undefined;
+  /** The most records of a call or a request. Default 1, and 100 for a server. */
+  readonly batch?: number | undefined;
+  /** Default 1. */
+  readonly streams?: number | undefined;
+  /** They share the rate. Default 1. */
+  readonly producers?: number | undefined;
+  /** Sends through publishers. They repeat requests that fail while a server is away. */
+  readonly publishers?: boolean | undefined;
+  /** Threads that send, at most one for each stream. Default 0, for the calling thread. */
+  readonly threads?: number | undefined;
+  /** Consumers, each following one stream. Default 1. */
+  readonly followers?: number | undefined;
+  /** The most unacknowledged records of a thread. Default 65,536. */
+  readonly maxInFlight?: number | undefined;
+  /** The most unanswered requests to a server. Their connections are opened before the warm-up. Default 64. */
+  readonly connections?: number | undefined;
+  /** For a directory: merges segments after seconds instead of minutes. */
+  readonly eagerCompaction?: boolean | undefined;
+  /** For a directory: as `wal.slots`. */
+  readonly slots?: number | undefined;
+  /** For a directory: as `wal.slotBytes`. */
+  readonly slotBytes?: number | undefined;
+  /** For a directory: as `wal.preallocate`. */
+  readonly preallocate?: boolean | undefined;
+  /** Such as `p99<50ms`, `rate>=19000`, `errors<0.1%` or `follower.p99<1s`. */
+  readonly thresholds?: readonly string[] | undefined;
+  /** Searches for the highest rate that meets the thresholds. */
+  readonly findMax?: boolean | undefined;
+  /** Reads all records back, and counts those that are lost, repeated or out of order. */
+  readonly verify?: boolean | undefined;
+  /** An earlier result to compare with, or the path of its JSON. */
+  readonly baseline?: string | LoadResult | undefined;
+  /** Writes an HTML report to this path. */
+  readonly report?: string | undefined;
+  /** Ends the test early. The result then has `interrupted`. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called with each sample, at most four times a second. */
+  readonly progress?: ((progress: LoadProgress) => void) | undefined;
+  /** Called after each trial of a search. */
+  readonly onTrial?: ((trial: LoadTrial) => void) | undefined;
+}

@@ -1,0 +1,97 @@
+/** Searches for the highest steady rate that meets the thresholds, by doubling and then by bisection. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { LoadOptions } from './options.ts';
+import { outcomeOf } from './outcome.ts';
+import type { LoadResult, LoadTrial } from './result.ts';
+import { backlog, blame, losses, RATE_SHARE_MIN, rateText, shortfall, slowFollowers } from './verdict.ts';
+
+/** The search ends when a rate that failed is at most this many times one that passed. */
+const PRECISION = 1.05;
+/** While no trial has passed. A threshold that no rate meets should not take long to find. */
+const STEP_DOWN = 4;
+
+/** Returns the best trial, or else the last. One that fails its verification ends the search, and is returned. */
+export async function findMax(
+  firstRate: number,
+  test: (rate: number) => Promise<LoadResult>,
+  { signal, onTrial }: Pick<LoadOptions, 'signal' | 'onTrial'>,
+): Promise<LoadResult> {
+  const trials: LoadTrial[] = [];
+  let last = await test(firstRate);
+  let best: LoadResult | undefined;
+  let limit: LoadTrial | undefined;
+  let failure: { readonly error: string } | undefined;
+  while (signal?.aborted !== true) {
+    const trial = trialOf(last);
+    trials.push(trial);
+    onTrial?.(trial);
+    if (trial.passed) best = last;
+    const passed = best?.settings.rate ?? 0;
+    const failed = Math.min(...trials.map(({ rate }) => rate).filter((rate) => rate > passed));
+    const failures = trials.filter(({ rate }) => rate === failed);
+    limit = failures.at(-1);
+    // One pause can fail a trial at any rate, so the failure that ends the search must happen twice.
+    const rate = nextRate(passed, failed) ?? (failures.length === 1 ? failed : undefined);
+    if (rate === undefined || last.verification?.ok === false) break;
+    try {
+      last = await test(rate);
+    } catch (error) {
+      if (!isMillraceError(error)) throw error;
+      failure = { error: `${error.code}: ${error.message}` };
+      break;
+    }
+  }
+  const isInterrupted = signal?.aborted === true;
+  const result = {
+    ...(last.verification?.ok === false && !isInterrupted ? last : (best ?? last)),
+    ...(isInterrupted && { interrupted: String(signal.reason) }),
+    search: {
+      maxRate: best?.settings.rate ?? null,
+      limitedBy: limit?.limitedBy ?? null,
+      trials,
+      ...(!isInterrupted && failure),
+    },
+  };
+  return { ...result, outcome: outcomeOf(result) };
+}
+
+function nextRate(passed: number, failed: number): number | undefined {
+  if (failed === Infinity) return 2 * passed;
+  if (failed <= Math.max(passed + 1, PRECISION * passed)) return undefined;
+  return Math.ceil(passed === 0 ? failed / STEP_DOWN : (passed + failed) / 2);
+}
+
+function trialOf(result: LoadResult): LoadTrial {
+  const { settings, verdict, latency, endToEnd, thresholds, verification } = result;
+  // A lower rate does not help to meet a lower bound such as `rate>=19000`, so only the search's result is held to it.
+  const bounds = thresholds.filter(({ operator }) => !operator.startsWith('>'));
+  const missed = bounds.filter(({ met }) => !met);
+  const errors = bounds.some(({ metric }) => metric === 'errors') ? [] : losses(result);
+  const isFew = result.acknowledged < RATE_SHARE_MIN * settings.rate * settings.seconds;
+  const behind = [...(isFew ? [rateText(verdict)] : shortfall(result, verdict, leastDelay(result))), ...errors];
+  if (bounds.length === 0) behind.push(...backlog(result));
+  const unread = bounds.length === 0 ? slowFollowers(result) : [];
+  const reasons = [
+    ...(verification?.ok === false ? ['the verification failed'] : []),
+    ...missed.map(({ threshold }) => `missed ${threshold}`),
+    ...behind,
+    ...unread,
+  ];
+  const areFollowers = behind.length === 0 && missed.every(({ metric }) => metric.startsWith('follower'));
+  const passed = reasons.length === 0;
+  const limitedBy = passed ? null : limitOf(result, areFollowers);
+  return { rate: settings.rate, achievedRate: verdict.achievedRate, latency, endToEnd, passed, reasons, limitedBy };
+}
+
+/** Seconds that answers took even at the best of times, as over a long distance. That is no backlog. */
+function leastDelay({ samples }: LoadResult): number {
+  const times = samples.flatMap(({ latency }) => latency?.p99 ?? []);
+  return times.length === 0 ? 0 : Math.min(...times) / 1_000;
+}
+
+function limitOf(result: LoadResult, areFollowers: boolean): LoadTrial['limitedBy'] {
+  const { failed, unanswered, verification } = result;
+  if (Object.keys(failed).length > 0 || unanswered > 0 || verification?.ok === false) return 'store';
+  if (areFollowers) return 'followers';
+  return blame(result)[0] === 'sender' ? 'generator' : 'store';
+}

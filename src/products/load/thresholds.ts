@@ -1,0 +1,68 @@
+/** The figures that a test is judged and compared by, and the limits on them. Pure. */
+import { usageError } from '../command/usage.ts';
+import { quote } from '../../errors/quote.ts';
+import type { LoadFigures, LoadMetric, LoadThreshold } from './result.ts';
+import { achievedRateOf } from './verdict.ts';
+
+const PERCENTILES = ['p50', 'p90', 'p95', 'p99', 'p999', 'max'] as const;
+const FOLLOWER = 'follower.';
+
+export const METRICS: readonly LoadMetric[] = [
+  'rate',
+  'errors',
+  ...PERCENTILES,
+  ...PERCENTILES.map((name) => `${FOLLOWER}${name}` as const),
+];
+
+const FORM = /^\s*([\w.]+)\s*(<=?|>=?|==)\s*(\d+(?:\.\d+)?)\s*(\S*)\s*$/;
+/** Powers of ten, by the unit of the figure and the suffix of the limit. */
+const SUFFIXES: Readonly<Record<LoadThreshold['unit'], Readonly<Record<string, number>>>> = {
+  ms: { '': 0, us: -3, µs: -3, ms: 0, s: 3 },
+  'records/s': { '': 0, '/s': 0, k: 3, 'k/s': 3, M: 6, 'M/s': 6 },
+  records: { '': 0 },
+  '%': { '%': 0 },
+};
+
+export type Threshold = Omit<LoadThreshold, 'actual' | 'met'>;
+
+export function parseThreshold(threshold: string, followers: number): Threshold {
+  const refuse = (why: string): Error => usageError(`the threshold ${quote(threshold)} ${why}`);
+  const [, name, operator, digits, suffix = ''] = FORM.exec(threshold) ?? [];
+  if (name === undefined) throw refuse("must be a metric, one of < <= > >= == and a limit, in quotes: 'p99<50ms'");
+  const metric = METRICS.find((each) => each === name.replace('p99.9', 'p999'));
+  if (metric === undefined) throw refuse(`must name one of ${METRICS.join(', ')}`);
+  if (metric.startsWith(FOLLOWER) && followers === 0) throw refuse('requires --followers 1 or more');
+  const unit = metric === 'errors' && suffix === '%' ? '%' : unitOf(metric);
+  const limit = Number(`${digits}e${SUFFIXES[unit][suffix]}`);
+  if (!Number.isFinite(limit) || (unit === 'records' && !Number.isInteger(limit))) {
+    const examples = { ms: '500us, 50ms or 1.5s', 'records/s': '19000 or 19k', records: '10 or 0.1%', '%': '0.1%' };
+    throw refuse(`must have a limit such as ${examples[unit]}`);
+  }
+  return { threshold, metric, operator: operator as Threshold['operator'], limit, unit };
+}
+
+export function unitOf(metric: LoadMetric): LoadThreshold['unit'] {
+  return metric === 'rate' ? 'records/s' : metric === 'errors' ? 'records' : 'ms';
+}
+
+/**
+ * `null` for a latency without records, for that of followers that left the slowest records unread, and for the p95 of
+ * a release that did not record it.
+ */
+export function valueOf(metric: LoadMetric, figures: LoadFigures): number | null {
+  const { failed, unsent, unanswered, latency, endToEnd, followersCaughtUp, settings } = figures;
+  if (metric === 'rate') return achievedRateOf(figures);
+  if (metric === 'errors') return Object.values(failed).reduce((sum, count) => sum + count, unsent + unanswered);
+  const isRead = metric.startsWith(FOLLOWER);
+  const times = isRead ? endToEnd : latency;
+  if (times.count === 0 || (isRead && followersCaughtUp < settings.followers)) return null;
+  return { p95: null, ...times }[metric.replace(FOLLOWER, '') as (typeof PERCENTILES)[number]];
+}
+
+export function judge(threshold: Threshold, figures: LoadFigures): LoadThreshold {
+  const { metric, operator, limit, unit } = threshold;
+  const value = valueOf(metric, figures);
+  if (value === null) return { ...threshold, actual: null, met: false };
+  const actual = unit === '%' ? (100 * value) / Math.max(1, figures.sent + figures.unsent) : value;
+  return { ...threshold, actual, met: operator.includes(actual < limit ? '<' : actual > limit ? '>' : '=') };
+}

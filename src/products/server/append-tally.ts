@@ -1,0 +1,102 @@
+/** Appends batches of one request, as a publisher or not, and keeps account of where the records went. */
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { PublishedInput, Publisher, RecordInput, Stream } from '../../index.ts';
+import { type GroupSplit, isBareValue, PackedValues, type RecordSpool } from '../../internal.ts';
+import type { AppendTarget } from '../lines/bounded-appender.ts';
+
+/** Records with consecutive offsets. */
+export interface OffsetRange {
+  readonly firstOffset: number;
+  records: number;
+}
+
+/** Other writers of the stream may come in between again and again; the answer stays small all the same. */
+const RANGES_MAX = 1_000;
+
+export interface PublisherPosition {
+  readonly publisher: Publisher;
+  /** Id of the first record; each later one has the next, unless it names its own. */
+  readonly firstPublishingId: number;
+}
+
+export class AppendTally implements AppendTarget {
+  readonly #stream: Stream;
+  readonly #withdrawal: AbortSignal;
+  readonly #publisher: Publisher | undefined;
+  #nextPublishingId: number;
+  /** Id behind the last record that is durable. */
+  #settledPublishingId: number;
+  readonly #ranges: OffsetRange[] = [];
+  #ranged = true;
+  #records = 0;
+  #duplicates = 0;
+
+  /** `withdrawal` withdraws the records that still wait for room. */
+  constructor(stream: Stream, withdrawal: AbortSignal, position?: PublisherPosition) {
+    this.#stream = stream;
+    this.#withdrawal = withdrawal;
+    this.#publisher = position?.publisher;
+    this.#nextPublishingId = position?.firstPublishingId ?? 0;
+    this.#settledPublishingId = this.#nextPublishingId;
+  }
+
+  /** Throws what records are refused with before any of them is published or appended. */
+  appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
+    if (this.#publisher !== undefined) return this.#publish(this.#publisher, records);
+    const { length } = records;
+    const splits: GroupSplit[] = [];
+    return this.#stream.appendOrThrow(records, splits, this.#withdrawal).then((firstOffset) => {
+      for (const [part, { index, offset }] of [{ index: 0, offset: firstOffset }, ...splits].entries()) {
+        this.#add(offset, (splits[part]?.index ?? length) - index);
+      }
+      return firstOffset;
+    });
+  }
+
+  /** All of them from this offset on, or none. */
+  async appendAt(expectedOffset: number, records: RecordSpool): Promise<void> {
+    await this.#stream.appendSpool(records, expectedOffset, this.#withdrawal);
+    if (records.length > 0) this.#add(expectedOffset, records.length);
+  }
+
+  async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
+    const list = records instanceof PackedValues ? records.values() : records;
+    const numbered = list.map((record) => this.#withId(record));
+    const nextId = this.#nextPublishingId;
+    const published = await publisher.appendManyUntil(this.#withdrawal, numbered);
+    for (const { offset, duplicate } of published) {
+      if (duplicate) this.#duplicates += 1;
+      else this.#add(offset ?? 0, 1);
+    }
+    this.#settledPublishingId = nextId;
+    return 0;
+  }
+
+  /** What is durable by now. `ranges` is left out when there are too many. */
+  summary(): Record<string, unknown> {
+    return {
+      records: this.#records,
+      duplicates: this.#duplicates,
+      ...(this.#ranged ? { ranges: this.#ranges } : {}),
+      ...(this.#publisher === undefined ? {} : { nextPublishingId: this.#settledPublishingId }),
+    };
+  }
+
+  #withId(record: RecordInput | PublishedInput): PublishedInput {
+    const publishingId =
+      !isBareValue(record) && 'publishingId' in record ? record.publishingId : this.#nextPublishingId;
+    this.#nextPublishingId = publishingId + 1;
+    if (!Number.isSafeInteger(publishingId)) {
+      throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing id must not exceed 2^53 - 1');
+    }
+    return isBareValue(record) ? { publishingId, value: record } : { ...record, publishingId };
+  }
+
+  #add(firstOffset: number, records: number): void {
+    this.#records += records;
+    const last = this.#ranges.at(-1);
+    if (last !== undefined && last.firstOffset + last.records === firstOffset) last.records += records;
+    else if (this.#ranges.length < RANGES_MAX) this.#ranges.push({ firstOffset, records });
+    else this.#ranged = false;
+  }
+}

@@ -1,0 +1,249 @@
+/** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. Answered when all of it is durable. */
+import { MillraceError, isMillraceError } from '../../errors/millrace-error.ts';
+import { quote } from '../../errors/quote.ts';
+import type { AppendCondition, AppendOptions, Stream } from '../../index.ts';
+import { offsetConflict } from '../../internal.ts';
+import { LARGE_BODY_BYTES, MIB } from '../../limits/limits.ts';
+import { BoundedAppender } from '../lines/bounded-appender.ts';
+import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
+import { expiredWarning } from '../lines/expired-warning.ts';
+import { singleBodyWarning } from '../lines/json-doubts.ts';
+import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
+import { headersOfText, type LineRecord } from '../lines/record-line.ts';
+import { secondsWarning } from '../lines/seconds-warning.ts';
+import { DATE_ORDERS } from '../../units/calendar-day.ts';
+import { AppendTally, type PublisherPosition } from './append-tally.ts';
+import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
+import { bytesOf, mediaTypeOf } from './body.ts';
+import { findNamed, streamOf } from './context.ts';
+import type { Exchange } from './exchange.ts';
+import { conditionally, passes } from './preconditions.ts';
+import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
+import type { PublisherTurn } from './publisher-order.ts';
+import { decoded } from './router.ts';
+
+const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application/jsonl', 'application/ndjson']);
+const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
+/** What one request has on the way into the ring: many may do the same. */
+const IN_FLIGHT_BYTES_MAX: number = 4 * MIB;
+const FIELD_QUERY: readonly string[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
+const WHOLE = /^\d{1,16}$/;
+
+const PUBLISHER_HEADER = 'millrace-publisher';
+const PUBLISHING_ID_HEADER = 'millrace-publishing-id';
+export const PUBLISHER_HEADERS: readonly string[] = [PUBLISHER_HEADER, PUBLISHING_ID_HEADER];
+
+/** A request of a publisher whose turn has come. */
+interface Publishing extends PublisherPosition {
+  readonly turn: PublisherTurn;
+}
+
+type LineQuery = Omit<BodyLineOptions, 'maxRecordBytes' | 'warn'> & AppendCondition;
+type AppendBody = (stream: Stream, position?: Publishing) => Promise<void>;
+
+export async function append(exchange: Exchange): Promise<void> {
+  const headers = publisherOf(exchange);
+  if (headers === undefined) return appenderOf(exchange)(await targetOf(exchange));
+  const { reference, firstPublishingId } = headers;
+  const turn = exchange.context.publisherOrder.enter(
+    exchange.parameter('stream'),
+    reference,
+    firstPublishingId,
+    idsMax(exchange),
+  );
+  try {
+    const appendBody = appenderOf(exchange);
+    const stream = await targetOf(exchange);
+    const publisher = stream.publisher(reference);
+    await exchange.patiently(turn.wait(publisher, exchange.withdrawal));
+    await appendBody(stream, { publisher, firstPublishingId, turn });
+  } catch (error) {
+    turn.failed(error);
+    throw error;
+  } finally {
+    turn.end();
+  }
+}
+
+/**
+ * How many ids a request may span. The records of a body that was not read to its end cannot be counted, but each takes
+ * a byte once it is decoded. Record lines may name any id.
+ */
+function idsMax(exchange: Exchange): number {
+  if (isOfLines(exchange) && exchange.query('format') !== 'lines') return Infinity;
+  const { headers } = exchange.request;
+  const isPlain = headers['content-encoding'] === undefined && exchange.query('raw') === 'true';
+  const bytes = isPlain || !isOfLines(exchange) ? headers['content-length'] : undefined;
+  return Math.max(1, Number(bytes ?? exchange.context.settings.maxBodyBytes));
+}
+
+/** Whoever says how lines are to be read sends lines, whatever a client such as curl calls them. */
+function isOfLines(exchange: Exchange): boolean {
+  return (
+    LINES.has(mediaTypeOf(exchange)) || ['format', ...FIELD_QUERY].some((name) => exchange.query(name) !== undefined)
+  );
+}
+
+/** Checks the media type and the query, before a stream is created. */
+function appenderOf(exchange: Exchange): AppendBody {
+  const mediaType = mediaTypeOf(exchange);
+  if (isOfLines(exchange)) return appendMany.bind(undefined, exchange, lineQueryOf(exchange));
+  if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange));
+  const known = 'application/x-ndjson for many records, application/octet-stream for one';
+  throw badRequest(415, `unsupported content type ${mediaType === '' ? '(none)' : quote(mediaType)}: send ${known}`);
+}
+
+async function targetOf(exchange: Exchange): Promise<Stream> {
+  const { store, connections } = exchange.context;
+  connections.checkBacklog();
+  const name = exchange.parameter('stream');
+  if (!exchange.queryFlag('create')) {
+    const stream = await streamOf(store, name);
+    passes(exchange);
+    return stream;
+  }
+  const { expectedOffset = 0 } = conditionOf(exchange);
+  const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
+  return conditionally(exchange, exists, async () => {
+    // A new stream could only lose, and would be left behind.
+    if (expectedOffset > 0 && !(await exists())) throw offsetConflict(name, expectedOffset, 0);
+    return store.stream(name);
+  });
+}
+
+function conditionOf(exchange: Exchange): AppendCondition {
+  if (exchange.query('expectedOffset') === undefined) return {};
+  if (exchange.request.headers[PUBLISHER_HEADER] !== undefined) {
+    throw badRequest(400, 'query parameter expectedOffset must not be used with Millrace-Publisher');
+  }
+  return { expectedOffset: exchange.queryNumber('expectedOffset', 0, 0, Number.MAX_SAFE_INTEGER) };
+}
+
+function headersOf(exchange: Exchange): Pick<LineRecord, 'headers'> {
+  const text = exchange.query('headers');
+  if (text === undefined) return {};
+  const where = 'query parameter headers';
+  const headers = headersOfText(text, where);
+  checkLimits({ value: null, headers }, where, Infinity);
+  return { headers };
+}
+
+async function appendOne(
+  exchange: Exchange,
+  options: AppendOptions & AppendCondition,
+  stream: Stream,
+  position?: Publishing,
+): Promise<void> {
+  const { maxBodyBytes, maxLineBytes } = exchange.context.settings;
+  // The store says what it takes; lines that carry a record take more bytes than it has.
+  const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
+  // Wrapped, so that the value is not kept here while the answer is awaited.
+  const { answer } = await bytesOf(exchange, maxBytes).then((value) => {
+    const doubt = singleBodyWarning(value, mediaTypeOf(exchange));
+    if (doubt !== undefined) exchange.warn(doubt);
+    const signal = exchange.withdrawal;
+    return {
+      answer:
+        position?.publisher.appendUntil(signal, position.firstPublishingId, value, options) ??
+        stream.append(value, { ...options, signal }).then((offset) => ({ offset, duplicate: false })),
+    };
+  });
+  // The publisher's next request may share this one's commit.
+  position?.turn.end();
+  const warning =
+    secondsWarning(options.timestamp) ?? expiredWarning(options.timestamp, stream.config.retention.maxAge);
+  exchange.json({ ...(await exchange.patiently(answer)), ...(warning === undefined ? {} : { warnings: [warning] }) });
+}
+
+function optionsOf(exchange: Exchange): AppendOptions & AppendCondition {
+  if (exchange.queryFlag('crlf')) throw badRequest(400, 'query parameter crlf is only allowed when appending lines');
+  if (exchange.queryChoice('raw', 'true', ['true', 'false']) === 'false') {
+    exchange.warn('query parameter raw=false is ignored: a single record is never decoded');
+  }
+  const key = exchange.query('key');
+  const timestamp = exchange.query('timestamp');
+  return {
+    ...(key === undefined ? {} : { key }),
+    ...(timestamp === undefined ? {} : { timestamp: exchange.queryNumber('timestamp', 0, 0, Number.MAX_SAFE_INTEGER) }),
+    ...headersOf(exchange),
+    ...conditionOf(exchange),
+  };
+}
+
+function lineQueryOf(exchange: Exchange): LineQuery {
+  for (const name of ['key', 'timestamp']) {
+    if (exchange.query(name) !== undefined) {
+      throw badRequest(400, `query parameter ${name} is only allowed when appending a single record`);
+    }
+  }
+  const [keyField, timestampField, unit, order] = FIELD_QUERY.map((name) => exchange.query(name));
+  const format = exchange.queryChoice('format', 'records', LINE_FORMATS);
+  if ((unit ?? order) !== undefined && timestampField === undefined) {
+    throw badRequest(
+      400,
+      `query parameter ${unit === undefined ? 'dateOrder' : 'timestampUnit'} requires timestampField`,
+    );
+  }
+  const field = FIELD_QUERY.find((name) => exchange.query(name) !== undefined);
+  if (field !== undefined && format !== 'lines')
+    throw badRequest(400, `query parameter ${field} requires format=lines`);
+  const timestampUnit = unit === undefined ? undefined : exchange.queryChoice('timestampUnit', 'ms', TIMESTAMP_UNITS);
+  const flags = { raw: exchange.queryFlag('raw'), crlf: exchange.queryFlag('crlf') };
+  return {
+    format,
+    keyField,
+    timestampField,
+    timestampUnit,
+    dateOrder: order === undefined ? undefined : exchange.queryChoice('dateOrder', 'dmy', DATE_ORDERS),
+    ...flags,
+    ...headersOf(exchange),
+    ...conditionOf(exchange),
+  };
+}
+
+async function appendMany(exchange: Exchange, query: LineQuery, stream: Stream, position?: Publishing): Promise<void> {
+  const tally = new AppendTally(stream, exchange.withdrawal, position);
+  // Were later ids taken while earlier ones are refused, sending those again would find them below the last one.
+  const inFlightBytes = position === undefined ? IN_FLIGHT_BYTES_MAX : 0;
+  const appender = new BoundedAppender(tally, inFlightBytes);
+  const warned: { warnings?: string[] } = {};
+  const warn = (warning: string): void => void (warned.warnings ??= []).push(warning);
+  const { expectedOffset } = query;
+  const { maxAge } = stream.config.retention;
+  const options = {
+    ...query,
+    firstPublishingId: position?.firstPublishingId,
+    maxRecordBytes: stream.maxRecordBytes,
+    maxAge,
+    warn,
+  };
+  try {
+    if (expectedOffset === undefined) await appendChunks(exchange, appender, options);
+    else await appendWhole(exchange, (records) => tally.appendAt(expectedOffset, records), options);
+    await exchange.patiently(appender.finish());
+  } catch (error) {
+    // What is on its way may become durable, and is counted then.
+    await exchange.patiently(appender.settled());
+    if (!isMillraceError(error)) throw error;
+    position?.turn.failed(error);
+    const { problem, headers } = problemOf(error);
+    for (const [name, value] of Object.entries(headers)) exchange.response.setHeader(name, value);
+    exchange.json({ ...problem, kept: tally.summary(), ...warned }, problem.status, PROBLEM_MEDIA_TYPE);
+    return;
+  }
+  exchange.json({ ...tally.summary(), ...warned });
+}
+
+/** Both headers, or none. */
+function publisherOf({ request }: Exchange): { reference: string; firstPublishingId: number } | undefined {
+  const reference = request.headers[PUBLISHER_HEADER];
+  const id = request.headers[PUBLISHING_ID_HEADER];
+  if (reference === undefined && id === undefined) return undefined;
+  if (typeof reference !== 'string' || typeof id !== 'string' || !WHOLE.test(id)) {
+    throw new MillraceError(
+      'ERR_MILLRACE_INVALID_ARGUMENT',
+      'Millrace-Publisher and Millrace-Publishing-Id must be sent together, and the id must be a non-negative integer',
+    );
+  }
+  return { reference: decoded(reference), firstPublishingId: Number(id) };
+}

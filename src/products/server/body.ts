@@ -1,0 +1,122 @@
+/** The bytes that a request brings. */
+import { isUtf8 } from 'node:buffer';
+import type { IncomingMessage } from 'node:http';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { quote } from '../../errors/quote.ts';
+import { KIB, METADATA_DEPTH_MAX } from '../../limits/limits.ts';
+import { ByteCollector } from '../lines/byte-collector.ts';
+import { gunzipped, isGzip } from '../lines/gunzip.ts';
+import { type Chunks, startOf } from '../lines/input-decoder.ts';
+import { JsonProblem, scanJson } from '../lines/json-scanner.ts';
+import { ClientGone } from './connections.ts';
+import type { Exchange } from './exchange.ts';
+import { badRequest, type HttpError } from './problem.ts';
+
+/** The largest metadata fits with every character escaped. This bounds the number of values too. */
+const JSON_BYTES_MAX: number = 128 * KIB;
+const JSON_BODY_DEPTH_MAX: number = METADATA_DEPTH_MAX + 1;
+const GZIP: ReadonlySet<string> = new Set(['gzip', 'x-gzip']);
+
+/** What the body is said to be, without parameters. */
+export function mediaTypeOf({ request }: Exchange): string {
+  return (request.headers['content-type'] ?? '').split(';')[0]?.trim().toLowerCase() ?? '';
+}
+
+/**
+ * The chunks of the body, without its content encoding. Throws 413 beyond `maxBytes`, as sent or as decoded, and
+ * `ClientGone` when the client leaves midway.
+ */
+export function chunksOf({ request }: Exchange, maxBytes: number): Chunks {
+  const encoding = (request.headers['content-encoding'] ?? 'identity').toLowerCase();
+  if (encoding !== 'identity' && !GZIP.has(encoding))
+    throw badRequest(415, `unsupported content encoding ${quote(encoding)}: send the body as gzip, or unencoded`);
+  const announced = Number(request.headers['content-length'] ?? 0);
+  if (announced > maxBytes) throw tooLarge(announced, maxBytes, 'bytes');
+  const sent = bounded(sentChunks(request), maxBytes, 'bytes');
+  if (encoding === 'identity') return sent;
+  return boundedExpansion(declaredGzip(sent), maxBytes);
+}
+
+async function* declaredGzip(sent: Chunks): AsyncGenerator<Buffer> {
+  const start = await startOf(sent);
+  if (!isGzip(start.head)) {
+    await start.close();
+    throw badRequest(415, 'the body is not gzip, as Content-Encoding says: compress it, or remove the header');
+  }
+  yield* gunzipped(start.from(0));
+}
+
+/** Throws 413 when what a body is decompressed to exceeds `maxBytes`. */
+export function boundedExpansion(chunks: Chunks, maxBytes: number): Chunks {
+  return bounded(chunks, maxBytes, 'bytes when decompressed');
+}
+
+/** Gives all that is within the limit first: what is kept of a request must not depend on its chunks. */
+async function* bounded(chunks: Chunks, maxBytes: number, unit: string): AsyncGenerator<Buffer> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    yield bytes + chunk.length > maxBytes ? chunk.subarray(0, maxBytes - bytes) : chunk;
+    bytes += chunk.length;
+    if (bytes > maxBytes) throw tooLarge(bytes, maxBytes, unit);
+  }
+}
+
+async function* sentChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
+  try {
+    yield* request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
+  } catch {
+    if (!request.complete) throw new ClientGone();
+    // The client went after it had sent everything, and the iterator leaves what is buffered behind.
+    for (let rest: unknown = request.read(); rest !== null; rest = request.read()) yield rest as Buffer;
+  }
+}
+
+/** Of a body that is stored all at once: it lies in memory whole, as a line does. */
+export function atomicBytesMax({ context }: Exchange): number {
+  return Math.min(context.settings.maxBodyBytes, context.settings.maxLineBytes);
+}
+
+export function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buffer> {
+  return withBody(exchange, maxBytes, (body) => Promise.resolve(body));
+}
+
+/** The memory of the body is accounted for until `use` is done with it. */
+export async function withBody<T>(exchange: Exchange, maxBytes: number, use: (body: Buffer) => Promise<T>): Promise<T> {
+  const bytes = new ByteCollector();
+  const room = exchange.context.bodyMemory.claim(exchange);
+  try {
+    for await (const chunk of chunksOf(exchange, maxBytes)) {
+      bytes.push(chunk);
+      await exchange.patiently(room.hold(bytes.length));
+    }
+    return await use(bytes.take());
+  } finally {
+    room.release();
+  }
+}
+
+/** The body as a JSON object. An empty body is `{}`. */
+export async function objectOf(exchange: Exchange): Promise<Record<string, unknown>> {
+  const bytes = await bytesOf(exchange, JSON_BYTES_MAX);
+  if (bytes.length === 0) return {};
+  checkIsJson(exchange);
+  let problem = '';
+  try {
+    if (isUtf8(bytes) && scanJson(bytes, undefined, { maxDepth: JSON_BODY_DEPTH_MAX })) {
+      return JSON.parse(bytes.toString()) as Record<string, unknown>;
+    }
+  } catch (error) {
+    if (!(error instanceof JsonProblem)) throw error;
+    problem = `: ${error.message}`;
+  }
+  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `request body must be a JSON object in UTF-8${problem}`);
+}
+
+/** A page of another origin can send other types without being asked whether it may. */
+export function checkIsJson(exchange: Exchange): void {
+  if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
+}
+
+function tooLarge(bytes: number, maxBytes: number, unit: string): HttpError {
+  return badRequest(413, `request body must be at most ${maxBytes} ${unit}, got at least ${bytes}`);
+}

@@ -1,0 +1,97 @@
+/** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { ConsumerOffset, Feed, Stream } from '../../index.ts';
+import { changeOffsets, isFeed, LAG_SERIES_MAX, trackingStreamOf } from '../../internal.ts';
+import { objectOf } from './body.ts';
+import { feedOf, streamOf } from './context.ts';
+import type { Exchange } from './exchange.ts';
+import { conditionally, isConditional, passes } from './preconditions.ts';
+import { HttpError } from './problem.ts';
+
+/** Shares the survey of the lag metric, which opens no stream and rests when it takes long. */
+export async function listAllConsumers(exchange: Exchange): Promise<void> {
+  // A survey never fails: this does, once the store is closed.
+  await exchange.context.store.streamCount();
+  const { lagGauge } = exchange.context.store;
+  await lagGauge.refresh();
+  exchange.json({ consumers: lagGauge.largest(), limit: LAG_SERIES_MAX, surveyedAt: lagGauge.surveyedAt });
+}
+
+export async function listConsumers(exchange: Exchange): Promise<void> {
+  const source = await sourceOf(exchange);
+  exchange.json({ consumers: await consumersOf(exchange, source) });
+}
+
+/** `{"set": {consumer: offset}, "delete": [consumer]}`: several durable changes, all checked before any applies. */
+export async function patchConsumers(exchange: Exchange): Promise<void> {
+  const { set = {}, delete: deleted = [], ...others } = await objectOf(exchange);
+  if (
+    typeof set !== 'object' ||
+    set === null ||
+    Array.isArray(set) ||
+    !Array.isArray(deleted) ||
+    Object.keys(others).length > 0
+  ) {
+    throw new MillraceError(
+      'ERR_MILLRACE_INVALID_ARGUMENT',
+      'request body must be {"set": {<consumer>: <offset>}, "delete": [<consumer>]}, or one of the two',
+    );
+  }
+  const source = await sourceOf(exchange);
+  await exchange.patiently(changeOffsets(source, { set: set as Record<string, number>, delete: deleted as string[] }));
+  exchange.json({ consumers: await consumersOf(exchange, source) });
+}
+
+export async function getConsumer(exchange: Exchange): Promise<void> {
+  const reference = exchange.parameter('consumer');
+  const stream = trackingStreamOf(await sourceOf(exchange));
+  const offset = await stream.queryOffset(reference);
+  if (offset === undefined) throw noConsumer(stream.name, reference);
+  if (passes(exchange)) exchange.json({ reference, offset });
+}
+
+/** `{"offset": n}`: the last record that the consumer is done with. */
+export async function putConsumer(exchange: Exchange): Promise<void> {
+  const { offset, ...others } = await objectOf(exchange);
+  if (typeof offset !== 'number' || Object.keys(others).length > 0) {
+    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be {"offset": <number>}');
+  }
+  const durable = exchange.queryFlag('durable');
+  const reference = exchange.parameter('consumer');
+  const stream = trackingStreamOf(await sourceOf(exchange));
+  const exists = async (): Promise<boolean> => (await stream.queryOffset(reference)) !== undefined;
+  await conditionally(exchange, exists, () => exchange.patiently(stream.storeOffset(reference, offset, { durable })));
+  exchange.json({ reference, offset });
+}
+
+export async function deleteConsumer(exchange: Exchange): Promise<void> {
+  const durable = exchange.queryFlag('durable');
+  const reference = exchange.parameter('consumer');
+  const stream = trackingStreamOf(await sourceOf(exchange));
+  const known = await exchange.patiently(stream.hasOffset(reference));
+  if (known) passes(exchange);
+  if (known || !isConditional(exchange)) await exchange.patiently(stream.deleteOffset(reference, { durable }));
+  if (!known) throw noConsumer(stream.name, reference);
+  exchange.noContent();
+}
+
+/** Where a publisher goes on after it was stopped. `null`: it has published nothing. */
+export async function getPublisher(exchange: Exchange): Promise<void> {
+  const reference = exchange.parameter('publisher');
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const lastPublishingId = (await stream.publisher(reference).lastPublishingId({ durable: true })) ?? null;
+  exchange.json({ reference, lastPublishingId });
+}
+
+function noConsumer(stream: string, reference: string): HttpError {
+  return new HttpError(404, 'ERR_MILLRACE_INVALID_REFERENCE', `${stream} has no consumer ${JSON.stringify(reference)}`);
+}
+
+function sourceOf({ context: { store }, parameters: { feed, stream = '' } }: Exchange): Promise<Stream | Feed> {
+  return feed === undefined ? streamOf(store, stream) : feedOf(store, feed);
+}
+
+function consumersOf(exchange: Exchange, source: Stream | Feed): Promise<ConsumerOffset[]> {
+  if (isFeed(source)) return exchange.patiently(source.offsets());
+  return exchange.context.store.externalConsumers.listWithStored(source);
+}

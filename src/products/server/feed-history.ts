@@ -1,0 +1,74 @@
+/**
+ * Tells a reader that comes back whether its position is still one of the feed that it has read. It brings a token:
+ * `<store>-<index id>.<copy>`, and then the fingerprint of its last record if it has one.
+ */
+import { loadChecksum } from '../../codec/checksum.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { Feed, FeedReadFrom } from '../../index.ts';
+import { feedLineOf } from '../lines/feed-lines.ts';
+import { fingerprintOf } from './evidence.ts';
+import type { Exchange } from './exchange.ts';
+import { copyOf, HISTORY_HEADER, NO_HISTORY, partsOfToken } from './history.ts';
+
+const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<copy>[\da-f]+)(?:\.(?<last>-?\d{1,16}(?:\.[\da-f]{16})?))?$/;
+
+export interface FeedToken {
+  /** Without a fingerprint. */
+  readonly plain: string;
+  /** With the fingerprint that the reader has brought for its start. */
+  readonly atStart: string;
+}
+
+/**
+ * Puts the feed's token into the answer's header. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if `token` is of another feed,
+ * and `ERR_MILLRACE_STREAM_TRUNCATED` if the positions below `from` may have been given to other records since.
+ */
+export async function checkedFeedToken(
+  exchange: Exchange,
+  feed: Feed,
+  token: string = NO_HISTORY,
+  from: FeedReadFrom = 0,
+): Promise<FeedToken> {
+  const seen = partsOfToken(token, TOKEN);
+  await loadChecksum();
+  const { store } = exchange.context;
+  const [identity, copy] = [`${store.id}-${feed.target.streamId}`, copyOf(store)];
+  if (seen !== undefined && seen['identity'] !== identity) throw replaced(feed.name);
+  const resumes = seen !== undefined && typeof from === 'number' && from > 0;
+  const last = resumes ? seen['last'] : undefined;
+  if (resumes && !((await endsWith(exchange, feed, from, last)) ?? seen['copy'] === copy)) {
+    throw rolledBack(feed.name, from);
+  }
+  const plain = `${identity}.${copy}`;
+  exchange.response.setHeader(HISTORY_HEADER, plain);
+  return { plain, atStart: last === undefined ? plain : `${plain}.${last}` };
+}
+
+/** Whether the feed has the record `last` right before `to`; `undefined` if there is nothing to compare. */
+async function endsWith(exchange: Exchange, feed: Feed, to: number, last?: string): Promise<boolean | undefined> {
+  if (last === undefined) return undefined;
+  if (to > (await feed.info()).nextPosition) {
+    // A read-only store may not have seen yet what the writer's has shown.
+    return exchange.context.store.stats().appends === undefined ? undefined : false;
+  }
+  for await (const record of feed.read({ from: to - 1, to, signal: exchange.gone })) {
+    return last === String(record.timestamp) || last === fingerprintOf(record.timestamp, feedLineOf(record));
+  }
+  return undefined;
+}
+
+function replaced(feed: string): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_STREAM_NOT_FOUND',
+    `${feed} is not the feed that was read: it was deleted and declared again, or the server has another store now`,
+    { details: { feed } },
+  );
+}
+
+function rolledBack(feed: string, position: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_STREAM_TRUNCATED',
+    `feed ${feed} was rolled back since it was read: records below ${position} may have changed, read them again`,
+    { details: { feed, position } },
+  );
+}

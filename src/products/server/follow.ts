@@ -1,0 +1,157 @@
+/** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
+import { notCheckedInTime, type ReadStart, reliesOnOrder } from '../../internal.ts';
+import { jsonRecordOf } from '../lines/record-lines.ts';
+import { streamOf } from './context.ts';
+import {
+  type Begun,
+  checkRoomToFollow,
+  event,
+  isEventSource,
+  refuse,
+  sendEvents,
+  serverStopping,
+  within,
+} from './events.ts';
+import type { Exchange } from './exchange.ts';
+import { FollowPosition } from './follow-position.ts';
+import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
+import { partsOf } from './page.ts';
+import { readOptionsOf, warnOfLateRecords } from './read.ts';
+
+/** How long the start may take to be found, before the answer begins without it. */
+const START_WAIT = 1_000;
+
+export async function follow(exchange: Exchange): Promise<void> {
+  const { headers } = exchange.request;
+  const { stopping } = exchange.context;
+  checkRoomToFollow(exchange);
+  const asked = readOptionsOf(exchange, 'next');
+  const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
+  const token = tokenOf(exchange) ?? (exchange.queryFlag('history') ? NO_HISTORY : undefined);
+  const lastId = String(headers['last-event-id'] ?? '');
+  const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
+  if (asked.until !== undefined) position.passesLaterRecords();
+  try {
+    if (stopping.aborted) {
+      if (isEventSource(exchange)) await findStart(exchange, position);
+      throw serverStopping();
+    }
+    await admit(exchange, { ...asked, limit }, position);
+  } catch (error) {
+    refuse(exchange, error, () => position.tell(), position.token !== undefined);
+  }
+}
+
+/** Before a refusal: the client takes a 200 for being subscribed, and must get what is appended meanwhile. */
+async function findStart(exchange: Exchange, position: FollowPosition): Promise<void> {
+  if (position.next !== undefined) return;
+  const stream = await followedStream(exchange, position);
+  const { batches, started } = startReading(stream, { from: position.from, follow: true }, position);
+  try {
+    await within(START_WAIT, started);
+  } finally {
+    await batches.return(undefined);
+  }
+}
+
+async function followedStream(exchange: Exchange, position: FollowPosition): Promise<Stream> {
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const { token, next } = position;
+  if (token !== undefined) position.history = await checkedHistory(exchange, stream, token, next);
+  return stream;
+}
+
+async function admit(exchange: Exchange, asked: ReadOptions, position: FollowPosition): Promise<void> {
+  const { metrics } = exchange.context;
+  metrics.followers += 1;
+  try {
+    const stream = await followedStream(exchange, position);
+    const options = { ...asked, follow: true, signal: exchange.leaving };
+    // These two cannot be found again: what was removed behind them is skipped, and the client hears of it.
+    const skips = position.resumesStart && (asked.from === 'next' || asked.from === 'last');
+    await send(exchange, stream, { ...options, from: position.from }, position, skips).catch(async (error: unknown) => {
+      // A chosen start that the stream no longer has is chosen anew, as it would be without an id.
+      if (!position.resumesStart || !isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
+      await send(exchange, stream, options, position, false);
+    });
+  } finally {
+    metrics.followers -= 1;
+  }
+}
+
+/** `skips`: whether removed records are skipped until the first is sent, whatever `onTrimmed` says. */
+async function send(
+  exchange: Exchange,
+  stream: Stream,
+  options: ReadOptions,
+  position: FollowPosition,
+  skips: boolean,
+): Promise<void> {
+  const { response } = exchange;
+  const tell = (): void => {
+    if (response.headersSent && !response.writableEnded) response.write(position.tell());
+  };
+  const skipped = (from: number, to: number): void => {
+    position.skipped(from, event('skipped', { from, to }));
+    tell();
+  };
+  const reading = {
+    ...options,
+    skipped,
+    get onTrimmed() {
+      return skips && position.isChosen ? 'skip' : options.onTrimmed;
+    },
+  } as ReadOptions;
+  let begun: ReadStart | undefined;
+  const { batches, first, started } = startReading(stream, reading, position, (start) => {
+    begun = start;
+    tell();
+  });
+  // What cannot be begun is refused with a status; what waits for its first record has begun.
+  const checked = started.then(() => warnOfLateRecords(exchange, stream, options, begun));
+  if (!(await within(START_WAIT, checked)) && reliesOnOrder(options)) exchange.warn(notCheckedInTime('the stream'));
+  const events = function* (batch: RecordBatch): Generator<string> {
+    position.delivered();
+    for (const part of partsOf(batch)) yield eventsOf(part, position);
+  };
+  await sendEvents(exchange, { batches, first }, () => position.tell(), events);
+}
+
+interface Reading extends Begun<RecordBatch> {
+  /** Settles once the start and its evidence are known, or the reading has ended without them. */
+  readonly started: Promise<void>;
+}
+
+function startReading(
+  stream: Stream,
+  options: ReadOptions,
+  position: FollowPosition,
+  onStart?: (start: ReadStart) => void,
+): Reading {
+  let resolve: (completed?: Promise<void>) => void;
+  const started = new Promise<void>((settle) => (resolve = settle));
+  const batches = stream.readWatched(options, {
+    begunAt: position.begunAt,
+    consumer: position.consumer,
+    started: (start) => {
+      position.history?.checkStart(start);
+      position.start(start);
+      onStart?.(start);
+      resolve(position.completeToken().then(() => onStart?.(start)));
+    },
+  });
+  const first = batches.next();
+  const read = first.then(() => resolve()).then(() => started);
+  return { batches, first, started: Promise.race([started, read]) };
+}
+
+function eventsOf(batch: RecordBatch, position: FollowPosition): string {
+  let events = '';
+  for (let index = 0; index < batch.length; index += 1) {
+    const line = jsonRecordOf(batch, index);
+    events += `id: ${position.idOf(batch, index, line)}\ndata: ${line}\n\n`;
+  }
+  return events;
+}

@@ -1,0 +1,177 @@
+/**
+ * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
+ * token: `<store>-<stream id>.<epoch>-<copy>`, and then its `Evidence` if it has any.
+ */
+import { createHash } from 'node:crypto';
+import { loadChecksum } from '../../codec/checksum.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { quote } from '../../errors/quote.ts';
+import type { Store, Stream } from '../../index.ts';
+import { directoryIdentityOf, type ReadStart } from '../../internal.ts';
+import { describes, type Evidence, evidenceBelow, firstRecord, GONE, isCeiling } from './evidence.ts';
+import type { Exchange } from './exchange.ts';
+import { badRequest } from './problem.ts';
+
+export const HISTORY_HEADER = 'millrace-history';
+/** In place of a token, from a reader that wants one. */
+export const NO_HISTORY = 'new';
+
+const COPY_DIGITS = 8;
+const VERSION = /(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})-(?<copy>[\da-f]+)/;
+const EVIDENCE = /\.(?<last>gone|-?\d{1,16}(?:\.[\da-f]{16})?)(?:_(?<ceiling>-?\d{1,16}))?/;
+const TOKEN = new RegExp(`^${VERSION.source}(?:${EVIDENCE.source})?$`);
+
+/** As long as neither changes, no record is replaced. */
+interface Version {
+  readonly epoch: number;
+  readonly copy: string;
+}
+
+/** A stream as it was when a request looked. */
+export class History {
+  /** From the reader's token. */
+  readonly seen: Evidence | undefined;
+  readonly #stream: Stream;
+  readonly #identity: string;
+  readonly #epoch: number;
+  readonly #copy: string;
+  readonly #signal: AbortSignal;
+
+  constructor(
+    stream: Stream,
+    identity: string,
+    { epoch, copy }: Version,
+    seen: Evidence | undefined,
+    signal: AbortSignal,
+  ) {
+    this.#signal = signal;
+    this.seen = seen;
+    this.#stream = stream;
+    this.#identity = identity;
+    this.#epoch = epoch;
+    this.#copy = copy;
+  }
+
+  get token(): string {
+    return `${this.#identity}.${this.#epoch}-${this.#copy}`;
+  }
+
+  /** Behind a record of this epoch: a reader may have gone on past truncations that cut nothing which it had read. */
+  tokenAt(epoch: number): string {
+    return `${this.#identity}.${Math.max(this.#epoch, epoch)}-${this.#copy}`;
+  }
+
+  /** `undefined` where there is none, or it cannot be read now: a follower must start all the same. */
+  async evidenceBelow(offset: number): Promise<Evidence | undefined> {
+    if (offset === 0) return undefined;
+    try {
+      return await evidenceBelow(this.#stream, offset, this.#signal);
+    } catch (error) {
+      if (isMillraceError(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** A reading notices truncations from its start on, so none may lie between the look and that. */
+  checkStart({ epoch }: ReadStart): void {
+    if (epoch <= this.#epoch) return;
+    throw new MillraceError('ERR_MILLRACE_ABORTED', 'the stream was truncated as the read began: ask again');
+  }
+}
+
+/** The token in the request's header, if the client takes part. */
+export function tokenOf({ request }: Exchange): string | undefined {
+  return request.headers[HISTORY_HEADER]?.toString();
+}
+
+/**
+ * Puts the stream's token into the answer's header. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if `token` is of another
+ * stream, and `ERR_MILLRACE_STREAM_TRUNCATED` if the records below `offset` may have changed since.
+ */
+export async function checkedHistory(
+  exchange: Exchange,
+  stream: Stream,
+  token: string,
+  offset: number = 0,
+): Promise<History> {
+  const seen = partsOfToken(token, TOKEN);
+  await loadChecksum();
+  const { store } = exchange.context;
+  const identity = `${store.id}-${stream.streamId}`;
+  const { epoch, nextOffset } = await stream.info();
+  if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
+  const signal = endOf(exchange);
+  const now = { epoch, copy: copyOf(store), nextOffset };
+  const evidence =
+    seen?.['last'] === undefined ? undefined : { last: seen['last'], ceiling: Number(seen['ceiling'] ?? Infinity) };
+  if (seen !== undefined && offset > 0) {
+    const place = { offset, epoch: Number(seen['epoch']), copy: String(seen['copy']), evidence };
+    if (!(await isUnchanged(store, stream, now, place, signal))) throw truncated(stream.name, offset);
+  }
+  const history = new History(stream, identity, now, evidence, signal);
+  exchange.response.setHeader(HISTORY_HEADER, history.token);
+  return history;
+}
+
+/** `undefined` for `NO_HISTORY`. Throws 400 for anything else that lacks the form. */
+export function partsOfToken(token: string, form: RegExp): Record<string, string> | undefined {
+  const seen = form.exec(token)?.groups;
+  if (seen === undefined && token !== NO_HISTORY) {
+    throw badRequest(400, `a history token must be ${NO_HISTORY} or one that the server sent, got ${quote(token)}`);
+  }
+  return seen;
+}
+
+/** Aborted when the client has gone or has its answer: in an outage, a read would wait long beyond that. */
+function endOf({ gone, response }: Exchange): AbortSignal {
+  const answered = new AbortController();
+  response.once('close', () => answered.abort());
+  return AbortSignal.any([gone, answered.signal]);
+}
+
+/** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
+export function copyOf({ directory }: Store): string {
+  const facts = directory === undefined ? {} : directoryIdentityOf(directory);
+  return createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, COPY_DIGITS);
+}
+
+/**
+ * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it.
+ * A rollback, as by a restore, leaves the epoch as it is. The evidence gives it away, but is weaker without the
+ * reader's last record, so then no other copy of the store is trusted.
+ */
+async function isUnchanged(
+  store: Store,
+  stream: Stream,
+  now: Version & { readonly nextOffset: number },
+  seen: Version & { readonly offset: number; readonly evidence: Evidence | undefined },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { offset, evidence } = seen;
+  const [isSameCopy, isSameEpoch] = [now.copy === seen.copy, now.epoch === seen.epoch];
+  // A read-only store may not have seen an append or a trim yet that the writer's has shown.
+  const mayLag = (): boolean => store.stats().appends === undefined;
+  if (isSameEpoch && evidence === undefined) return isSameCopy;
+  if (offset > now.nextOffset) return isSameCopy && isSameEpoch && mayLag();
+  const batch = await firstRecord(stream, offset - 1, signal);
+  if (!isSameEpoch && (batch === undefined || batch.epoch(0) > seen.epoch)) return false;
+  if (evidence === undefined || (evidence.last === GONE && mayLag())) return isSameCopy;
+  if (batch?.firstOffset === offset - 1) return describes(evidence.last, batch);
+  return isSameCopy && isCeiling(stream, offset, evidence.ceiling, signal);
+}
+
+function replaced(name: string): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_STREAM_NOT_FOUND',
+    `${name} is not the stream that was read: it was deleted and created again, or the server has another store now`,
+    { details: { stream: name } },
+  );
+}
+
+function truncated(name: string, offset: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_STREAM_TRUNCATED',
+    `${name} was truncated or rolled back since it was read: records below ${offset} may have changed, read them again`,
+    { details: { stream: name, offset } },
+  );
+}

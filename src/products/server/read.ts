@@ -1,0 +1,221 @@
+/** Reads of a stream's records: a range as lines, and one as it is. */
+import { isUtf8 } from 'node:buffer';
+import { messageOf } from '../../base/any-error.ts';
+import { quote } from '../../errors/quote.ts';
+import type { ReadFrom, ReadOptions, RecordBatch, Stream } from '../../index.ts';
+import { isTime, orderCheckOf, type ReadStart, reliesOnOrder } from '../../internal.ts';
+import { KIB, MIB } from '../../limits/limits.ts';
+import type { LineHeaders } from '../lines/json-content.ts';
+import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
+import { DATE_LENGTH_MAX } from '../../units/dates.ts';
+import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';
+import { streamOf } from './context.ts';
+import type { Exchange } from './exchange.ts';
+import { checkedHistory, tokenOf } from './history.ts';
+import { Page, streamSource } from './page.ts';
+import { passes } from './preconditions.ts';
+import { previewLinesOf } from './preview-lines.ts';
+import { badRequest, HttpError } from './problem.ts';
+
+const LINES_MEDIA_TYPE = 'application/x-ndjson';
+/** Records of an answer unless the request says otherwise. */
+const LIMIT_DEFAULT = 1_000;
+/** A page with a time filter ends once it has spent this much on records that do not match. */
+const PASSED_BYTES_MAX: number = 64 * MIB;
+/** The most that is shown of a key or value whose beginning alone was asked for. */
+const PREVIEW_BYTES_MAX: number = 64 * KIB;
+
+/** Clients refuse headers that are much longer: such a key is told of by its length. */
+const HEADER_KEY_BYTES_MAX = 2_048;
+/** Likewise of the record's headers, encoded. */
+const ENCODED_HEADERS_LENGTH_MAX = 4_096;
+
+const WHOLE = /^\d{1,16}$/;
+/** A `+` that is not percent-encoded arrives as a space: before a year of six digits, or before an offset from UTC. */
+const LOST_YEAR_SIGN = /^(@?) (?=\d{6}(?!\d))/;
+const LOST_OFFSET_SIGN = /(:\d\d.*?|gmt|utc) (?=[01]?\d(?::?\d\d)?(?: \d{4}| utc)?(?: \(.*\))?$)/i;
+
+/** `GET /v1/streams/{stream}/records`. The first batch is read before the answer begins: so errors have a status. */
+export async function readRange(exchange: Exchange): Promise<void> {
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const limit = pageLimitOf(exchange);
+  const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone };
+  const isConsumer = exchange.query('consumer') !== undefined;
+  let gap: readonly [from: number, to: number] | undefined;
+  const skipped = (from: number, to: number): void => {
+    if (!page.hasRecords) gap = [gap?.[0] ?? from, to];
+    // A client may ask for the next page by offset, and would then not hear of tombstones that expired in this one.
+    else if (!isConsumer) return;
+    else if (exchange.response.headersSent) exchange.response.addTrailers(skippedHeader(gap ?? [from, to]));
+    else gap ??= [from, to];
+  };
+  const token = tokenOf(exchange);
+  const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
+  const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
+  const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
+  let begun: ReadStart | undefined;
+  const started = (start: ReadStart): void => {
+    history?.checkStart(start);
+    begun = start;
+  };
+  let next: string | undefined;
+  const givesUp = (offset: number, passedBytes: number): boolean => {
+    if (passedBytes < PASSED_BYTES_MAX || !page.endEarly()) return false;
+    next = `${options.reverse === true ? 'before' : 'from'}=${offset}`;
+    return true;
+  };
+  const page = new Page(streamSource(stream, { ...options, skipped }, { started, givesUp }, linesOf), limit);
+  await sendPage(exchange, page, async (hasMore) => {
+    // Later pages start at an offset, and so lack the time in `from`.
+    if (!hasMore || isTime(options.from)) await warnOfLateRecords(exchange, stream, options, begun);
+    if (next !== undefined) exchange.response.setHeader('millrace-next', next);
+    return gap && skippedHeader(gap);
+  });
+}
+
+function skippedHeader([from, to]: readonly [number, number]): Record<string, string> {
+  return { 'millrace-skipped': `from=${from}, to=${to}` };
+}
+
+export async function warnOfLateRecords(
+  exchange: Exchange,
+  stream: Stream,
+  range: ReadOptions,
+  start: ReadStart | undefined,
+): Promise<void> {
+  if (start === undefined || !reliesOnOrder(range)) return;
+  // A header cannot hold every name.
+  const check = orderCheckOf(stream, 'the stream', start, range);
+  const warning = await check();
+  if (warning !== undefined && !exchange.response.headersSent) exchange.warn(warning);
+}
+
+export function pageLimitOf(exchange: Exchange): number {
+  return exchange.queryNumber('limit', LIMIT_DEFAULT, 0, Number.MAX_SAFE_INTEGER);
+}
+
+/** `headers` is called once the beginning of the page has been read. */
+export async function sendPage(
+  exchange: Exchange,
+  page: Page,
+  headers?: (hasMore: boolean) => Promise<Record<string, string> | undefined>,
+): Promise<void> {
+  try {
+    const hasMore = await page.readAhead();
+    if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': String(hasMore), ...(await headers?.(hasMore)) })) return;
+    await page.writeTo((text) => exchange.write(text));
+  } finally {
+    await page.close();
+  }
+  exchange.response.end();
+}
+
+/** The records below this offset lie behind a reader that goes on, or ahead of one that goes back. */
+function boundaryOf({ from, reverse }: ReadOptions): number | undefined {
+  return typeof from === 'number' ? from + (reverse === true ? 1 : 0) : undefined;
+}
+
+/** `before` pages backwards: unlike a `from` one less, it is valid also for the offset of the oldest record. */
+function rangeOptionsOf(exchange: Exchange): ReadOptions {
+  const reverse = exchange.queryFlag('reverse');
+  // A backward read that a trim overtakes fails only on request.
+  const isLenient = reverse && exchange.query('onTrimmed') === undefined;
+  const trimmed: ReadOptions = isLenient ? { onTrimmed: 'skip' } : {};
+  const options = { ...readOptionsOf(exchange, reverse ? 'last' : 'first'), ...trimmed, reverse };
+  if (exchange.query('before') === undefined) return options;
+  if (!reverse || exchange.query('from') !== undefined || exchange.query('consumer') !== undefined) {
+    throw badRequest(400, 'query parameter before requires reverse=true, and must not be used with from or consumer');
+  }
+  const before = exchange.queryNumber('before', 0, 0, Number.MAX_SAFE_INTEGER);
+  return { ...options, from: before - 1 };
+}
+
+/** What the query says of the range: `from`, or `consumer` for behind the offset that it has stored, and so on. */
+export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptions {
+  const consumer = consumerOf(exchange);
+  const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
+  const start = consumer ?? placeOf(exchange, 'from', readPlace)?.from;
+  const end = placeOf(exchange, 'to', readEnd);
+  const [since, until] = [placeOf(exchange, 'since', readTime), placeOf(exchange, 'until', readTime)];
+  if (since !== undefined && until !== undefined && since.timestamp >= until.timestamp) {
+    exchange.warn('since is not before until, which is exclusive, so no record matches');
+  }
+  const filter = { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
+  // Whoever follows with a filter wants the stored records of that time too.
+  const usual = fallback === 'next' && (since ?? until) !== undefined ? 'first' : fallback;
+  return { from: start ?? usual, ...(end && { to: end.to }), ...filter, onTrimmed };
+}
+
+/** The start that the query gives by `consumer`. */
+export function consumerOf(exchange: Exchange): { readonly reference: string } | undefined {
+  const from = exchange.query('from');
+  const consumer = exchange.query('consumer');
+  if (from !== undefined && consumer !== undefined) {
+    throw badRequest(400, 'query parameters from and consumer must not be used together');
+  }
+  return consumer === undefined ? undefined : { reference: consumer };
+}
+
+/** A time that looks like seconds is answered all the same, since programs may mean it. */
+function placeOf<T extends Place | End | Time>(
+  exchange: Exchange,
+  name: string,
+  read: (text: string, mended: string) => T,
+): T | undefined {
+  const text = exchange.query(name);
+  if (text === undefined) return undefined;
+  let place: T;
+  try {
+    place = read(text, withPlusSigns(text));
+  } catch (error) {
+    const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
+    throw badRequest(400, `${name} cannot be ${quote(text)}: ${messageOf(error)}${plus}`);
+  }
+  if (place.doubt !== undefined) exchange.warn(`${name} looks like seconds, but means ${place.doubt}`);
+  if (place.reading !== undefined) exchange.warn(`${name} is read as ${place.reading}`);
+  if (place.localInstant !== undefined) {
+    const rule = 'a time without a zone is local to the server here, but UTC in timestampField, so add Z or an offset';
+    exchange.warn(`${name} is read as ${place.localInstant}: ${rule}`);
+  }
+  return place;
+}
+
+function withPlusSigns(text: string): string {
+  return text.length > DATE_LENGTH_MAX ? text : text.replace(LOST_YEAR_SIGN, '$1+').replace(LOST_OFFSET_SIGN, '$1+');
+}
+
+/** `GET /v1/streams/{stream}/records/{offset}`: the bytes of the value, and the rest in headers. */
+export async function readOne(exchange: Exchange): Promise<void> {
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const text = exchange.parameter('offset');
+  if (!WHOLE.test(text)) throw badRequest(400, `offset must be a non-negative integer, got ${JSON.stringify(text)}`);
+  const record = await stream.get(Number(text));
+  if (record === undefined) {
+    throw new HttpError(404, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE', `${stream.name} has no record at offset ${text}`);
+  }
+  if (!passes(exchange)) return;
+  const headers = {
+    'millrace-offset': String(record.offset),
+    'millrace-timestamp': String(record.timestamp),
+    ...(record.key === null ? {} : keyHeader(record.key)),
+    ...(record.headers.length === 0 ? {} : recordHeaders(record.headers)),
+    ...(record.value === null ? { 'millrace-tombstone': 'true' } : {}),
+    // Whatever a record holds, no browser shows it as a page.
+    'content-disposition': 'attachment',
+  };
+  exchange.send(200, 'application/octet-stream', record.value ?? Buffer.alloc(0), headers);
+}
+
+/** In one field: those of HTTP keep neither the case of names, nor the order, nor a `null`. */
+function recordHeaders(headers: LineHeaders): Record<string, string> {
+  const encoded = encodeURIComponent(jsonHeadersOf(headers));
+  const count = { 'millrace-header-count': String(headers.length) };
+  return encoded.length > ENCODED_HEADERS_LENGTH_MAX ? count : { ...count, 'millrace-headers': encoded };
+}
+
+/** Headers hold no bytes of all kinds: text is percent-encoded, anything else is in base64. */
+function keyHeader(key: Buffer): Record<string, string> {
+  if (key.length > HEADER_KEY_BYTES_MAX) return { 'millrace-key-bytes': String(key.length) };
+  if (isUtf8(key)) return { 'millrace-key': encodeURIComponent(key.toString()) };
+  return { 'millrace-key-base64': key.toString('base64') };
+}

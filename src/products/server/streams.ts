@@ -1,0 +1,129 @@
+/** Streams over HTTP: list, tell, make, configure, delete, trim. */
+import { MillraceError } from '../../errors/millrace-error.ts';
+import type { Stream, StreamDescription } from '../../index.ts';
+import { namingWayOut, streamPages } from '../../internal.ts';
+import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { objectOf } from './body.ts';
+import { findNamed, streamOf } from './context.ts';
+import type { Exchange } from './exchange.ts';
+import { checkedHistory, tokenOf } from './history.ts';
+import { conditionally, routePasses } from './preconditions.ts';
+import { HttpError } from './problem.ts';
+import { settingsOf } from './stream-settings.ts';
+
+const LIST_DEFAULT = 100;
+const LIST_MAX = 1_000;
+/** Counts cost a look at each stream. */
+const DETAILS_MAX = 100;
+
+/** `prefix`, `after`, `contains`: which names. `details`: with counts, and what consumers have left to read. */
+export async function listStreams(exchange: Exchange): Promise<void> {
+  const details = exchange.queryFlag('details');
+  const limit = exchange.queryNumber('limit', LIST_DEFAULT, 1, details ? DETAILS_MAX : LIST_MAX);
+  // One more than the page tells whether there is a next one.
+  const rest = await exchange.patiently(firstMatches(exchange, limit + 1));
+  const page = rest.slice(0, limit);
+  const streams = details
+    ? await Promise.all(page.map(({ name }) => detailsOf(exchange, name)))
+    : page.map(({ name, config }: StreamDescription) => ({ name, config }));
+  exchange.json({
+    // One that was deleted meanwhile is not there any more.
+    streams: streams.filter((stream) => stream !== undefined),
+    total: await exchange.context.store.streamCount(),
+    ...(rest.length > limit ? { next: page.at(-1)?.name } : {}),
+  });
+}
+
+/** Only `contains` has no index: it reads names until it has enough, or the client has gone. */
+async function firstMatches(exchange: Exchange, limit: number): Promise<StreamDescription[]> {
+  const { store } = exchange.context;
+  const range = { prefix: exchange.query('prefix'), after: exchange.query('after') };
+  const contains = exchange.query('contains') ?? '';
+  if (contains === '') return store.streams({ ...range, limit });
+  const { gone } = exchange;
+  const matches: StreamDescription[] = [];
+  for await (const page of streamPages(store, range)) {
+    gone.throwIfAborted();
+    matches.push(...page.filter(({ name }) => name.includes(contains)));
+    if (matches.length >= limit) break;
+  }
+  return matches;
+}
+
+async function detailsOf(exchange: Exchange, name: string): Promise<object | undefined> {
+  const stream = await exchange.context.store.findStream(name);
+  return (
+    stream && {
+      ...(await stream.info()),
+      consumers: await exchange.context.store.externalConsumers.listWithStored(stream),
+    }
+  );
+}
+
+export async function getStream(exchange: Exchange): Promise<void> {
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  const token = tokenOf(exchange);
+  if (token !== undefined) await checkedHistory(exchange, stream, token);
+  exchange.json({
+    ...(await stream.info()),
+    consumers: await exchange.context.store.externalConsumers.listWithStored(stream),
+  });
+}
+
+/** Makes a stream, or changes the options that are given of one there is. */
+export async function putStream(exchange: Exchange): Promise<void> {
+  const { store } = exchange.context;
+  const name = exchange.parameter('stream');
+  const body = await objectOf(exchange);
+  const { options, warnings } = settingsOf(body);
+  const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
+  await conditionally(exchange, exists, async () => {
+    const status = (await exists()) ? 200 : 201;
+    const stream = await store.stream(name, options);
+    if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
+      exchange.warn('the settings are ignored: the store is served read-only');
+    }
+    answerConfig(exchange, stream, warnings, status);
+  });
+}
+
+export async function patchStream(exchange: Exchange): Promise<void> {
+  const { options, warnings } = settingsOf(await objectOf(exchange));
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  await stream.configure(options);
+  answerConfig(exchange, stream, warnings, 200);
+}
+
+function answerConfig(exchange: Exchange, { name, config }: Stream, warnings: readonly string[], status: number): void {
+  exchange.json({ name, config, ...(warnings.length === 0 ? {} : { warnings }) }, status);
+}
+
+export async function deleteStream(exchange: Exchange): Promise<void> {
+  const name = exchange.parameter('stream');
+  if (!(await exchange.context.store.deleteStream(name))) {
+    const shown = JSON.stringify(name.slice(0, STREAM_NAME_BYTES_MAX));
+    throw new HttpError(404, 'ERR_MILLRACE_STREAM_NOT_FOUND', `stream ${shown} does not exist`);
+  }
+  exchange.noContent();
+}
+
+/** `{"before": offset}`: removes the records below. Unless `wait` is false, it follows its connection's appends. */
+export async function trimStream(exchange: Exchange): Promise<void> {
+  const { connections, store } = exchange.context;
+  const name = exchange.parameter('stream');
+  // Asked at once, before later requests of the connection begin.
+  const earlier = connections.of(exchange.request.socket).appends.settled(name);
+  const body = objectOf(exchange);
+  // A failed precondition goes before a fault of the body.
+  if ((await body.catch(() => undefined))?.['wait'] !== false) await namingWayOut(earlier);
+  if (!(await routePasses(exchange))) return;
+  const { before, wait = true, ...others } = await body;
+  if (typeof before !== 'number' || typeof wait !== 'boolean' || Object.keys(others).length > 0) {
+    const message = 'request body must be {"before": <offset>}, and may have "wait": true or false';
+    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message);
+  }
+  const stream = await streamOf(store, name);
+  await stream.trim(before, { wait });
+  const { firstOffset, nextOffset } = await stream.info();
+  exchange.json({ firstOffset, nextOffset });
+}
