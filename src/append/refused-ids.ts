@@ -70,6 +70,8 @@ export class RefusedIds {
   #unjudged = EMPTY;
   /** Covers those that it had reached, and whose records could not be looked up. */
   #unknown = EMPTY;
+  /** Ids that a conflict refused and that hold another record or none, ascending. */
+  readonly #contested: IdRange[] = [];
 
   constructor(reference: string) {
     this.#reference = reference;
@@ -80,7 +82,7 @@ export class RefusedIds {
     const { awaited, dropped, gaps } = this.state;
     return (
       awaited.length === 0 &&
-      gaps.length === 0 &&
+      gaps.length + this.#contested.length === 0 &&
       [dropped, this.#unjudged, this.#unknown].every(([from, to]) => from > to)
     );
   }
@@ -89,6 +91,21 @@ export class RefusedIds {
   conflicted([from, to]: IdRange, mark: number): void {
     const [start, end] = this.#unjudged;
     this.#unjudged = [mark >= from ? Math.min(mark, to) + 1 : Math.min(start, from), Math.max(end, to)];
+  }
+
+  /** Unlike a gap, such an id may be stored, with the record of another process. */
+  contest(ranges: readonly IdRange[]): void {
+    const known = this.#contested;
+    for (const [from, to] of ranges) {
+      const start = partitionPoint(known, (range) => range[1] < from);
+      const met = known.splice(start, partitionPoint(known, (range) => range[0] <= to) - start);
+      known.splice(start, 0, [Math.min(from, met[0]?.[0] ?? from), Math.max(to, met.at(-1)?.[1] ?? to)]);
+    }
+    if (known.length > 2 * GAPS_KEPT) known.splice(0, known.length - GAPS_KEPT);
+  }
+
+  isContested(id: number): boolean {
+    return (this.#contested[partitionPoint(this.#contested, ([, to]) => to < id)]?.[0] ?? Infinity) <= id;
   }
 
   notFound([from, to]: IdRange): void {

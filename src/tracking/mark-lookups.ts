@@ -1,27 +1,28 @@
 /** Asks the coordinator for the publishers of a shared stream. In an outage, callers go by what they remember. */
-import { notStored } from '../append/refused-ids.ts';
+import { type IdRange, notStored } from '../append/refused-ids.ts';
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import type { NotedMark } from '../coordinator/runs.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
-import { OriginalsSearch, type OriginalsSource, type Resent } from './originals.ts';
+import { OriginalsSearch, type OriginalsSource } from './originals.ts';
 import type { Patience } from './patience.ts';
+import type { Duplicate } from './publisher-call.ts';
+
+/** How far a note of held-back ids reaches beyond them at least. */
+const NOTE_MARGIN = 64;
 
 export interface MarkLookupsHost extends OriginalsSource {
   readonly lookups: SharedLookups;
   readonly patience: Patience;
 }
 
-/** A record whose id a conflict has refused, for this record or for another. */
-interface Doubted extends Resent {
-  isRefuted: boolean;
-}
-
 export class MarkLookups {
   readonly #streamId: number;
   readonly #host: MarkLookupsHost;
   /** By publisher, the records that wait for the next search. */
-  readonly #doubted = new Map<string, Doubted[]>();
+  readonly #doubted = new Map<string, Duplicate[]>();
+  /** By conflict, the latest note of the ids that were held back after it. */
+  readonly #notes = new WeakMap<object, { readonly ids: IdRange; readonly written: Promise<void> }>();
   /** Until a lookup succeeds. */
   #hasWarnedOfMark = false;
   #hasWarnedOfOriginals = false;
@@ -43,12 +44,11 @@ export class MarkLookups {
   }
 
   /** See `PublisherReferences.confirm`. */
-  async confirm(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> {
-    const { refusedIds } = (await this.#askBriefly(reference)) ?? {};
-    if (refusedIds === undefined) return;
-    const doubted = duplicates
-      .filter(({ publishingId: id }) => refusedIds.some(([from, to]) => id >= from && id <= to))
-      .map((record) => ({ ...record, isRefuted: false }));
+  async confirm(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> {
+    const { refusedIds = [] } = (await this.#askBriefly(reference)) ?? {};
+    const doubted = duplicates.filter(
+      ({ publishingId: id, isRefuted }) => isRefuted || refusedIds.some(([from, to]) => id >= from && id <= to),
+    );
     if (doubted.length === 0) return;
     await earlier;
     const waiting = this.#doubted.get(reference) ?? [];
@@ -57,6 +57,27 @@ export class MarkLookups {
     await this.#host.lookups.share(`originals ${this.#streamId} ${reference}`, () => this.#search(reference));
     const refuted = doubted.find(({ isRefuted }) => isRefuted);
     if (refuted !== undefined) throw notStored(reference, refuted.publishingId);
+  }
+
+  /** Each note covers twice as many ids as the one before, so a loop of calls writes few. Never rejects. */
+  heldBack(reference: string, [first, last]: IdRange, conflict: object): Promise<void> {
+    const note = this.#notes.get(conflict);
+    if (note !== undefined && first >= note.ids[0] && last <= note.ids[1]) return note.written;
+    const { coordinator, patience } = this.#host;
+    const from = Math.min(first, note?.ids[0] ?? first);
+    const to = Math.min(last + Math.max(NOTE_MARGIN, last - from), Number.MAX_SAFE_INTEGER);
+    const write = (): Promise<void> =>
+      coordinator.noteRefusedIds(this.#streamId, reference, from, to).catch((error: unknown) => {
+        // The conflict has warned of a coordinator that takes no notes.
+        if (!isMillraceError(error) || error.retryable) throw error;
+      });
+    const failed = (cause: string): void => {
+      this.#notes.delete(conflict);
+      this.#failed(reference, cause);
+    };
+    const written = patience.ask(write, failed).catch(() => undefined);
+    this.#notes.set(conflict, { ids: [from, to], written });
+    return written;
   }
 
   async #search(reference: string): Promise<void> {
@@ -69,8 +90,13 @@ export class MarkLookups {
     await OriginalsSearch.runAll(this.#host, searches);
     for (const [index, { refuted, unknown }] of searches.entries()) {
       const ids = new Set(refuted);
-      for (const record of parts[index] ?? []) record.isRefuted = ids.has(record.publishingId);
-      if (unknown[0] > unknown[1] || this.#hasWarnedOfOriginals) continue;
+      let isGuessed = false;
+      for (const record of parts[index] ?? []) {
+        const id = record.publishingId;
+        if (ids.has(id) || id < unknown[0] || id > unknown[1]) record.isRefuted = ids.has(id);
+        else isGuessed ||= !record.isRefuted;
+      }
+      if (!isGuessed || this.#hasWarnedOfOriginals) continue;
       this.#hasWarnedOfOriginals = true;
       const which = `ids ${unknown.join(' to ')} of publisher ${JSON.stringify(reference)}`;
       const problem = 'a conflict has refused them before, and their records could not be looked up';
@@ -102,8 +128,8 @@ export class MarkLookups {
 }
 
 /** As few lists as possible in which the ids ascend. Several calls may have sent the same id. */
-function ascendingParts(records: readonly Doubted[]): Doubted[][] {
-  const parts: Doubted[][] = [];
+function ascendingParts(records: readonly Duplicate[]): Duplicate[][] {
+  const parts: Duplicate[][] = [];
   let [index, previous] = [0, -1];
   for (const record of records.toSorted((left, right) => left.publishingId - right.publishingId)) {
     index = record.publishingId === previous ? index + 1 : 0;

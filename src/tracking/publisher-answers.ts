@@ -1,5 +1,6 @@
 /** What the calls of a publisher resolve with. */
 import { DUPLICATE, type GroupSplit, isDuplicate, offsetAt } from '../append/durability.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import type { Outcome } from './publisher-call.ts';
 
 /** What became of a published record. */
@@ -20,6 +21,31 @@ export interface PublishedRange {
   readonly splits: readonly GroupSplit[];
   /** As `Published.offset`, of the last record. */
   readonly lastOffset: number | undefined;
+}
+
+/** Resolves as `appended` does, unless a duplicate is refused. That error tells what the call has stored. */
+export async function onceConfirmed(
+  confirmed: Promise<void>,
+  appended: Promise<number>,
+  freshIds: readonly number[],
+  splits: readonly GroupSplit[],
+): Promise<number> {
+  await Promise.allSettled([confirmed, appended]);
+  const first = await appended;
+  await confirmed.catch((error: unknown) => {
+    if (!isMillraceError(error, 'ERR_MILLRACE_INVALID_ARGUMENT') || freshIds.length === 0) throw error;
+    const storedRanges = [{ index: 0, offset: first }, ...splits]
+      .map(({ index, offset }, part) => ({
+        firstOffset: offset,
+        records: (splits[part]?.index ?? freshIds.length) - index,
+      }))
+      .filter(({ firstOffset, records }) => records > 0 && !isDuplicate(firstOffset));
+    const message = `${error.message}. The call's new ids, from ${freshIds[0]} on, are stored`;
+    const details = { ...error.details, storedRecords: storedRanges.reduce((sum, { records }) => sum + records, 0) };
+    // Details are flat, so the offsets for the server's account go beside them.
+    throw Object.assign(new MillraceError(error.code, message, { details }), { storedRanges });
+  });
+  return first;
 }
 
 export async function answerEach({ ids, isFresh, durable, splits, originalOf }: Outcome): Promise<Published[]> {

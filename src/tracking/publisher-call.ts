@@ -1,5 +1,6 @@
 /** One call of a publisher, and the ids that it claims. */
 import type { GroupSplit } from '../append/durability.ts';
+import type { RefusedIds } from '../append/refused-ids.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { type KeyField, keyIn } from '../record/header-format.ts';
 import { PackedRecords } from '../record/packed-records.ts';
@@ -44,6 +45,12 @@ export interface Call<Answer> {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** A record whose id its publisher has reached. */
+export interface Duplicate extends Resent {
+  /** Whether it counts as not stored. Before its original is looked up: whether a conflict here has refused its id. */
+  isRefuted: boolean;
+}
+
 /** Of the store's `CallOrder`, what publishers need. */
 export interface StreamOrder {
   readonly bytes: number;
@@ -65,11 +72,20 @@ export function freshOf<Answer>(call: Call<Answer>, isFresh: readonly boolean[])
 }
 
 /** Copies of the call's records with ids up to `last`. */
-export function duplicatesOf({ ids, records }: Call<unknown>, last: number): Resent[] {
+export function duplicatesOf(
+  { ids, records }: Call<unknown>,
+  last: number,
+  refusals: RefusedIds | undefined,
+): Duplicate[] {
   return ids.flatMap((publishingId, index) => {
     if (publishingId > last) return [];
     const [key, value] = records instanceof PackedRecords ? records.content(index) : contentOf(records[index] ?? null);
-    return { publishingId, key: copied(key), value: copied(value) };
+    return {
+      publishingId,
+      key: copied(key),
+      value: copied(value),
+      isRefuted: refusals?.isContested(publishingId) === true,
+    };
   });
 }
 

@@ -252,7 +252,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
     this.isInDoubt = this.#latest !== claim;
     if (this.#latest === claim) {
       this.#latest = undefined;
-      this.refusals?.passed(this.#references?.conflict?.(this.#publisher.reference) ?? []);
+      this.refusals?.contest(this.#references?.conflict?.(this.#publisher.reference) ?? []);
       this.#references?.forget(this.#publisher.reference);
     }
   }

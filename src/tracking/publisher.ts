@@ -16,7 +16,7 @@ import {
 } from '../record/record-input.ts';
 import { plainRecord, appendKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
 import { EarlyRetries } from './early-retries.ts';
-import { answerEach, answerRange, type Published, type PublishedRange } from './publisher-answers.ts';
+import { answerEach, answerRange, onceConfirmed, type Published, type PublishedRange } from './publisher-answers.ts';
 import {
   bytesOf,
   type Call,
@@ -392,7 +392,7 @@ export class Publisher {
         const firstId = freshIds[0] as number;
         if (this.#early.hasRoom && refusals.mayWait(firstId))
           return this.#waits(this.#waitEarly(firstId, { ...call, records: copyOf(call.records) }));
-        return this.#waits(this.#refuseLater(refusals.block(missing, freshIds)));
+        return this.#waits(this.#holdBack(refusals, missing, freshIds));
       }
     }
     // A duplicate is answered by its original.
@@ -407,9 +407,9 @@ export class Publisher {
         : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
     const confirmed =
       freshIds.length < ids.length
-        ? references.confirm?.(this.reference, duplicatesOf(call, last), appended)
+        ? references.confirm?.(this.reference, duplicatesOf(call, last, refusals), appended)
         : undefined;
-    const durable = confirmed === undefined ? appended : Promise.all([appended, confirmed]).then(([first]) => first);
+    const durable = confirmed === undefined ? appended : onceConfirmed(confirmed, appended, freshIds, splits);
     const claim = this.#claim;
     const answers = call.answer({
       ids,
@@ -453,7 +453,12 @@ export class Publisher {
   }
 
   /** A turn later: a loop that retries without a pause must not starve the retry that it waits for. */
-  async #refuseLater(error: Error): Promise<never> {
+  async #holdBack(refusals: RefusedIds, missing: number, ids: readonly number[]): Promise<never> {
+    const error = refusals.block(missing, ids);
+    const { cause } = refusals.state;
+    // Before the sender hears of it, and may turn to another process.
+    if (cause?.code === 'ERR_MILLRACE_CONFLICT')
+      await this.#host.references().heldBack?.(this.reference, [ids[0] as number, ids.at(-1) as number], cause);
     await new Promise<void>((resolve) => setImmediate(resolve));
     throw error;
   }

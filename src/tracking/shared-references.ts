@@ -11,7 +11,7 @@ import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { isOvertaken } from '../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
 import { MarkLookups, type MarkLookupsHost } from './mark-lookups.ts';
-import type { Resent } from './originals.ts';
+import type { Duplicate } from './publisher-call.ts';
 import type { TrackerStats } from './tracker.ts';
 import { TRACKING_MIN_INTERVAL } from './tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
@@ -286,8 +286,12 @@ export class SharedReferences implements StreamReferences {
     return this.#marks?.ask(reference);
   }
 
-  confirm(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> | undefined {
+  confirm(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> | undefined {
     return this.#marks?.confirm(reference, duplicates, earlier);
+  }
+
+  heldBack(reference: string, ids: IdRange, conflict: object): Promise<void> | undefined {
+    return this.#marks?.heldBack(reference, ids, conflict);
   }
 
   published(reference: string, publishingId: number, offset: number, records: number = 1): void {

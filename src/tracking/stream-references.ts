@@ -1,7 +1,7 @@
 /** A stream's consumers and publishers on the writing side, wherever they are kept. */
 import type { IdRange } from '../append/refused-ids.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
-import type { Resent } from './originals.ts';
+import type { Duplicate } from './publisher-call.ts';
 
 export interface ConsumerPosition {
   /** Its stored offset, overtaken or not; `undefined` when there is none. */
@@ -48,7 +48,9 @@ export interface PublisherReferences {
    * Comes before duplicates are answered. It waits only briefly for the coordinator. Rejects if the stream is gone,
    * or if a conflict in any process has refused one of them and it is not stored once `earlier` appends are.
    */
-  confirm?(reference: string, duplicates: readonly Resent[], earlier: Promise<unknown>): Promise<void> | undefined;
+  confirm?(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> | undefined;
+  /** Tells other processes of ids that are held back after `conflict`, which is any object that stands for it. */
+  heldBack?(reference: string, ids: IdRange, conflict: object): Promise<void> | undefined;
   /** A publisher's record entered the ring, as the last of `records` with consecutive ids. Default 1. */
   published(reference: string, publishingId: number, offset: number, records?: number): void;
   /** Present from a conflict with another process until `forget`: the ids that it used or passed there. */

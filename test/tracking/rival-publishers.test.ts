@@ -128,3 +128,11 @@ test('records that wait for their second commit are not acknowledged once their 
   await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_STREAM_NOT_FOUND'))));
   assert.equal(await first, 1);
 });
+
+test('after a conflict, the record that the other process has stored is a duplicate', async (t) => {
+  const options = await withRival(t, (rival) => rival.publisher('p').append(1, 'theirs'));
+  const publisher = (await (await openStore(t, options)).stream('s')).publisher('p');
+  await assert.rejects(publisher.append(1, 'ours'), coded('ERR_MILLRACE_CONFLICT'));
+  assert.equal((await publisher.append(1, 'theirs')).duplicate, true);
+  await assert.rejects(publisher.append(1, 'ours'), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'not stored'));
+});

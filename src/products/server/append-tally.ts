@@ -24,8 +24,9 @@ export class AppendTally implements AppendTarget {
   readonly #withdrawal: AbortSignal;
   readonly #publisher: Publisher | undefined;
   #nextPublishingId: number;
-  /** Id behind the last record that is durable. */
+  /** All of the request's records before this id are durable. */
   #settledPublishingId: number;
+  #publishing: Promise<number> | undefined;
   readonly #ranges: OffsetRange[] = [];
   #ranged = true;
   #records = 0;
@@ -42,7 +43,7 @@ export class AppendTally implements AppendTarget {
 
   /** Throws what records are refused with before any of them is published or appended. */
   appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
-    if (this.#publisher !== undefined) return this.#publish(this.#publisher, records);
+    if (this.#publisher !== undefined) return (this.#publishing = this.#publish(this.#publisher, records));
     const { length } = records;
     const splits: GroupSplit[] = [];
     return this.#stream.appendOrThrow(records, splits, this.#withdrawal).then((firstOffset) => {
@@ -63,11 +64,18 @@ export class AppendTally implements AppendTarget {
     const list = records instanceof PackedValues ? records.values() : records;
     const numbered = list.map((record) => this.#withId(record));
     const nextId = this.#nextPublishingId;
-    const published = await publisher.appendManyUntil(this.#withdrawal, numbered);
+    const earlier = this.#publishing;
+    const published = await publisher.appendManyUntil(this.#withdrawal, numbered).catch((error: unknown) => {
+      const { storedRanges = [] } = error as { readonly storedRanges?: readonly OffsetRange[] };
+      for (const range of storedRanges) this.#add(range.firstOffset, range.records);
+      throw error;
+    });
     for (const { offset, duplicate } of published) {
       if (duplicate) this.#duplicates += 1;
       else this.#add(offset ?? 0, 1);
     }
+    // A sender that resumes must not pass a batch that was refused.
+    await earlier;
     this.#settledPublishingId = nextId;
     return 0;
   }

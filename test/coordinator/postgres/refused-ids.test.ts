@@ -6,6 +6,7 @@ import { REFUSED_RANGES_MAX } from '../../../src/backends/postgres/offset-stamps
 import type { Stream } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { PackedRecords } from '../../../src/record/packed-records.ts';
+import { serve } from '../../../src/products/server/server.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
@@ -41,7 +42,7 @@ describe('a resend through another process after a conflict', { skip }, () => {
     const [one, other] = [await store.stream('s'), await join()];
     await send(other, 0);
     await one.publisher('p').lastPublishingId();
-    return { store, one, other, join, admin, stamps: `${schema}.consumer_stamps` };
+    return { store, openOne, one, other, join, admin, stamps: `${schema}.consumer_stamps` };
   }
 
   test('is refused if its id was overtaken, and a duplicate if it is stored', async (t) => {
@@ -55,8 +56,58 @@ describe('a resend through another process after a conflict', { skip }, () => {
         ...[0, 1, 3, 4, 6, 4].map(async (id) => assert.equal((await send(stream, id))[0]?.duplicate, true)),
       ]);
     }
-    await assert.rejects(send(other, 4, 5, 6, 7), notStored(5));
+    await assert.rejects(send(other, 4, 5, 6, 7), {
+      message: /^id 5 .* not stored.* from 7 on, are stored$/,
+      details: { reference: 'p', skippedPublishingId: 5, storedRecords: 1 },
+    });
     assert.deepEqual(await texts(one.read()), ['p0', 'p1', 'p3', 'p4', 'p6', 'p7']);
+  });
+
+  test('is refused if it was held back, and a loop of such calls writes few notes', async (t) => {
+    const { one, other, admin, stamps } = await twoProcesses(t);
+    await send(other, 2);
+    await assert.rejects(send(one, 1, 2, 3), CONFLICT);
+    for (const id of [4, 5, 6, 7, 60, 98, 99]) await assert.rejects(send(one, id), CONFLICT);
+    const { rows } = await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps}`);
+    assert.deepEqual(rows, [{ ranges: 3 }]);
+    await send(other, 50, 100);
+    for (const id of [4, 99]) await assert.rejects(send(other, id), notStored(id));
+    assert.ok((await send(other, 50, 100)).every(({ duplicate }) => duplicate));
+  });
+
+  test('gets the same answers from each server, whose `kept` tells what is stored', async (t) => {
+    const { openOne, one } = await twoProcesses(t);
+    const start = async () => {
+      const http = await serve(await openOne(), { host: '127.0.0.1', port: 0 });
+      atEnd(t, () => http.close());
+      return async (id: number, ...values: string[]) => {
+        const response = await fetch(new URL('/v1/streams/s/records', http.url), {
+          method: 'POST',
+          headers: {
+            'content-type': 'application/x-ndjson',
+            'millrace-publisher': 'p',
+            'millrace-publishing-id': `${id}`,
+          },
+          body: values.map((value) => `${JSON.stringify({ value })}\n`).join(''),
+        });
+        return { ...((await response.json()) as { duplicates?: number; kept?: unknown }), status: response.status };
+      };
+    };
+    const [a, b] = [await start(), await start()];
+    await a(1, 'A1');
+    await b(2, 'B2');
+    assert.equal((await a(2, 'A2', 'A3')).status, 409);
+    assert.equal((await a(4, 'A4')).status, 409);
+    await b(5, 'B5');
+    assert.equal((await b(4, 'A4')).status, 400);
+    for (const post of [a, b]) {
+      assert.equal((await post(2, 'B2')).duplicates, 1);
+      assert.equal((await post(2, 'A2')).status, 400);
+    }
+    const { status, kept } = await b(1, 'A1', 'A2', 'A3', 'A4', 'B5', 'B6');
+    const ranges = [{ firstOffset: 4, records: 1 }];
+    assert.deepEqual([status, kept], [400, { records: 1, duplicates: 0, ranges, nextPublishingId: 1 }]);
+    assert.deepEqual(await texts(one.read()), ['p0', 'A1', 'B2', 'B5', 'B6']);
   });
 
   test('is judged by its key and value as they were at the call', async (t) => {

@@ -170,7 +170,11 @@ async function confirm(publisher: Publisher, retry: Retry, isLatest: boolean): P
 
 function rethrow(error: unknown): never {
   if (!isMillraceError(error) || error.details.skippedPublishingId === undefined) throw error;
-  throw new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'the producer has passed these sequences with other records');
+  const rest = error.details.storedRecords === undefined ? '' : ', but the records with later sequences are stored';
+  throw new KafkaError(
+    'OUT_OF_ORDER_SEQUENCE_NUMBER',
+    `the producer has passed these sequences with other records${rest}`,
+  );
 }
 
 async function checked(retry: Retry, durable: Promise<Appended>): Promise<Appended> {
