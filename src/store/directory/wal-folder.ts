@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { isCleanMarkName } from '../../wal/clean-mark.ts';
 import { createSlotFiles, parseSlotFileName } from '../../wal/slot-files.ts';
@@ -20,6 +21,10 @@ export async function replaceWalFolder(
   geometry: RingGeometry,
   fileBytes?: number,
 ): Promise<void> {
+  if (fileSystem.statSync(paths.wal)?.kind === 'other') {
+    const message = `${paths.wal} is a link, so its slots cannot be changed: leave out wal.slots and wal.slotBytes`;
+    throw new MillraceError('ERR_MILLRACE_DIRECTORY_UNUSABLE', message, { details: { directory: paths.wal } });
+  }
   removeFolder(fileSystem, paths.walNew);
   fileSystem.makeDirectorySync(paths.walNew);
   await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry, fileBytes);
@@ -31,6 +36,12 @@ export async function replaceWalFolder(
   fileSystem.renameSync(paths.walNew, paths.wal);
   fileSystem.syncDirectorySync(paths.root);
   removeFolder(fileSystem, paths.walOld);
+}
+
+/** Whether a replacement would take away nothing but the files of lanes. */
+export function holdsOnlyLanes(fileSystem: FileSystem, { wal }: StorePaths): boolean {
+  const isOurs = (name: string): boolean => name === SESSION_TOKEN || isLaneFile(name);
+  return fileSystem.statSync(wal)?.kind === 'directory' && fileSystem.listSync(wal).every(isOurs);
 }
 
 /** At open: finishes a replacement that a crash cut short, or takes it back, and clears what else it left. */
@@ -56,8 +67,10 @@ function removeFolder(fileSystem: FileSystem, path: string): void {
 function removeUnfinishedFiles(fileSystem: FileSystem, directory: string): void {
   for (const name of fileSystem.listSync(directory)) {
     if (!name.endsWith(TEMPORARY_SUFFIX) || name === SESSION_TOKEN) continue;
-    const plain = name.slice(0, -TEMPORARY_SUFFIX.length);
-    const isOurs = parseSlotFileName(plain) !== undefined || isCleanMarkName(plain);
-    if (isOurs) fileSystem.removeSync(join(directory, name));
+    if (isLaneFile(name.slice(0, -TEMPORARY_SUFFIX.length))) fileSystem.removeSync(join(directory, name));
   }
+}
+
+function isLaneFile(name: string): boolean {
+  return parseSlotFileName(name) !== undefined || isCleanMarkName(name);
 }

@@ -20,7 +20,7 @@ import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { chooseGeometry, recordBytesMax, sameGeometry } from '../config/geometry.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { replaceWalFolder } from '../directory/wal-folder.ts';
+import { holdsOnlyLanes, replaceWalFolder, settleWalFolder } from '../directory/wal-folder.ts';
 import { type FirstFormat, makesFixedFiles } from './first-format.ts';
 
 export const LANE = 0;
@@ -68,26 +68,41 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
   const wal = { ...settings.wal, preallocate: false };
   const log = await recoverLog({ ...base, settings: { ...settings, wal } }, LANE, existing);
   await flushRecovered(base, LANE, log);
-  return replaceLog(base, log, geometry);
+  await replaceFiles(base, geometry);
+  return replacedLog(base, log, geometry);
 }
 
-/** Adds the slot that a memory budget needs, unless that could fail or wait: for a flush, or for room on the disk. */
+/** Adds the slot that a memory budget needs. Nobody has asked for it, so it must not make opening wait or fail. */
 export async function addSpareSlot(base: OpenedBase, log: OpenedLog): Promise<OpenedLog> {
+  const { environment, paths } = base;
+  const { fileSystem } = environment;
   const geometry = base.memory.withSpareSlot(log.geometry);
   if (geometry === log.geometry || log.recovered.fillings.length > 0 || log.failure !== undefined) return log;
-  const freeBytes = base.environment.freeBytes?.(base.paths.wal) ?? Infinity;
-  if (freeBytes < 2 * geometry.slots * geometry.slotBytes) return log;
+  const freeBytes = environment.freeBytes?.(paths.wal) ?? Infinity;
+  if (freeBytes < 2 * geometry.slots * geometry.slotBytes || !holdsOnlyLanes(fileSystem, paths)) return log;
+  try {
+    await replaceFiles(base, geometry);
+  } catch (error) {
+    // A mount point cannot be renamed, and free room may be over a quota.
+    const isUntouched = fileSystem.statSync(paths.wal) !== undefined && fileSystem.statSync(paths.walOld) === undefined;
+    if (!isUntouched || existingGeometry(fileSystem, paths.wal, LANE)?.slots !== log.geometry.slots) throw error;
+    settleWalFolder(fileSystem, paths);
+    return log;
+  }
   await base.memory.giveBack(log);
-  return replaceLog(base, log, geometry);
+  return replacedLog(base, log, geometry);
 }
 
-/** All of `log` is in segments. */
-async function replaceLog(base: OpenedBase, log: OpenedLog, geometry: RingGeometry): Promise<OpenedLog> {
+/** All that the present ones hold is in segments. */
+function replaceFiles(base: OpenedBase, geometry: RingGeometry): Promise<void> {
   const { settings, paths, storeId, environment } = base;
   const isFixed = !settings.wal.preallocate && makesFixedFiles(base, paths.wal, geometry);
   const fileBytes = isFixed ? geometry.slotBytes : undefined;
-  await replaceWalFolder(environment.fileSystem, paths, storeId, LANE, geometry, fileBytes);
-  return { ...(await recoverLog(base, LANE, geometry)), report: log.report, replaced: true };
+  return replaceWalFolder(environment.fileSystem, paths, storeId, LANE, geometry, fileBytes);
+}
+
+async function replacedLog(base: OpenedBase, { report }: OpenedLog, geometry: RingGeometry): Promise<OpenedLog> {
+  return { ...(await recoverLog(base, LANE, geometry)), report, replaced: true };
 }
 
 /** `isNew`: the files were made just now, so there is nothing to scan or sync. */

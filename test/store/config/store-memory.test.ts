@@ -1,10 +1,11 @@
 /** Stores under a memory budget, and the rings that closed stores leave, with real threads. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
 import { Signal } from '../../../src/base/signal.ts';
 import { attachProducer, isMillraceError, type OpenOptions, type Store } from '../../../src/index.ts';
 import { KIB, MIB } from '../../../src/limits/limits.ts';
@@ -171,6 +172,37 @@ describe('under a memory budget', () => {
       }
     });
   });
+
+  for (const kind of ['is a link', 'is a mount point', 'holds another file'] as const) {
+    test(`a WAL folder that ${kind} stays as it is`, async (t) => {
+      class Mounted extends NodeFileSystem {
+        override renameSync(from: string, to: string): void {
+          if (from === folder.path('wal')) throw Object.assign(new Error('busy'), { code: 'EBUSY' });
+          super.renameSync(from, to);
+        }
+      }
+      const mounted = kind === 'is a mount point' && { fileSystem: new Mounted() };
+      const folder: StoreFolder = new StoreFolder(t, { ...withBudget(16 * MIB), ...mounted });
+      const [objects, elsewhere] = [join(folder.parent, 'objects'), join(folder.parent, 'elsewhere')];
+      await (await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } })).close();
+      if (kind === 'holds another file') writeFileSync(folder.path('wal', 'notes'), '');
+      if (kind === 'is a link') {
+        renameSync(folder.path('wal'), elsewhere);
+        symlinkSync(elsewhere, folder.path('wal'), 'junction');
+        const resized = folder.open({ objects, wal: { slots: 3 } });
+        await assert.rejects(resized, coded('ERR_MILLRACE_DIRECTORY_UNUSABLE'));
+      }
+      const list = (): string[][] => [folder.dir, folder.path('wal')].map((path) => readdirSync(path).sort());
+      const before = list()[1];
+      for (const offset of [0, 1]) {
+        const store = await folder.open({ objects, wal: {} });
+        assert.equal(store.stats().ring?.slots, 4);
+        assert.equal(await (await store.stream('a')).append('x'), offset);
+        await store.close();
+      }
+      assert.deepEqual([list()[0]?.filter((name) => name.startsWith('wal')), list()[1]], [['wal'], before]);
+    });
+  }
 
   test('caches shrink as more stores open, and grow again', async (t) => {
     const environment = withBudget(32 * MIB);
