@@ -7,9 +7,22 @@ import type { Settings } from './options.ts';
 /** Bytes of a slot that a single record can never use: the file's header page, block and frame headers, padding. */
 const SLOT_OVERHEAD_BYTES = 8_192;
 
+/** The slot whose flush meets an outage is short, so a ring that the budget cuts takes one more to keep its room. */
+export const SLOTS_WITH_SPARE: number = SLOTS_DEFAULT + 1;
+
+/** A spare slot gives way to a size that fits only without it. */
+export function resized(
+  own: RingGeometry,
+  given: { readonly slots?: number | undefined; readonly slotBytes?: number | undefined },
+): RingGeometry {
+  const slotBytes = given.slotBytes ?? own.slotBytes;
+  const givesWay = own.slots === SLOTS_WITH_SPARE && geometryProblem({ ...own, slotBytes }) !== undefined;
+  return { slots: given.slots ?? (givesWay ? SLOTS_DEFAULT : own.slots), slotBytes };
+}
+
 /** What was asked for; where nothing was, what the store has, and the default in a new one. */
 export function chooseGeometry({ geometry: given }: Settings, existing: RingGeometry | undefined): RingGeometry {
-  const geometry = { ...(existing ?? { slots: SLOTS_DEFAULT, slotBytes: SLOT_BYTES_DEFAULT }), ...given };
+  const geometry = resized(existing ?? { slots: SLOTS_DEFAULT, slotBytes: SLOT_BYTES_DEFAULT }, given);
   const problem = geometryProblem(geometry);
   if (problem === undefined) return geometry;
   throw invalid(`options wal.slots ${geometry.slots} and wal.slotBytes ${geometry.slotBytes}: ${problem}`);

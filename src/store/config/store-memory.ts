@@ -7,13 +7,11 @@ import { LaneWords } from '../../ring/lane-words.ts';
 import { touchedBytes } from '../../ring/spare-rings.ts';
 import type { LaneRing } from '../../wal/growing-file.ts';
 import type { StoreEnvironment } from './environment.ts';
+import { SLOTS_WITH_SPARE } from './geometry.ts';
 import type { Settings } from './options.ts';
 
 /** However many lanes there are: a slot takes one whole block. */
 const SLOT_BYTES_LEAST: number = MIB;
-
-/** The slot whose flush meets an outage is short, so a ring that the budget cuts takes one more to keep its room. */
-const SLOTS_WITH_SPARE: number = SLOTS_DEFAULT + 1;
 
 /** Is told among how many a part of the budget is divided. */
 type Sharer = (count: number) => void;

@@ -12,7 +12,7 @@ import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { StreamOptions } from '../../stream/stream-options.ts';
-import { sameGeometry } from '../config/geometry.ts';
+import { resized, sameGeometry } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
 import { sourceOf } from './guest.ts';
 import { CLAIM_BYTES, type LaneHandover, ProducerHandle, type ProducerOptions } from './handle.ts';
@@ -231,10 +231,9 @@ export class Producers {
   async #create(options: ProducerOptions): Promise<ProducerHandle> {
     this.#check();
     checkOptionNames(options, OPTION_NAMES, 'store.producer');
-    const own = this.#host.geometry();
-    const slots = optional('slots', options.slots, SLOTS_MIN, SLOTS_MAX) ?? own.slots;
-    const slotBytes = optional('slotBytes', options.slotBytes, SLOT_BYTES_MIN, SLOT_BYTES_MAX) ?? own.slotBytes;
-    const geometry = { slots, slotBytes };
+    const slots = optional('slots', options.slots, SLOTS_MIN, SLOTS_MAX);
+    const slotBytes = optional('slotBytes', options.slotBytes, SLOT_BYTES_MIN, SLOT_BYTES_MAX);
+    const geometry = resized(this.#host.geometry(), { slots, slotBytes });
     const problem = geometryProblem(geometry);
     if (problem !== undefined)
       throw invalid(`options slots ${geometry.slots}, slotBytes ${geometry.slotBytes}: ${problem}`);
