@@ -87,6 +87,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #refreshing: Refreshing | undefined;
   readonly #ending = new AbortController();
   #closing: Promise<void> | undefined;
+  /** `close` waits for it, so that it does not overtake a backup that was called first. */
+  #loadingBackup: Promise<unknown> | undefined;
 
   static {
     takeNoOptions('store', this.prototype, ['findStream', 'batch', 'deleteStream', 'describeObject', 'stats', 'close']);
@@ -373,13 +375,15 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {
     const { writer, wal, backupSource, collector } = this.#parts;
+    const loading = loadBackup();
+    this.#loadingBackup = loading.catch(() => undefined);
     // Before the code is loaded: a `close()` that follows the call must find the flush under way.
     const facts = await backupSource?.coordinator.catalogueFacts();
     const subject = backupSource && facts && { ...backupSource, facts, rings: wal?.rings, isFollower: !writer };
     if (subject !== undefined && writer !== undefined) await this.#flush(writer);
     const release = writer && (await collector.hold());
     try {
-      return await (await loadBackup()).backUp(subject, target, options);
+      return await (await loading).backUp(subject, target, options);
     } finally {
       release?.();
     }
@@ -497,6 +501,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     for (const name of ['refresh', 'settings', 'statistics'] as const) this.#parts.background.task(name).stop();
     this.#exitFlush.stop();
     this.#ending.abort(closed());
+    if (this.#loadingBackup !== undefined) await this.#loadingBackup;
     const closing = closeParts(this.#parts, this.#context.order, this.#upkeep);
     await closing.finally(() => emitLater(this, 'close'));
   }

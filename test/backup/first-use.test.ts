@@ -1,0 +1,17 @@
+/** In a file of its own, because only the first backup of a process loads the code. */
+import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { StoreFolder } from '../support/test-store.ts';
+
+test('`close` does not overtake a backup whose code is still loading', async (t) => {
+  const folder = new StoreFolder(t);
+  const [store, target] = [await folder.open(), join(folder.parent, 'backups')];
+  await (await store.stream('s')).append('x');
+  const ended = Promise.allSettled([store.backup(target)]);
+  await store.close();
+  const hasBegun = existsSync(target);
+  await ended;
+  assert.ok(hasBegun);
+});
