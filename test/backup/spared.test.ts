@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { BACKUP_HEAD_BYTES, backupKey, decodeHead, encodeHead, sparedKey } from '../../src/backup/target/format.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import { backups, restore, verifyBackup } from '../../src/index.ts';
+import { attachProducer, backups, restore, verifyBackup } from '../../src/index.ts';
 import type { BackupOptions, BackupReport, OpenOptions, Store, Stream } from '../../src/index.ts';
 import { SAMPLES_MAX } from '../../src/backup/descent.ts';
 import { SESSION_TOKEN, SESSIONS_FILE } from '../../src/store/directory/paths.ts';
@@ -275,6 +275,20 @@ test('what a release without sessions has written is not taken for the work of t
   rmSync(machine.path('wal', SESSION_TOKEN));
   await machine.run(trimAll);
   assert.equal(await machine.listed(), '1 spared,2');
+});
+
+test('a backup that lacks a lane has no origin, since other states have as many blocks', async (t) => {
+  const machine = new Machine(t);
+  const running = await machine.open({ compaction: false });
+  const producer = await attachProducer(await running.producer());
+  await (await producer.stream('other')).append('x');
+  await append(3, 'unflushed ')(running);
+  await machine.crash(running);
+  const slot = readdirSync(machine.path('wal')).find((name) => name.startsWith('lane-001'));
+  rmSync(machine.path('wal', slot ?? ''));
+  const reader = await machine.open({ readOnly: true });
+  assert.ok((await reader.backup(machine.target)).walProblem);
+  assert.ok(!readdirSync(join(machine.target, 'backups')).some((name) => name.endsWith('.origin')));
 });
 
 test('a store that was restored under its id spares no backup for counting its blocks anew', async (t) => {

@@ -147,7 +147,8 @@ export async function takeBackup(
     hasOnlyCopies: objects.every(({ key }) => ofStore.has(key)),
     wal: source.wal(),
   };
-  const ancestry = await instant.ancestry?.();
+  // A sum of blocks names a state only if no lane is cut short.
+  const ancestry = walProblem === undefined ? await instant.ancestry?.() : undefined;
   const isAhead = aheadTest(source, place, catalogue, { head, image }, ancestry);
   const retention = await planRetention(catalogue, options, latest?.followsAll === true, isAhead);
   throwIfAborted(options.signal);
