@@ -278,14 +278,13 @@ test('what a release without sessions has written is not taken for the work of t
 });
 
 test('a backup that lacks a lane has no origin, since other states have as many blocks', async (t) => {
-  const machine = new Machine(t);
-  const running = await machine.open({ compaction: false });
+  const [live, machine] = [new StoreFolder(t), new Machine(t)];
+  const running = await live.open({ compaction: false });
   const producer = await attachProducer(await running.producer());
   await (await producer.stream('other')).append('x');
   await append(3, 'unflushed ')(running);
-  await machine.crash(running);
-  const slot = readdirSync(machine.path('wal')).find((name) => name.startsWith('lane-001'));
-  rmSync(machine.path('wal', slot ?? ''));
+  cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !/LOCK|lane-001-slot-000/.test(path) });
+  await producer.close();
   const reader = await machine.open({ readOnly: true });
   assert.ok((await reader.backup(machine.target)).walProblem);
   assert.ok(!readdirSync(join(machine.target, 'backups')).some((name) => name.endsWith('.origin')));

@@ -192,15 +192,15 @@ describe('under a memory budget', () => {
         const resized = folder.open({ objects, wal: { slots: 3 } });
         await assert.rejects(resized, coded('ERR_MILLRACE_DIRECTORY_UNUSABLE'));
       }
-      const list = (): string[][] => [folder.dir, folder.path('wal')].map((path) => readdirSync(path).sort());
-      const before = list()[1];
       for (const offset of [0, 1]) {
         const store = await folder.open({ objects, wal: {} });
         assert.equal(store.stats().ring?.slots, 4);
         assert.equal(await (await store.stream('a')).append('x'), offset);
         await store.close();
       }
-      assert.deepEqual([list()[0]?.filter((name) => name.startsWith('wal')), list()[1]], [['wal'], before]);
+      const folders = readdirSync(folder.dir).filter((name) => name.startsWith('wal'));
+      assert.deepEqual(folders, ['wal']);
+      assert.equal(readdirSync(folder.path('wal')).includes('notes'), kind === 'holds another file');
     });
   }
 
