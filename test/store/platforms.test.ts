@@ -2,13 +2,12 @@
 import { emulate, type PlatformName, volatile } from '../support/emulated-platform.ts';
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { platformOf } from '../../src/base/platform.ts';
 import type { OpenOptions } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
-import { SESSION_TOKEN, SESSIONS_FILE } from '../../src/store/directory/paths.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
@@ -23,11 +22,6 @@ function machine(t: TestContext, name: PlatformName) {
   return { folder, fileSystem, open };
 }
 
-/** Without the notes of sessions, a backup is only spared where it could have been pruned. */
-function unsynced(): string[] {
-  return [...volatile].filter((path) => ![SESSIONS_FILE, SESSION_TOKEN].includes(basename(path)));
-}
-
 for (const name of ['linux', 'darwin', 'win32'] as const) {
   test(`${name}: everything is on the medium at each acknowledgement, through recovery and a resize`, async (t) => {
     const { folder, open } = machine(t, name);
@@ -35,19 +29,19 @@ for (const name of ['linux', 'darwin', 'win32'] as const) {
     const stream = await store.stream('a');
     for (const [index, value] of numbered(20).entries()) {
       await stream.append(value);
-      assert.deepEqual(unsynced(), []);
+      assert.deepEqual([...volatile], []);
       if (index % 5 === 0) await store.flush();
-      assert.deepEqual(unsynced(), []);
+      assert.deepEqual([...volatile], []);
     }
     assert.equal(store.stats().wal?.mode, name === 'linux' ? 'direct' : 'buffered');
     assert.ok((await store.compact({ force: true })).jobs > 0);
-    assert.deepEqual(unsynced(), []);
+    assert.deepEqual([...volatile], []);
     const dir = folder.kill();
     await store.close();
     const recovered = await open({ dir, wal: { ...SMALL_WAL, slots: 3 } });
     assert.deepEqual(await texts((await recovered.stream('a')).read()), numbered(20));
     await recovered.close();
-    assert.deepEqual(unsynced(), []);
+    assert.deepEqual([...volatile], []);
   });
 
   test(`${name}: a store closes and reopens while its close mark is open`, async (t) => {

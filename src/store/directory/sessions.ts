@@ -1,10 +1,10 @@
 /**
  * The file `SESSIONS`: which opening of the store wrote which blocks of the WAL, counted over all lanes. A copy of the
  * directory goes on under a session of its own, so two directories with the same session at a block have the same WAL
- * up to there. Nothing else depends on the file, so it is not synced, and what cannot be read or written is unknown.
+ * up to there. Nothing else depends on the file, so what cannot be read or written is just unknown.
  * See `docs/internals/formats/store.md`.
  */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
@@ -106,9 +106,11 @@ function writeText(fileSystem: FileSystem, path: string, text: string): void {
     const file = fileSystem.openSync(path, { access: 'create' });
     try {
       writeWholeSync(file, Buffer.from(text), 0);
+      file.syncSync();
     } finally {
       file.closeSync();
     }
+    fileSystem.syncDirectorySync(dirname(path));
   } catch {
     // A store must open and close on a full disk.
   }
