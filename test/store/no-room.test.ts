@@ -149,6 +149,7 @@ test('a disk without room for other WAL files keeps the ones it has', smallDisk,
   await assert.rejects(child.call('open', { dir, wal: { slots: 64, slotBytes: 2 ** 22 } }), FULL);
   await child.call('open', { dir, wal: {} });
   assert.deepEqual(await child.call('values', 'a'), numbered(10));
+  await child.call('close');
   assert.deepEqual(
     (await child.call('list', dir)).filter((name) => /^wal\..*|\.tmp$/.test(name)),
     [],
