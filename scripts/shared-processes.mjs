@@ -20,7 +20,7 @@ const NEEDS_OWN_PROCESS = [
   // It measures the whole process.
   /memoryUsage|collectGarbage|\/proc\/self|node:async_hooks/,
   // It listens to the whole process. Some warnings are emitted only once in each.
-  /process\.(on|once)\(|\(process, '/,
+  /process\.(on|once)\(|\(process, '|coded-warnings/,
   // It replaces what other files use.
   /syncBuiltinESMExports|emulated-platform|setWorkerFiles/,
   /mock\.timers|mock\.method\((Date|Atomics|process|\w+\.prototype)\b/,

@@ -33,6 +33,7 @@ export function fencedFileSystem(inner: FileSystem, fence: Fence): FileSystem {
     remove: async (path) => removing(path).remove(path),
     removeDirectorySync: (path) => removing(path).removeDirectorySync(path),
     syncDirectorySync: (path) => checked().syncDirectorySync(path),
+    copyAccessSync: (from, to) => checked().copyAccessSync?.(from, to),
   };
 }
 

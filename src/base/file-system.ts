@@ -87,4 +87,6 @@ export interface FileSystem {
   removeDirectorySync(path: string): void;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectorySync(path: string): void;
+  /** Durably gives a file or directory the owner, group and mode of another. Absent where files have none. */
+  copyAccessSync?(from: string, to: string): void;
 }

@@ -1,6 +1,8 @@
 import {
   closeSync,
   constants,
+  fchmodSync,
+  fchownSync,
   fdatasync,
   fdatasyncSync,
   fstatSync,
@@ -168,6 +170,19 @@ export class NodeFileSystem implements FileSystem {
       mkdirSync(path);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST') || this.statSync(path)?.kind !== 'directory') throw error;
+    }
+  }
+
+  copyAccessSync(from: string, to: string): void {
+    const [{ uid, gid, mode }, present] = [lstatSync(from), lstatSync(to)];
+    if (uid === present.uid && gid === present.gid && mode === present.mode) return;
+    const descriptor = withDescriptorSync(() => openSync(to, constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0)));
+    try {
+      fchownSync(descriptor, uid, gid);
+      fchmodSync(descriptor, mode & 0o7777);
+      fsyncSync(descriptor);
+    } finally {
+      closeSync(descriptor);
     }
   }
 

@@ -5,12 +5,19 @@
  */
 import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { isCleanMarkName } from '../../wal/clean-mark.ts';
-import { createSlotFiles, parseSlotFileName } from '../../wal/slot-files.ts';
+import { createSlotFiles, parseSlotFileName, slotFileName } from '../../wal/slot-files.ts';
 import { SESSION_TOKEN, type StorePaths } from './paths.ts';
+
+interface Replacement {
+  readonly fileBytes?: number | undefined;
+  /** Fails, before it changes `wal`, if this user cannot give the new files the owner and mode of the old. */
+  readonly mustKeepAccess?: boolean;
+}
 
 /** Puts files of `geometry`, empty, in the place of the present ones, which must hold nothing of value. */
 export async function replaceWalFolder(
@@ -19,7 +26,7 @@ export async function replaceWalFolder(
   storeId: Uint8Array,
   lane: number,
   geometry: RingGeometry,
-  fileBytes?: number,
+  { fileBytes, mustKeepAccess = false }: Replacement = {},
 ): Promise<void> {
   if (fileSystem.statSync(paths.wal)?.kind === 'other') {
     const message = `${paths.wal} is a link, so its slots cannot be changed: leave out wal.slots and wal.slotBytes`;
@@ -28,6 +35,14 @@ export async function replaceWalFolder(
   removeFolder(fileSystem, paths.walNew);
   fileSystem.makeDirectorySync(paths.walNew);
   await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry, fileBytes);
+  try {
+    const model = join(paths.wal, slotFileName(lane, 0));
+    for (let slot = 0; slot < geometry.slots; slot += 1)
+      fileSystem.copyAccessSync?.(model, join(paths.walNew, slotFileName(lane, slot)));
+    fileSystem.copyAccessSync?.(paths.wal, paths.walNew);
+  } catch (error) {
+    if (mustKeepAccess || isSystemError(error, 'EIO')) throw error;
+  }
   fileSystem.syncDirectorySync(paths.walNew);
   // Before the old folder goes, the name of the new one is this one's, and not that of one that an earlier crash left.
   fileSystem.syncDirectorySync(paths.root);

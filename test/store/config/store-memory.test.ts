@@ -1,7 +1,7 @@
 /** Stores under a memory budget, and the rings that closed stores leave, with real threads. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,6 +14,7 @@ import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { SpareRings } from '../../../src/ring/spare-rings.ts';
 import { serve } from '../../../src/server.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
+import { warningsOf } from '../../support/coded-warnings.ts';
 import { behindOutages } from '../../support/outage-object-store.ts';
 import { coded, flushesSettled, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -158,6 +159,7 @@ describe('under a memory budget', () => {
       writeFileSync(outage, '');
       await first.close();
       rmSync(outage);
+      const warnings = warningsOf(t, 'MILLRACE_RING_OVER_BUDGET');
       for (const [wal, slots, isCut] of [
         [{}, 4, false],
         [{ slots: 4 }, 4, false],
@@ -170,10 +172,11 @@ describe('under a memory budget', () => {
         assert.deepEqual(await texts((await store.stream('a')).read()), ['unflushed']);
         await store.close();
       }
+      assert.match(warnings().join('\n'), /^.* close it and open it again$/);
     });
   });
 
-  for (const kind of ['is a link', 'is a mount point', 'holds another file'] as const) {
+  for (const kind of ['is a link', 'is a mount point', 'holds another file', 'belongs to another user'] as const) {
     test(`a WAL folder that ${kind} stays as it is`, async (t) => {
       class Mounted extends NodeFileSystem {
         override renameSync(from: string, to: string): void {
@@ -181,8 +184,15 @@ describe('under a memory budget', () => {
           super.renameSync(from, to);
         }
       }
+      class Foreign extends NodeFileSystem {
+        override copyAccessSync(): void {
+          throw Object.assign(new Error('not permitted'), { code: 'EPERM' });
+        }
+      }
+      const warnings = warningsOf(t, 'MILLRACE_RING_OVER_BUDGET');
+      const foreign = kind === 'belongs to another user' && { fileSystem: new Foreign() };
       const mounted = kind === 'is a mount point' && { fileSystem: new Mounted() };
-      const folder: StoreFolder = new StoreFolder(t, { ...withBudget(16 * MIB), ...mounted });
+      const folder: StoreFolder = new StoreFolder(t, { ...withBudget(16 * MIB), ...mounted, ...foreign });
       const [objects, elsewhere] = [join(folder.parent, 'objects'), join(folder.parent, 'elsewhere')];
       await (await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } })).close();
       if (kind === 'holds another file') writeFileSync(folder.path('wal', 'notes'), '');
@@ -201,8 +211,32 @@ describe('under a memory budget', () => {
       const folders = readdirSync(folder.dir).filter((name) => name.startsWith('wal'));
       assert.deepEqual(folders, ['wal']);
       assert.equal(readdirSync(folder.path('wal')).includes('notes'), kind === 'holds another file');
+      assert.equal(warnings().length, 2);
     });
   }
+
+  test('a WAL that gets other slots keeps its owner and mode', async (t) => {
+    const folder = new StoreFolder(t, withBudget(16 * MIB));
+    const objects = join(folder.parent, 'objects');
+    await (await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } })).close();
+    const slotFiles = () => readdirSync(folder.path('wal')).filter((name) => name.endsWith('.wal'));
+    const paths = () => ['', ...slotFiles()].map((name) => folder.path('wal', name));
+    const access = () =>
+      new Set(
+        paths()
+          .map((path) => statSync(path))
+          .map(({ uid, gid, mode }) => `${uid} ${gid} ${mode}`),
+      );
+    for (const [index, path] of paths().entries()) {
+      chmodSync(path, index === 0 ? 0o750 : 0o640);
+      if (process.getuid?.() === 0) chownSync(path, 1001, 2000);
+    }
+    const before = access();
+    for (const wal of [{}, { slots: 3 }]) {
+      await (await folder.open({ objects, wal })).close();
+      assert.deepEqual([slotFiles().length, access()], [wal.slots ?? 5, before]);
+    }
+  });
 
   test('caches shrink as more stores open, and grow again', async (t) => {
     const environment = withBudget(32 * MIB);

@@ -1,11 +1,12 @@
 /** Tables lose no live key to `retention.maxBytes`, and no deletion or compaction in silence. */
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
+import { test } from 'node:test';
 import { markExpiry, markStart } from '../../../src/coordinator/complete/expiry-markers.ts';
 import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import type { Store, Stream } from '../../../src/index.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { LiveBytes } from '../../../src/store/maintenance/live-bytes.ts';
+import { warningsOf } from '../../support/coded-warnings.ts';
 import { noise, SimulatedHost } from '../../support/simulated-host.ts';
 import { collect, numbered } from '../../support/test-store.ts';
 
@@ -14,12 +15,6 @@ const LIMITED = { cleanup: 'compact', retention: { maxBytes: 20_000 } } as const
 const rows = (keys: string[]) => keys.map((key) => ({ key, value: noise(100) }));
 const hot = () => rows(Array.from({ length: 50 }, () => 'hot'));
 const keysOf = async (table: Stream) => new Set((await collect(table.read())).map(({ key }) => String(key)));
-
-function warningsOf(t: TestContext, code: string): () => string[] {
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  return () =>
-    mock.calls.flatMap(({ arguments: given }) => (JSON.stringify(given).includes(code) ? [String(given[0])] : []));
-}
 
 async function feed(host: SimulatedHost, store: Store, table: Stream, next: (turn: number) => ReturnType<typeof rows>) {
   for (let turn = 0; turn < 20; turn += 1) {
