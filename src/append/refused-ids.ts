@@ -315,6 +315,12 @@ export function notStored(reference: string, publishingId: number): MillraceErro
   );
 }
 
+/** Joins consecutive ids to the last of `ranges`, which it returns. */
+export function addIds(ranges: IdRange[], ids: readonly number[]): IdRange[] {
+  for (const id of ids) ranges.push([ranges.at(-1)?.[1] === id - 1 ? (ranges.pop() as IdRange)[0] : id, id]);
+  return ranges;
+}
+
 export function addGap(gaps: IdRange[], gap: IdRange): void {
   if (gaps.push(gap) > 2 * GAPS_KEPT) gaps.splice(0, GAPS_KEPT);
 }

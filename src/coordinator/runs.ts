@@ -21,8 +21,12 @@ export interface PublisherMark {
 /** A mark from a coordinator that has `noteRefusedIds`. */
 export interface NotedMark extends PublisherMark {
   /** Ranges that cover the ids which conflicts have refused lately. Both ends are included. */
-  readonly refusedIds?: readonly (readonly [from: number, to: number])[];
+  readonly refusedIds?: readonly NotedIds[];
+  /** Those of them that were found to hold another record or none. */
+  readonly missingIds?: readonly NotedIds[];
 }
+
+export type NotedIds = readonly [from: number, to: number];
 
 /** Moves a publisher's mark from the id that the writer knows of to that of its latest record in a run. */
 export interface PublisherClaim extends PublisherMark {

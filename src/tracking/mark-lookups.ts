@@ -8,8 +8,15 @@ import { OriginalsSearch, type OriginalsSource } from './originals.ts';
 import type { Patience } from './patience.ts';
 import type { Duplicate } from './publisher-call.ts';
 
-/** How far a note of held-back ids reaches beyond them at least. */
-const NOTE_MARGIN = 64;
+/** The ids that were held back after one conflict. */
+interface Note {
+  readonly key: string;
+  ids: IdRange;
+  /** Absent if the latest write has failed. */
+  written?: Promise<void> | undefined;
+}
+
+let notesMade = 0;
 
 export interface MarkLookupsHost extends OriginalsSource {
   readonly lookups: SharedLookups;
@@ -21,8 +28,8 @@ export class MarkLookups {
   readonly #host: MarkLookupsHost;
   /** By publisher, the records that wait for the next search. */
   readonly #doubted = new Map<string, Duplicate[]>();
-  /** By conflict, the latest note of the ids that were held back after it. */
-  readonly #notes = new WeakMap<object, { readonly ids: IdRange; readonly written: Promise<void> }>();
+  /** By conflict. */
+  readonly #notes = new WeakMap<object, Note>();
   /** Until a lookup succeeds. */
   #hasWarnedOfMark = false;
   #hasWarnedOfOriginals = false;
@@ -45,11 +52,10 @@ export class MarkLookups {
 
   /** See `PublisherReferences.confirm`. */
   async confirm(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> {
-    const { refusedIds = [] } = (await this.#askBriefly(reference)) ?? {};
-    const doubted = duplicates.filter(
-      ({ publishingId: id, isRefuted }) => isRefuted || refusedIds.some(([from, to]) => id >= from && id <= to),
-    );
+    const { refusedIds = [], missingIds = [] } = (await this.#askBriefly(reference)) ?? {};
+    const doubted = duplicates.filter(({ publishingId: id, isRefuted }) => isRefuted || covers(refusedIds, id));
     if (doubted.length === 0) return;
+    for (const record of doubted) record.isRefuted ||= covers(missingIds, record.publishingId);
     await earlier;
     const waiting = this.#doubted.get(reference) ?? [];
     for (const record of doubted) waiting.push(record);
@@ -59,25 +65,23 @@ export class MarkLookups {
     if (refuted !== undefined) throw notStored(reference, refuted.publishingId);
   }
 
-  /** Each note covers twice as many ids as the one before, so a loop of calls writes few. Never rejects. */
+  /** Calls that arrive together share one write. Never rejects. */
   heldBack(reference: string, [first, last]: IdRange, conflict: object): Promise<void> {
-    const note = this.#notes.get(conflict);
-    if (note !== undefined && first >= note.ids[0] && last <= note.ids[1]) return note.written;
-    const { coordinator, patience } = this.#host;
-    const from = Math.min(first, note?.ids[0] ?? first);
-    const to = Math.min(last + Math.max(NOTE_MARGIN, last - from), Number.MAX_SAFE_INTEGER);
+    const note: Note = this.#notes.get(conflict) ?? { key: `note ${(notesMade += 1)}`, ids: [first, last] };
+    if (note.written !== undefined && first >= note.ids[0] && last <= note.ids[1]) return note.written;
+    this.#notes.set(conflict, note);
+    note.ids = [Math.min(first, note.ids[0]), Math.max(last, note.ids[1])];
+    const { coordinator, lookups, patience } = this.#host;
     const write = (): Promise<void> =>
-      coordinator.noteRefusedIds(this.#streamId, reference, from, to).catch((error: unknown) => {
+      coordinator.noteRefusedIds(this.#streamId, reference, note.ids, []).catch((error: unknown) => {
         // The conflict has warned of a coordinator that takes no notes.
         if (!isMillraceError(error) || error.retryable) throw error;
       });
     const failed = (cause: string): void => {
-      this.#notes.delete(conflict);
+      note.written = undefined;
       this.#failed(reference, cause);
     };
-    const written = patience.ask(write, failed).catch(() => undefined);
-    this.#notes.set(conflict, { ids: [from, to], written });
-    return written;
+    return (note.written = patience.ask(() => lookups.share(note.key, write), failed).catch(() => undefined));
   }
 
   async #search(reference: string): Promise<void> {
@@ -125,6 +129,10 @@ export class MarkLookups {
     if (!this.#hasWarnedOfMark) warn('MILLRACE_UNCONFIRMED_ID', message);
     this.#hasWarnedOfMark = true;
   }
+}
+
+function covers(ranges: readonly IdRange[], id: number): boolean {
+  return ranges.some(([from, to]) => id >= from && id <= to);
 }
 
 /** As few lists as possible in which the ids ascend. Several calls may have sent the same id. */

@@ -3,7 +3,7 @@
  * Stored offsets gather here, last write wins; publishers move with the commit of their records, which compares before
  * it sets.
  */
-import type { IdRange } from '../append/refused-ids.ts';
+import { addIds, type IdRange } from '../append/refused-ids.ts';
 import { required } from '../base/assert.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
@@ -309,8 +309,7 @@ export class SharedReferences implements StreamReferences {
   /** Records of the publisher are refused, and so must be those in flight behind them. `skipped` ascends. */
   noteConflict(reference: string, skipped: readonly number[]): void {
     const gaps = this.#conflicts?.get(reference) ?? [];
-    (this.#conflicts ??= new Map()).set(reference, gaps);
-    for (const id of skipped) gaps.push([gaps.at(-1)?.[1] === id - 1 ? (gaps.pop() as IdRange)[0] : id, id]);
+    (this.#conflicts ??= new Map()).set(reference, addIds(gaps, skipped));
   }
 
   conflict(reference: string): readonly IdRange[] | undefined {

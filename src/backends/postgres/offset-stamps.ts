@@ -7,6 +7,7 @@ import { required } from '../../base/assert.ts';
 import { systemClock } from '../../base/clock.ts';
 import { lru } from '../../base/lru.ts';
 import type { OffsetCalls } from '../../coordinator/coordinator.ts';
+import type { NotedIds } from '../../coordinator/runs.ts';
 import type { Session } from './session.ts';
 import type { Tables } from './tables.ts';
 
@@ -22,10 +23,17 @@ const READINGS_MAX = 4;
 const READING_ERROR = 0.002;
 /** Of one publisher's refused ids. With one more, the two oldest become one that covers both. */
 export const REFUSED_RANGES_MAX = 32;
+/** Of those that were found missing. The oldest are dropped, because a wider range would refuse true duplicates. */
+export const MISSING_RANGES_MAX = 256;
 
 /** The reference of a publisher's row. No consumer's has a control character. */
 export function refusalsName(publisher: string): string {
   return `\u0002${publisher}`;
+}
+
+/** The reference of its second row, for the ids that were found missing. */
+export function missingName(publisher: string): string {
+  return `\u0003${publisher}`;
 }
 
 /** Without a `time`, it is that of the statement. */
@@ -91,16 +99,26 @@ export class OffsetStamps {
     await this.#sweep(session, stamps);
   }
 
-  /** The stream is locked. */
-  async noteRefused(session: Session, id: number, publisher: string, from: number, to: number): Promise<void> {
+  /** The stream is locked. A range replaces the latest one if it covers that. */
+  async noteRefused(session: Session, id: number, publisher: string, ids: NotedIds): Promise<void> {
     const text = `INSERT INTO ${this.#table} AS note VALUES ($1, $2, ${NOW}, $3, $4)
       ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, refused_ids = (
-        SELECT CASE WHEN cardinality(ids) < ${2 * REFUSED_RANGES_MAX} THEN ids
+        SELECT CASE WHEN ids[n - 1] >= excluded.refused_ids[1] AND ids[n] <= excluded.refused_ids[2] THEN ids[:n - 2]
+          WHEN n < ${2 * REFUSED_RANGES_MAX} THEN ids
           ELSE ARRAY[least(ids[1], ids[3]), greatest(ids[2], ids[4])] || ids[5:] END
-        FROM (SELECT note.refused_ids AS ids) AS earlier) || excluded.refused_ids`;
+        FROM (SELECT note.refused_ids AS ids, cardinality(note.refused_ids) AS n) AS earlier) || excluded.refused_ids`;
     const name = refusalsName(publisher);
-    await session.queue(text, [id, name, this.#writer, [from, to]]);
+    await session.queue(text, [id, name, this.#writer, [...ids]]);
     await this.#sweep(session, [{ id, name }]);
+  }
+
+  /** The stream is locked. */
+  async noteMissing(session: Session, id: number, publisher: string, ranges: readonly NotedIds[]): Promise<void> {
+    const text = `INSERT INTO ${this.#table} AS note VALUES ($1, $2, ${NOW}, $3, $4)
+      ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, refused_ids = (
+        SELECT ids[cardinality(ids) - ${2 * MISSING_RANGES_MAX - 1}:]
+        FROM (SELECT note.refused_ids || excluded.refused_ids AS ids) AS joined)`;
+    await session.queue(text, [id, missingName(publisher), this.#writer, ranges.slice(-MISSING_RANGES_MAX).flat()]);
   }
 
   /** Deletes the old stamps of streams that are written, so that consumers which come and go leave none for good. */

@@ -46,6 +46,7 @@ import { INLINE_FLAG } from '../../coordinator/object-key.ts';
 import type { CommitJob, Job, JobAnswer, JobDescription, JobPlan, StreamRange } from '../../coordinator/job.ts';
 import { ConnectionQueue } from './connection-queue.ts';
 import type { ImportingComponent } from '../../coordinator/state-import.ts';
+import type { NotedIds } from '../../coordinator/runs.ts';
 import { openConnections } from './connections.ts';
 import { correctClock } from './correct-clock.ts';
 import { CreationBatches } from './creation-batches.ts';
@@ -318,8 +319,8 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
     return publisherMark(this.#database, streamId, reference);
   }
 
-  noteRefusedIds(streamId: number, reference: string, from: number, to: number): Promise<void> {
-    return noteRefusedIds(this.#database, streamId, reference, from, to);
+  noteRefusedIds(streamId: number, reference: string, ids: NotedIds, missing: readonly NotedIds[]): Promise<void> {
+    return noteRefusedIds(this.#database, streamId, reference, ids, missing);
   }
 
   trim(streamId: number, beforeOffset: number): Promise<Trimmed> {

@@ -5,11 +5,11 @@ import { isEvictionMarker } from '../../record/tracking-eviction.ts';
 import { decide } from '../../coordinator/commands/decision.ts';
 import { storeOffsets } from '../../coordinator/commands/offset-commands.ts';
 import type { OffsetCalls, TrackedOffsets } from '../../coordinator/coordinator.ts';
-import type { NotedMark } from '../../coordinator/runs.ts';
+import type { NotedIds, NotedMark } from '../../coordinator/runs.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
 import type { Loader } from './loader.ts';
-import { refusalsName } from './offset-stamps.ts';
+import { missingName, refusalsName } from './offset-stamps.ts';
 import type { ConsumerRecord, PublisherRecord, StreamRecord } from './records.ts';
 import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { notFound, storableId } from './stream-queries.ts';
@@ -19,7 +19,8 @@ type OrNulls<Row> = Row | { readonly [Column in keyof Row]: null };
 
 type StreamEnd = Pick<StreamRecord, 'next_offset' | 'epoch'> & LastCommitRow;
 type MarkOfStream = StreamEnd &
-  OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>> & { readonly refused_ids: number[] | null };
+  OrNulls<Pick<PublisherRecord, 'publishing_id' | 'marked_offset'>> &
+  Readonly<Record<'refused_ids' | 'missing_ids', number[] | null>>;
 type ConsumerOfStream = StreamEnd &
   Pick<StreamRecord, 'first_offset'> &
   OrNulls<Pick<ConsumerRecord, 'reference' | 'stored_offset'>>;
@@ -89,8 +90,8 @@ export async function noteRefusedIds(
   database: Database,
   streamId: number,
   reference: string,
-  from: number,
-  to: number,
+  ids: NotedIds,
+  missing: readonly NotedIds[],
 ): Promise<void> {
   const load = async (loader: Loader): Promise<void> => {
     const { session, excerpt } = loader;
@@ -100,7 +101,8 @@ export async function noteRefusedIds(
     if (!session.writesStamps) {
       throw new MillraceError('ERR_MILLRACE_REFUSED', withoutStamps(database, 'the conflict is not noted'));
     }
-    await database.stamps.noteRefused(session, streamId, reference, from, to);
+    await database.stamps.noteRefused(session, streamId, reference, ids);
+    if (missing.length > 0) await database.stamps.noteMissing(session, streamId, reference, missing);
     loader.wroteAside = true;
   };
   await change(database, load, () => decide(undefined), 'urgent');
@@ -145,14 +147,17 @@ export async function publisherMark(
   reference: string,
 ): Promise<NotedMark | undefined> {
   const { streams, publisher_marks, consumer_stamps } = database.tables;
-  const refused = `(SELECT refused_ids FROM ${consumer_stamps} WHERE stream_id = $1 AND reference = $3)`;
+  const noted = (name: string): string =>
+    database.stamps.isUsable
+      ? `(SELECT refused_ids FROM ${consumer_stamps} WHERE stream_id = $1 AND reference = ${name})`
+      : 'NULL';
   const text = `SELECT publishing_id, marked_offset, next_offset, epoch, ${lastCommit(database.tables, '$1')},
-    ${database.stamps.isUsable ? refused : 'NULL'} AS refused_ids
+    ${noted('$3')} AS refused_ids, ${noted('$4')} AS missing_ids
     FROM ${streams} AS stream LEFT JOIN ${publisher_marks} AS mark
     ON mark.stream_id = stream.stream_id AND reference = $2 WHERE stream.stream_id = $1`;
   // No publisher has such a name, and the server would not take it.
   const name = reference.includes('\0') ? '' : reference;
-  const values = [storableId(streamId), name, refusalsName(name)];
+  const values = [storableId(streamId), name, refusalsName(name), missingName(name)];
   const [row] = await database.readDurably(
     (session) => session.rows<MarkOfStream>(text, values),
     // Records up to the mark are acknowledged as duplicates.
@@ -162,8 +167,10 @@ export async function publisherMark(
   database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
   if (row.publishing_id === null) return undefined;
   const mark = { publishingId: row.publishing_id, offset: row.marked_offset };
-  const refusedIds = row.refused_ids?.flatMap((from, at, ids) =>
-    at % 2 === 0 ? [[from, ids[at + 1] ?? from] as const] : [],
-  );
-  return refusedIds === undefined ? mark : { ...mark, refusedIds };
+  if (row.refused_ids === null) return mark;
+  return { ...mark, refusedIds: pairsOf(row.refused_ids), missingIds: pairsOf(row.missing_ids ?? []) };
+}
+
+function pairsOf(ids: readonly number[]): NotedIds[] {
+  return ids.flatMap((from, at) => (at % 2 === 0 ? [[from, ids[at + 1] ?? from] as const] : []));
 }

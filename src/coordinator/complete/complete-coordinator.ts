@@ -10,6 +10,7 @@ import type { FeedCoordinator } from '../feeds.ts';
 import type { InlineCoordinator } from '../inline-objects.ts';
 import type { Job, JobPlan } from '../job.ts';
 import { findEachAlone } from '../many-runs.ts';
+import type { NotedIds } from '../runs.ts';
 import { wrapped } from '../wrapped.ts';
 import { BackwardSearch } from './backward-search.ts';
 import { nowOf } from './change-queries.ts';
@@ -31,7 +32,7 @@ interface Extensions extends FeedCoordinator, InlineCoordinator {
   /** Deletes those of the streams that are still due, in one step with that check. Returns those that are gone. */
   deleteEmptied(streamIds: readonly number[]): Promise<number[]>;
   /** Keeps the ids that a conflict between processes has refused, for `publisherMark` to return in a `NotedMark`. */
-  noteRefusedIds(streamId: number, reference: string, from: number, to: number): Promise<void>;
+  noteRefusedIds(streamId: number, reference: string, ids: NotedIds, missing: readonly NotedIds[]): Promise<void>;
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
-import type { IdRange } from '../../append/refused-ids.ts';
+import { addIds, type IdRange } from '../../append/refused-ids.ts';
 import { required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
@@ -43,13 +43,15 @@ export class FillingResends {
     });
     const searches = await inSlices(this.#searchesOf(publishers));
     await OriginalsSearch.runAll(this.#source, searches);
-    const failed = new Set(searches.filter(({ isConfirmed }) => !isConfirmed).map(nameOf));
+    const failed = new Map(
+      searches.filter(({ isConfirmed }) => !isConfirmed).map((search) => [nameOf(search), search]),
+    );
     const conflicting = publishers.filter(
       (publisher) =>
         failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
     );
     // Before its sender hears of the conflict, and may turn to another process.
-    await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher));
+    await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher, failed.get(nameOf(publisher))?.missing));
     for (const { streamId, reference, isConfirmed, missing, unknown } of searches) {
       if (isConfirmed) continue;
       this.#trackers.noteConflict(streamId, reference, missing);
@@ -61,9 +63,9 @@ export class FillingResends {
   }
 
   /** Rejects only in an outage, since a missing note must not stop the store. */
-  async #tellOthers({ streamId, reference, claims }: RefusedClaims): Promise<void> {
+  async #tellOthers({ streamId, reference, claims }: RefusedClaims, missing: readonly number[] = []): Promise<void> {
     try {
-      await this.#source.coordinator.noteRefusedIds(streamId, reference, ...idsOf(claims));
+      await this.#source.coordinator.noteRefusedIds(streamId, reference, idsOf(claims), addIds([], missing));
     } catch (error) {
       if (!isMillraceError(error) || error.retryable) throw error;
       const problem = `other processes may call the refused ids of publisher ${JSON.stringify(reference)} duplicates`;

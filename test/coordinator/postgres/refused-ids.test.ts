@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import { REFUSED_RANGES_MAX } from '../../../src/backends/postgres/offset-stamps.ts';
+import { MISSING_RANGES_MAX, OffsetStamps, REFUSED_RANGES_MAX } from '../../../src/backends/postgres/offset-stamps.ts';
 import type { Stream } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { PackedRecords } from '../../../src/record/packed-records.ts';
@@ -15,6 +15,7 @@ import { coded, StoreFolder, texts } from '../../support/test-store.ts';
 const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 const CONFLICT = coded('ERR_MILLRACE_CONFLICT');
+const REFUSED = 'WHERE ascii(reference) = 2';
 const notStored = (id: number) => coded('ERR_MILLRACE_INVALID_ARGUMENT', `id ${id} `, 'not stored');
 
 function send(stream: Stream, ...ids: number[]) {
@@ -63,16 +64,28 @@ describe('a resend through another process after a conflict', { skip }, () => {
     assert.deepEqual(await texts(one.read()), ['p0', 'p1', 'p3', 'p4', 'p6', 'p7']);
   });
 
-  test('is refused if it was held back, and a loop of such calls writes few notes', async (t) => {
+  test('is refused if it was held back, and a loop of such calls extends one note', async (t) => {
     const { one, other, admin, stamps } = await twoProcesses(t);
     await send(other, 2);
     await assert.rejects(send(one, 1, 2, 3), CONFLICT);
     for (const id of [4, 5, 6, 7, 60, 98, 99]) await assert.rejects(send(one, id), CONFLICT);
-    const { rows } = await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps}`);
-    assert.deepEqual(rows, [{ ranges: 3 }]);
+    const { rows } = await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps} ${REFUSED}`);
+    assert.deepEqual(rows, [{ ranges: 2 }]);
     await send(other, 50, 100);
     for (const id of [4, 99]) await assert.rejects(send(other, id), notStored(id));
     assert.ok((await send(other, 50, 100)).every(({ duplicate }) => duplicate));
+  });
+
+  test('is not compared if its id lies above those that were held back, which one write notes', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await send(other, 2);
+    await assert.rejects(send(one, 1, 2, 3), CONFLICT);
+    const { mock } = t.mock.method(OffsetStamps.prototype, 'noteRefused');
+    await Promise.all(Array.from({ length: 100 }, (_, at) => assert.rejects(send(one, 4 + at), CONFLICT)));
+    assert.equal(mock.callCount(), 1);
+    await send(other, 104);
+    await assert.rejects(send(other, 103), notStored(103));
+    assert.equal((await other.publisher('p').append(104, 'the same, with a later time')).duplicate, true);
   });
 
   test('gets the same answers from each server, whose `kept` tells what is stored', async (t) => {
@@ -145,11 +158,26 @@ describe('a resend through another process after a conflict', { skip }, () => {
     assert.equal(again?.duplicate, true);
   });
 
-  test('is a duplicate with a warning if the records are gone', async (t) => {
+  test('stays refused when the records go, and gets a warning beyond the latest ranges', async (t) => {
+    const { one, other, join } = await twoProcesses(t);
+    const third = await join();
+    await third.publisher('p').lastPublishingId();
+    const ids = Array.from({ length: MISSING_RANGES_MAX }, (_, at) => 2 * at + 1);
+    await send(other, 1_000);
+    await assert.rejects(send(one, ...ids), CONFLICT);
+    await assert.rejects(send(third, 999), CONFLICT);
+    await other.trim(2);
+    for (const id of [3, 999]) await assert.rejects(send(other, id), notStored(id));
+    const warned = once(process, 'warning');
+    assert.equal((await send(other, 1))[0]?.duplicate, true);
+    assert.match(String((await warned)[0]), /ids 1 to 1 /);
+  });
+
+  test('is a duplicate with a warning if the records were gone before the conflict', async (t) => {
     const { one, other } = await twoProcesses(t);
     await send(other, 2);
-    await assert.rejects(send(one, 1), CONFLICT);
     await other.trim(2);
+    await assert.rejects(send(one, 1), CONFLICT);
     const warned = once(process, 'warning');
     assert.equal((await send(other, 1))[0]?.duplicate, true);
     assert.match(String((await warned)[0]), /ids 1 to 1 of publisher "p" count as duplicates/);
@@ -158,7 +186,7 @@ describe('a resend through another process after a conflict', { skip }, () => {
   test('is refused after many conflicts, whose notes are bounded, expire and go with the stream', async (t) => {
     const { store, one, other, join, admin, stamps } = await twoProcesses(t);
     const notes = async (): Promise<unknown> =>
-      (await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps}`)).rows;
+      (await admin.query(`SELECT cardinality(refused_ids) / 2 AS ranges FROM ${stamps} ${REFUSED}`)).rows;
     const ids = Array.from({ length: REFUSED_RANGES_MAX + 3 }, (_, at) => 2 * at + 1);
     for (const id of ids) {
       await one.publisher('p').lastPublishingId();
