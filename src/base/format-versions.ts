@@ -1,6 +1,7 @@
 /**
  * The version numbers of everything that millrace stores. `docs/internals/formats/README.md` says what earlier releases
- * do with each. A number that was released never changes its meaning.
+ * do with each. A number that was released never changes its meaning. Hints that a store can do without, such as the
+ * file `SESSIONS`, have no version: a new layout of one takes a new file name.
  */
 
 /**
@@ -75,4 +76,8 @@ export const SINGLE_VERSIONS = {
   claim: 1,
   /** The records in which the Kafka listener keeps committed offsets. */
   kafkaCommits: 1,
+  /** The entry in a stream's metadata that makes it a partition of a Kafka topic. */
+  kafkaTopic: 1,
+  /** The JSON result of a load test, which a later test can take as its baseline. */
+  loadResult: 1,
 } as const;

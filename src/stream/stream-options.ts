@@ -1,5 +1,6 @@
 /** Options of a stream, checked against what the coordinator stores. */
 import { isDeepStrictEqual } from 'node:util';
+import { SINGLE_VERSIONS } from '../base/format-versions.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { warnIgnored } from '../errors/ignored-options.ts';
@@ -34,7 +35,7 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'key
 };
 
 /** Tells the listener's mark from an application's own value under `TOPIC_MARK_KEY`. */
-export const TOPIC_MARK_FORMAT = 'millrace-kafka-topic-1';
+export const TOPIC_MARK_FORMAT: string = `millrace-kafka-topic-${SINGLE_VERSIONS.kafkaTopic}`;
 
 const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'keyCompaction', 'metadata']);
 const RETENTION_NAMES = new Set(['maxBytes', 'maxAge', 'deleteWhenEmpty']);

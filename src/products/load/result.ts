@@ -1,9 +1,10 @@
 /** What a load test found: the JSON file, from which the report is made. */
+import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import type { Machine } from '../command/machine.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadSettings } from './settings.ts';
 
-export const LOAD_RESULT_VERSION = 1;
+export const LOAD_RESULT_VERSION: number = SINGLE_VERSIONS.loadResult;
 
 /** A moment of the test. Rates and percentiles are those since the sample before; times are milliseconds. */
 export interface LoadSample {
