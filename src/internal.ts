@@ -13,8 +13,8 @@ export { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ 
 export type { RecordCursor } from './record/record-cursor.ts';
 
 // Reading by time: where a reading starts, and whether the timestamps ascend.
-export type { StartWatch } from './stream/read-target.ts';
-export { type CheckOrder, orderCheckOf, type ReadStart } from './stream/order-check.ts';
+export type { ReadStart, StartWatch } from './stream/read-target.ts';
+export { type CheckOrder, orderCheckOf } from './stream/order-check.ts';
 export { isTime, notCheckedInTime, reliesOnOrder, timestampsOf } from './read/time-order.ts';
 export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
 export { timestampOf } from './read/read-options.ts';

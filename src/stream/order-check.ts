@@ -1,11 +1,8 @@
 /** The check of a stream's order, for a reader that tells of late records itself. */
-import type { CursorStart } from '../read/batch-cursor.ts';
 import type { ReadOptions } from '../read/read-options.ts';
 import { OrderCheck } from '../read/time-order.ts';
+import type { ReadStart } from './read-target.ts';
 import type { Stream } from './stream.ts';
-
-/** Where a reading has started, as `Stream.readWatched` tells it. */
-export type ReadStart = Omit<CursorStart, 'found'>;
 
 /** Resolves with the warning, if one is due. */
 export type CheckOrder = () => Promise<string | undefined>;

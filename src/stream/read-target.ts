@@ -4,6 +4,9 @@ import type { CursorStart, CursorTarget } from '../read/batch-cursor.ts';
 import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamState, StreamTail } from './tail.ts';
 
+/** Where a reading has started, as `Stream.readWatched` tells it. */
+export type ReadStart = Omit<CursorStart, 'found'>;
+
 /** For a follower that may have to go on in another reading before it has had a record. */
 export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
   /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
@@ -11,7 +14,7 @@ export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
   /** For whom a reading from an offset goes on. It is told of expired tombstones. */
   readonly consumer?: string | undefined;
   /** Told where the reading starts, before anything is read or skipped. */
-  readonly started?: ((start: CursorStart) => void) | undefined;
+  readonly started?: ((start: ReadStart) => void) | undefined;
 }
 
 interface ReadHandle {

@@ -61,6 +61,12 @@ const BOUNDARY: readonly string[] = [
 /** Members that would lead a product to the coordinator, to runs or to cursors without an import. */
 const ENGINE_MEMBERS: readonly string[] = ['readParts', 'stateIn', 'storedRuns', 'findRuns'];
 
+/** The runs that a watch has seen. Each of the two names alone is free. */
+const SEEN_RUNS = /\bseen[?!]?\.found$/;
+
+/** The parts that `src/internal.ts` must not hand on. `unless-gone.ts` only catches an error. */
+const ENGINE_PARTS = /^src\/((ring|wal|memtable|segment|flush)\/|coordinator\/(?!unless-gone)|read\/.*cursor)/;
+
 /**
  * The folders of `src/compaction`, lowest first. `.` stands for the files directly in it. `rewrite` runs on a worker,
  * so it ranks below all that needs the coordinator.
@@ -108,21 +114,35 @@ export function rankViolations(files: readonly SourceFile[]): Violation[] {
 /** Where a product reaches the engine past its boundary. */
 export function boundaryViolations(files: readonly SourceFile[]): Violation[] {
   const products = files.filter(({ path }) => PRODUCTS.test(path) && !BOUNDARY_EXCEPTION.test(path));
-  return products.flatMap((file) => {
-    const found = importsOf(file).flatMap(({ node, target }) =>
-      target === undefined || PRODUCTS.test(target) || isAtBoundary(target)
-        ? []
-        : [violationAt(file, node, `imports ${target}: use a public entry, or an operation of src/internal.ts`)],
-    );
-    walk(file, (node) => {
-      if (!(ts.isIdentifier(node) || ts.isStringLiteralLike(node)) || !ENGINE_MEMBERS.includes(node.text)) return;
-      found.push(violationAt(file, node, `${node.text} is the engine's own: add an operation to src/internal.ts`));
-    });
-    return found;
-  });
+  const internal = files.filter(({ path }) => path === 'src/internal.ts');
+  return [...products.flatMap(reachesPastBoundary), ...internal.flatMap(handedOnParts)];
 }
 
-function isAtBoundary(target: string): boolean {
+function reachesPastBoundary(file: SourceFile): Violation[] {
+  const found = importsOf(file).flatMap(({ node, target }) =>
+    target === undefined || isOpenToProducts(target)
+      ? []
+      : [violationAt(file, node, `imports ${target}: use a public entry, or an operation of src/internal.ts`)],
+  );
+  const refuse = (node: ts.Node, name: string): void => {
+    found.push(violationAt(file, node, `${name} is the engine's own: add an operation to src/internal.ts`));
+  };
+  walk(file, (node) => {
+    if (ts.isPropertyAccessExpression(node) && SEEN_RUNS.test(node.getText())) refuse(node, 'seen.found');
+    if (!ts.isIdentifier(node) && !ts.isStringLiteralLike(node)) return;
+    if (ENGINE_MEMBERS.includes(node.text)) refuse(node, node.text);
+  });
+  return found;
+}
+
+function handedOnParts(file: SourceFile): Violation[] {
+  return importsOf(file)
+    .filter(({ target = '' }) => ENGINE_PARTS.test(target))
+    .map(({ node }) => violationAt(file, node, 'hands on a part of the engine: name an operation instead'));
+}
+
+function isOpenToProducts(target: string): boolean {
+  if (PRODUCTS.test(target)) return !target.startsWith('src/products/cli/dump/');
   return BOUNDARY.some((path) => (path.endsWith('/') ? target.startsWith(path) : target === path));
 }
 

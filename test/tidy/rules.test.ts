@@ -83,6 +83,8 @@ suite('ranks', () => {
       'stream.readParts().context.coordinator;',
       `stream['readParts']();`,
       'const { storedRuns } = range;',
+      'const found = watch.seen?.found.runs;',
+      `import { a } from '../../products/cli/dump/wal-dump.ts';`,
     ];
     for (const text of refused) {
       const paths = [
@@ -97,6 +99,13 @@ suite('ranks', () => {
         text,
       );
     }
+  });
+
+  test('the internal interface hands on operations, but no coordinator or cursor', () => {
+    const found = (name: string): number =>
+      boundaryViolations([parseSource('src/internal.ts', `export { a } from './${name}.ts';`)]).length;
+    const names = ['stream/range-read', 'coordinator/coordinator', 'read/batch-cursor', 'segment/reader'];
+    assert.deepEqual(names.map(found), [0, 1, 1, 1]);
   });
 
   test('a type import or a dynamic import is an import', () => {
