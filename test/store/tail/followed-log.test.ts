@@ -210,21 +210,24 @@ test('a batch with a stream that is newer than the manifest appears whole, one p
   assert.deepEqual([await seen.queryOffset('c'), warnings], [0, []]);
 });
 
-test('a slot that is reused during a poll keeps its records until the manifest has them', async (t) => {
-  const { disk, writer, stream, reader, poll, warnings } = await start(t);
-  await stream.append('old');
-  await poll();
-  duringPoll(t, disk, async () => {
-    for (const value of ['mid', 'new']) {
-      await writer.flush();
-      await stream.append(value);
-    }
+// The new block overwrites the last of one old block, but not of three.
+for (const old of [['old'], numbered(3)]) {
+  test(`a slot that is reused during a poll keeps its records until the manifest has them (${old.length})`, async (t) => {
+    const { disk, writer, stream, reader, poll, warnings } = await start(t);
+    for (const value of old) await stream.append(value);
+    await poll();
+    duringPoll(t, disk, async () => {
+      for (const value of ['mid', 'new']) {
+        await writer.flush();
+        await stream.append(value);
+      }
+    });
+    await poll();
+    assert.deepEqual(await valuesIn(reader), [...old, 'mid']);
+    await poll();
+    assert.deepEqual([await valuesIn(reader), warnings], [[...old, 'mid', 'new'], []]);
   });
-  await poll();
-  assert.deepEqual(await valuesIn(reader), ['old', 'mid']);
-  await poll();
-  assert.deepEqual([await valuesIn(reader), warnings], [['old', 'mid', 'new'], []]);
-});
+}
 
 for (const isFlushed of [false, true]) {
   test(`a truncation in ${isFlushed ? 'a segment' : 'the WAL'} fails exactly the reads that passed it`, async (t) => {
