@@ -178,8 +178,10 @@ export class NodeFileSystem implements FileSystem {
     if (uid === present.uid && gid === present.gid && mode === present.mode) return;
     const descriptor = withDescriptorSync(() => openSync(to, constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0)));
     try {
-      fchownSync(descriptor, uid, gid);
+      // The owner comes last, because only root can change it.
+      fchownSync(descriptor, -1, gid);
       fchmodSync(descriptor, mode & 0o7777);
+      fchownSync(descriptor, uid, -1);
       fsyncSync(descriptor);
     } finally {
       closeSync(descriptor);

@@ -35,14 +35,15 @@ export async function replaceWalFolder(
   removeFolder(fileSystem, paths.walNew);
   fileSystem.makeDirectorySync(paths.walNew);
   await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry, fileBytes);
-  try {
-    const model = join(paths.wal, slotFileName(lane, 0));
-    for (let slot = 0; slot < geometry.slots; slot += 1)
-      fileSystem.copyAccessSync?.(model, join(paths.walNew, slotFileName(lane, slot)));
-    fileSystem.copyAccessSync?.(paths.wal, paths.walNew);
-  } catch (error) {
-    if (mustKeepAccess || isSystemError(error, 'EIO')) throw error;
-  }
+  const copyAccess = (from: string, to: string): void => {
+    try {
+      fileSystem.copyAccessSync?.(join(paths.wal, from), join(paths.walNew, to));
+    } catch (error) {
+      if (mustKeepAccess || isSystemError(error, 'EIO')) throw error;
+    }
+  };
+  for (let slot = 0; slot < geometry.slots; slot += 1) copyAccess(slotFileName(lane, 0), slotFileName(lane, slot));
+  copyAccess('', '');
   fileSystem.syncDirectorySync(paths.walNew);
   // Before the old folder goes, the name of the new one is this one's, and not that of one that an earlier crash left.
   fileSystem.syncDirectorySync(paths.root);
