@@ -22,7 +22,7 @@ export interface PublisherMark {
 export interface NotedMark extends PublisherMark {
   /** Ranges that cover the ids which conflicts have refused lately. Both ends are included. */
   readonly refusedIds?: readonly NotedIds[];
-  /** Those of them that were found to hold another record or none. */
+  /** Those of them that were found to hold no record. */
   readonly missingIds?: readonly NotedIds[];
 }
 

@@ -70,6 +70,11 @@ export class OriginalsSearch {
     return [...(this.#differs ? this.#left : []).map(({ publishingId }) => publishingId), ...this.refuted.toReversed()];
   }
 
+  /** `missing`, unless a second sender has shown, for whom these ids may be true duplicates. */
+  get overtaken(): number[] {
+    return this.#differs ? [] : this.missing;
+  }
+
   /** Covers the ids of which nothing is known. */
   get unknown(): IdRange {
     return [

@@ -51,7 +51,7 @@ export class FillingResends {
         failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
     );
     // Before its sender hears of the conflict, and may turn to another process.
-    await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher, failed.get(nameOf(publisher))?.missing));
+    await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher, failed.get(nameOf(publisher))?.overtaken));
     for (const { streamId, reference, isConfirmed, missing, unknown } of searches) {
       if (isConfirmed) continue;
       this.#trackers.noteConflict(streamId, reference, missing);

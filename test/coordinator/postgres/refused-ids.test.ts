@@ -173,6 +173,14 @@ describe('a resend through another process after a conflict', { skip }, () => {
     assert.match(String((await warned)[0]), /ids 1 to 1 /);
   });
 
+  test('stays a duplicate for the sender that stored it, when the records go', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await send(other, 1, 2);
+    await assert.rejects(one.publisher('p').append(1, 'another'), CONFLICT);
+    await other.trim(3);
+    assert.equal((await send(other, 1))[0]?.duplicate, true);
+  });
+
   test('is a duplicate with a warning if the records were gone before the conflict', async (t) => {
     const { one, other } = await twoProcesses(t);
     await send(other, 2);
