@@ -23,7 +23,7 @@ const CONFIG: StreamConfig = {
   keyCompaction: { tombstoneRetention: 600_000 },
 };
 
-type Parts = Pick<StoreParts, 'coordinator'>;
+type Parts = Pick<StoreParts, 'coordinator' | 'shared'>;
 
 export class ConsumerStates implements ConsumerTies {
   areKnown = false;
@@ -31,7 +31,7 @@ export class ConsumerStates implements ConsumerTies {
   readonly shortening: Map<number, Promise<unknown>> = new Map();
   readonly #parts: Parts;
   readonly #streams: () => OpenStreams;
-  /** A crash, or a release without these streams, may have deleted only their source. */
+  /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
   #mayHaveOrphans = false;
 
   constructor(parts: Parts, streams: () => OpenStreams) {
@@ -109,14 +109,18 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** Unless it is to look `always`, it does nothing after its first success. */
+  /** Also erases copies that a deadline forbids. Unless it is to look `always`, it rests after its first success. */
   async deleteOrphans(always: boolean): Promise<void> {
     if (!(always && this.areKnown) && !this.#mayHaveOrphans) return;
     const streams = await this.#list(CONSUMER_NAME_PREFIX);
-    const gone = new Set(streams.map(({ name }) => sourceIdOf(name)));
-    const sources = gone.size === 0 ? [] : await selectStreams(this.#parts.coordinator, { streamIds: [...gone] });
-    for (const { streamId } of sources) gone.delete(streamId);
-    await this.#delete(streams.filter(({ name }) => gone.has(sourceIdOf(name))));
+    const streamIds = [...new Set(streams.map(({ name }) => sourceIdOf(name)))];
+    const sources = streamIds.length === 0 ? [] : await selectStreams(this.#parts.coordinator, { streamIds });
+    const deadlines = new Map(sources.map(({ streamId, config }) => [streamId, config.deletionDeadline]));
+    await this.#delete(streams.filter(({ name }) => !deadlines.has(sourceIdOf(name))));
+    for (const { name } of streams) {
+      const deadline = name.endsWith('copies') ? deadlines.get(sourceIdOf(name)) : undefined;
+      if (deadline !== undefined) await this.#erase(name, deadline, eraseAll);
+    }
     this.#mayHaveOrphans = false;
   }
 
@@ -132,7 +136,8 @@ export class ConsumerStates implements ConsumerTies {
 
   /** Erases twice: a crash must not leave copies under the deadline, and a consumer may write some in between. */
   async shortenDeadline(before: StreamDescription, deadline: number, configure: () => Promise<void>): Promise<void> {
-    if (this.areKnown) {
+    // In a shared store, only the coordinator knows whether another process has started a consumer.
+    if (this.areKnown || (this.#parts.shared && this.isSupported)) {
       const configured = this.#eraseCopies(before, deadline).then(configure);
       this.shortening.set(before.streamId, Promise.allSettled([configured]));
       await configured.finally(() => this.shortening.delete(before.streamId));
@@ -151,12 +156,14 @@ export class ConsumerStates implements ConsumerTies {
     if (range?.nextOffset === 0 && range.epoch === 0) return;
     const feeds = (await selectStreams(this.#parts.coordinator, { prefix: INDEX_NAME_PREFIX })).map(definitionOf);
     const ids = [streamId, ...feeds.flatMap((feed) => (isInFeed(name, feed.prefix) ? feed.streamId : []))];
-    for (const { name: copiesName } of all.filter((copies) => ids.includes(sourceIdOf(copies.name)))) {
-      const copies = (await this.#streams().findIndex(copiesName))?.handle;
-      if (copies === undefined) continue;
-      // A stream that had a deadline has no live copies.
-      await unlessGone((config.deletionDeadline === undefined ? eraseAll : shorten)(copies, deadline), undefined);
-    }
+    // A stream that had a deadline has no live copies.
+    const how = config.deletionDeadline === undefined ? eraseAll : shorten;
+    for (const copies of all) if (ids.includes(sourceIdOf(copies.name))) await this.#erase(copies.name, deadline, how);
+  }
+
+  async #erase(name: string, deadline: number, how: typeof eraseAll): Promise<void> {
+    const copies = (await this.#streams().findIndex(name))?.handle;
+    if (copies !== undefined) await unlessGone(how(copies, deadline), undefined);
   }
 
   async #summary(name: string): Promise<ConsumerSummary | undefined> {
@@ -187,7 +194,8 @@ export class ConsumerStates implements ConsumerTies {
 /** Removes all records of a stream, and has them erased within `deadline`. */
 export async function eraseAll(stream: Stream, deadline: number): Promise<void> {
   await shorten(stream, deadline);
-  await stream.trim((await rangeOf(stream)).nextOffset);
+  const { firstOffset, nextOffset } = await rangeOf(stream);
+  if (firstOffset < nextOffset) await stream.trim(nextOffset);
 }
 
 async function shorten(stream: Stream, deletionDeadline: number): Promise<void> {

@@ -511,6 +511,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#exitFlush.stop();
     this.#ending.abort(closed());
     if (this.#loadingBackup !== undefined) await this.#loadingBackup;
+    const { shortening } = this.#context.consumers;
+    if (shortening.size > 0) await Promise.all(shortening.values());
     const closing = closeParts(this.#parts, this.#context.order, this.#upkeep);
     await closing.finally(() => emitLater(this, 'close'));
   }

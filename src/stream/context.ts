@@ -15,7 +15,7 @@ import type { StreamTail } from './tail.ts';
 
 /** What a stream or a feed's index, the source, has to do for its consumers of `millrace/consume`. */
 export interface ConsumerTies {
-  /** Whether this process has seen any. Until then, no call waits for them before it takes effect. */
+  /** Whether this process has seen any. Until then, no call on an offset waits for them. */
   readonly areKnown: boolean;
   /** Of the sources that may have such consumers: those started here, and those of `findSources`. */
   readonly sourceIds: ReadonlySet<number>;
@@ -29,7 +29,7 @@ export interface ConsumerTies {
   sourcesDeleted(sources: readonly StreamDescription[]): Promise<void>;
   /** Calls `configure`, which gives a stream a shorter deletion deadline than in `before`, and erases its copies. */
   shortenDeadline(before: StreamDescription, deadline: number, configure: () => Promise<void>): Promise<void>;
-  /** By stream id, those of these calls that a deletion must not overtake. */
+  /** By stream id, those of these calls that neither a deletion nor closing may overtake. */
   readonly shortening: ReadonlyMap<number, Promise<unknown>>;
 }
 

@@ -190,6 +190,24 @@ for (const isConsumed of [false, true]) {
   });
 }
 
+test('copies are erased after a deadline has reached only their source', async (t) => {
+  const [folder, secret] = [new StoreFolder(t), 'aZ9qX7wK3vB1'];
+  const first = await folder.open();
+  const stream = await first.stream('s');
+  await stream.appendMany(keyed(secret, 'a1'));
+  await leaveWaiting(t, stream, 2);
+  // As a crash leaves it, or a release that knows no copies.
+  await first.catalogue.change(stream, () => ({ deletionDeadline: 1 }));
+  await stream.trim(1);
+  await first.close();
+  const store = await folder.open();
+  await store.compact();
+  const copies = await new ConsumerSource(await store.stream('s')).openPart('c', 'copies');
+  assert.deepEqual(await texts(copies.read()), []);
+  await erased(store, folder, secret);
+  assert.deepEqual(await drain(t, await store.stream('s')), { values: ['a1'], gaps: [[0, 1]] });
+});
+
 test('deleting a consumer keeps its place before a later offset, and before closing', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();

@@ -1,6 +1,8 @@
 /** Consumers of a shared store. Stores that are opened separately share only the database and the objects. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { after, before, suite, test, type TestContext } from 'node:test';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import pg from 'pg';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import type { Timers } from '../../../src/base/timers.ts';
@@ -67,6 +69,8 @@ suite('consumers on PostgreSQL', { skip: 'missing' in found && found.missing }, 
     test(`another process deletes the ${kind}: the consumer ends, and its state goes`, (t) => endsWithSource(t, kind));
     test(`another process sets a deadline: the consumer of a ${kind} keeps no copy`, (t) => obeysDeadline(t, kind));
   }
+  test('a process that has seen no consumer erases the copies before it sets a deadline', erasesFirst);
+  test('closing does not overtake a new deadline', closesAfterDeadline);
   test('waiting records are in no count, listing, feed or list of topics', hides);
   for (const locale of shortOrLong(['en-u-ka-shifted'], ['en-u-ka-shifted', 'en-US', 'da-u-kn-ka-shifted']))
     test(`consumers are found without reading idle streams, in the collation ${locale}`, (t) => looksUp(t, locale));
@@ -218,6 +222,37 @@ async function obeysDeadline(t: TestContext, kind: 'stream' | 'feed'): Promise<v
       [1, 2],
     ],
   });
+}
+
+async function erasesFirst(t: TestContext): Promise<void> {
+  const { join } = newStore(t);
+  const [{ store, stream }, other] = [await join(), await join()];
+  const feed = await sourceOf(store, 'feed');
+  await stream.append('x');
+  await leaveWaiting(t, feed, 1);
+  const { coordinator } = other.stream.readParts().context;
+  const configure = coordinator.configureStream.bind(coordinator);
+  t.mock.method(coordinator, 'configureStream', async (...given: Parameters<typeof configure>) => {
+    const changed = await configure(...given);
+    if (given[0] === stream.streamId) throw new Error('the process ends here');
+    return changed;
+  });
+  await assert.rejects(other.stream.configure({ deletionDeadline: 1_000 }), /the process ends here/);
+  assert.deepEqual(await texts((await new ConsumerSource(feed).openPart('c', 'copies')).read()), []);
+}
+
+async function closesAfterDeadline(t: TestContext): Promise<void> {
+  const { join } = newStore(t);
+  const { store, stream } = await join();
+  const { coordinator } = stream.readParts().context;
+  const configure = coordinator.configureStream.bind(coordinator);
+  // As after a slow search for consumers.
+  t.mock.method(coordinator, 'configureStream', async (...given: Parameters<typeof configure>) => {
+    await Promise.race([once(store, 'close'), setTimeout(1_000)]);
+    return configure(...given);
+  });
+  await Promise.all([stream.configure({ deletionDeadline: 1_000 }), setImmediate().then(() => store.close())]);
+  assert.equal((await join()).stream.config.deletionDeadline, 1_000);
 }
 
 async function hides(t: TestContext): Promise<void> {

@@ -1,6 +1,8 @@
 /** Bugs of `millrace/consume`. */
 import { type PlantedBug, test } from '../bug.ts';
 
+const STATES = 'src/store/consumer-states.ts';
+const POSTGRES = 'consume/system/postgres';
 const MODEL = test('consume/model', 'of a local store');
 
 export const CONSUME_BUGS: readonly PlantedBug[] = [
@@ -43,5 +45,31 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
     replacement: 'isSuspect(queue) && queue.due === false',
     breaks: 'only the record that ends the process gets the blame',
     caughtBy: test('consume/crashes', 'local: a record that ends the process'),
+  },
+  {
+    name: 'consume keeps copies under a deadline after a crash',
+    file: STATES,
+    source: 'if (deadline !== undefined) await this.#erase(name, deadline, eraseAll);',
+    replacement: '',
+    breaks: 'waiting records obey the deletion deadline',
+    caughtBy: test('consume/source-changes', 'a deadline has reached only their source'),
+  },
+  {
+    name: 'consume erases copies only after the deadline is set',
+    file: STATES,
+    source: 'this.areKnown || (this.#parts.shared && this.isSupported)',
+    replacement: 'this.areKnown',
+    breaks: 'waiting records obey the deletion deadline',
+    caughtBy: test(POSTGRES, 'erases the copies before it sets a deadline'),
+    needs: 'postgres',
+  },
+  {
+    name: 'closing overtakes a new deadline',
+    file: 'src/store/store.ts',
+    source: 'if (shortening.size > 0) await Promise.all(shortening.values());',
+    replacement: '',
+    breaks: 'a call that has begun before closing takes effect',
+    caughtBy: test(POSTGRES, 'closing does not overtake a new deadline'),
+    needs: 'postgres',
   },
 ];
