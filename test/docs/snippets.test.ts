@@ -17,10 +17,13 @@ import { fileNameOf, type Page, pageAt, programOf, ROOT, runnablePages, scriptOf
 const RUN_MS_MAX = 300_000;
 /** Pages that are about other machines or programs: all of their snippets are fragments. */
 const FRAGMENT_PAGES = ['docs/reference/diskless.md', 'docs/reference/kafka.md', 'docs/reference/postgres.md'];
-/** Runs each program in the directory given with it. What they print is for readers. */
+/** Its comments say exactly what it prints. */
+const CHECKED_PAGE = 'docs/reference/api.md';
+/** Runs each program in the directory given with it. */
 const RUNNER = `
-console.log = () => undefined;
-for (const [file, directory] of JSON.parse(process.argv[2])) {
+const { log } = console;
+for (const [file, directory, isChecked] of JSON.parse(process.argv[2])) {
+  console.log = isChecked ? (...values) => log('checked:', ...values) : () => undefined;
   process.chdir(directory);
   await import(file);
 }
@@ -99,7 +102,7 @@ suite('documentation', { concurrency: true }, () => {
     return directory;
   }
 
-  test('the programs of all pages run', async () => {
+  test('the programs of all pages run, and the API reference prints what it says', async () => {
     const runner = join(folder, 'runner.mjs');
     writeFileSync(runner, RUNNER);
     const runs = pages.flatMap((page) => {
@@ -107,10 +110,13 @@ suite('documentation', { concurrency: true }, () => {
       if (program === '') return [];
       const file = join(folder, `${basename(page.path, '.md')}.mjs`);
       writeFileSync(file, program);
-      return [[file, directoryFor(`${basename(file)}.d`, program)]];
+      return [[file, directoryFor(`${basename(file)}.d`, program), page.path === CHECKED_PAGE]];
     });
     const args = [runner, JSON.stringify(runs)];
-    await outcomeOf(spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: RUN_MS_MAX }));
+    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'], timeout: RUN_MS_MAX });
+    const [output] = await Promise.all([text(child.stdout), outcomeOf(child)]);
+    const said = programOf(pageAt(CHECKED_PAGE)).match(/(?<=console\.log\(.*; \/\/ ).*/g) ?? [];
+    assert.deepEqual(output.match(/(?<=^checked: ).*/gm), said.join(', then ').split(', then '));
   });
 
   for (const page of pages) {
