@@ -7,7 +7,7 @@ import { join, relative } from 'node:path';
 import { ensureLinked, LINKED, linkedPath } from './linked-tree.mjs';
 import { ROOT } from './paths.mjs';
 import { isListed, suiteOf } from './suites.mjs';
-import { LONG, REAL_THREADS } from './test-needs.mjs';
+import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 
 /** Files in one process. These keep it far from its timeout, and leave work for every core until the end. */
 const FILES_MAX = { engine: 30, system: 10, disks: 1 };
@@ -65,10 +65,11 @@ function processesOf(files) {
   return groups.sort((a, b) => b.isLong - a.isLong || b.files.length - a.files.length);
 }
 
-function preloadsOf(file, text) {
+/** The mutation tests use this too, so that they run a file as the gate does. */
+export function preloadsOf(file, text) {
   const names = ['untracked-promises'];
   const hasThreads = isListed(file, REAL_THREADS) || NEEDS_THREADS.test(text) || PATCHES_NODE.test(text);
-  if (!hasThreads) names.push('single-thread-default');
+  if (!hasThreads || isListed(file, NO_THREADS)) names.push('single-thread-default');
   return names.map((name) => `dist/test/support/${name}.js`);
 }
 

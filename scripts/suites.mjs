@@ -1,5 +1,5 @@
 /** Which suite a test file belongs to, by the start of its path below `test`. Unlisted files run in `npm test`. */
-import { LONG, REAL_THREADS } from './test-needs.mjs';
+import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 
 export const SUITES = {
   /** `npm run test:explore`: devices that fail or lose power. What they lose depends on the kernel's timing. */
@@ -108,7 +108,7 @@ export function suiteOf(file) {
 
 /** Entries that match no file: a test that has moved would otherwise change its suite or lose its threads unnoticed. */
 export function staleEntries(files) {
-  return [...Object.values(SUITES), LONG, REAL_THREADS]
+  return [...Object.values(SUITES), LONG, NO_THREADS, REAL_THREADS]
     .flat()
     .filter((prefix) => !files.some((file) => isBelow(file, prefix)));
 }

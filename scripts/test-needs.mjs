@@ -45,6 +45,32 @@ export const REAL_THREADS = [
   'wal/',
 ];
 
+/** Exceptions from that list, and from the patterns in `preloadsOf`. Only tests that call `useThreads` have threads. */
+export const NO_THREADS = [
+  'backup/spared.',
+  'compaction/feeds/ageing.',
+  'compaction/model.',
+  'docs/api.',
+  'kafka/commits/mirrors.',
+  'kafka/produce/idempotence.',
+  'kafka/topics/requests.',
+  'replica/deploys.',
+  'replica/replica.',
+  'store/feed-journals.',
+  'store/maintenance/emptied.',
+  'store/open-feeds.',
+  'store/ownership/moves.',
+  'store/ownership/ownership.',
+  'store/released-streams.',
+  'store/writer/due-flushes.',
+  'stream/batch.',
+  'stream/headers.',
+  'stream/metadata.',
+  'stream/trim-order.',
+  'tracking/publisher-retries.',
+  'wal/stale-mark.',
+];
+
 /** Files that take about as long as a whole group. Each has its own process, and they start first. */
 export const LONG = [
   'backup/kill.',

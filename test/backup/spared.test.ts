@@ -10,7 +10,7 @@ import type { BackupOptions, BackupReport, OpenOptions, Store, Stream } from '..
 import { SAMPLES_MAX } from '../../src/backup/descent.ts';
 import { SESSION_TOKEN, SESSIONS_FILE } from '../../src/store/directory/paths.ts';
 import { SEED } from '../support/seed.ts';
-import { SINGLE_THREAD } from '../support/single-thread.ts';
+import { SINGLE_THREAD, useThreads } from '../support/single-thread.ts';
 import { coded, numbered, StoreFolder } from '../support/test-store.ts';
 
 type Work = (store: Store) => Promise<unknown>;
@@ -282,6 +282,7 @@ test('what a release without sessions has written is not taken for the work of t
 });
 
 test('a backup that lacks a lane has no origin, since other states have as many blocks', async (t) => {
+  useThreads(t);
   const [live, machine] = [new StoreFolder(t), new Machine(t)];
   const running = await live.open({ compaction: false });
   const producer = await attachProducer(await running.producer());

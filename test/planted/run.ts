@@ -1,9 +1,14 @@
 /** Runs a suite in a scratch tree, and says what it noticed. */
 import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Suite } from './bug.ts';
 import type { ScratchTree } from './tree.ts';
+
+const { preloadsOf } = (await import(import.meta.resolve('../../../scripts/shared-processes.mjs'))) as {
+  preloadsOf: (file: string, text: string) => string[];
+};
 
 /** Far above what any of the suites needs, also on a machine that does much else. */
 const PATIENCE = 300;
@@ -38,9 +43,13 @@ export async function runSuite(tree: ScratchTree, suite: Suite, patience: number
 
 function argumentsOf({ root }: ScratchTree, { file, only }: Suite): string[] {
   const pattern = only.replace(/[^\w ]/g, '\\$&');
-  const tests = join(root, 'dist/test');
-  const preloaded = `--import=${pathToFileURL(join(tests, 'support/property-settings.js')).href}`;
-  return [preloaded, '--test-reporter=tap', `--test-name-pattern=${pattern}`, join(tests, `${file}.test.js`)];
+  const path = `dist/test/${file}.test.js`;
+  const preloads = [
+    'dist/test/support/property-settings.js',
+    ...preloadsOf(path, readFileSync(join(root, path), 'utf8')),
+  ];
+  const imports = preloads.map((preload) => `--import=${pathToFileURL(join(root, preload)).href}`);
+  return [...imports, '--test-reporter=tap', `--test-name-pattern=${pattern}`, join(root, path)];
 }
 
 function run(

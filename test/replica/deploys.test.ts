@@ -12,6 +12,7 @@ import { serveKafka } from '../../src/products/kafka/index.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { stateOf } from '../support/state-of.ts';
 import { steered } from '../support/steered-object-store.ts';
 import { coded, listing, texts } from '../support/test-store.ts';
@@ -51,6 +52,7 @@ const WAL_EDITS: typeof EDITS = {
 suite('a newcomer', () => {
   for (const options of [{}, DISKLESS]) {
     test(`acknowledges and stores no edit without the claim, ${options === DISKLESS ? 'diskless' : 'with a WAL'}`, async (t) => {
+      if (options !== DISKLESS) useThreads(t);
       const [scene, old] = await withWriter(t, options);
       for (const [name, edit] of Object.entries({ ...EDITS, ...(options !== DISKLESS && WAL_EDITS) })) {
         // It catches up each time, so the refused edit has left nothing.
@@ -305,6 +307,7 @@ suite('a writer', () => {
   });
 
   test('with a producer thread finds out at its next tick that it was replaced', async (t) => {
+    useThreads(t);
     const [scene, old] = await withWriter(t);
     const producer = await attachProducer(await old.producer());
     await append(await scene.open('next'), 'b');

@@ -9,6 +9,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { attachProducer, backups, MillraceError, open, restore, verifyBackup } from '../../src/index.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { stateOf } from '../support/state-of.ts';
 import { steered } from '../support/steered-object-store.ts';
 import { coded, listing, numbered, texts } from '../support/test-store.ts';
@@ -47,6 +48,7 @@ suite('a replica', () => {
   }
 
   test('has the lanes of producers, recovered records, and offsets that were not durable yet', async (t) => {
+    useThreads(t);
     const scene = new Scene(t);
     await (await (await scene.folder.open()).stream('own')).appendMany(numbered(3));
     scene.copy('store', 'killed');
@@ -90,6 +92,7 @@ suite('a replica', () => {
   });
 
   test('cuts a large WAL and manifest into pieces, and follows the manifest into new files', async (t) => {
+    useThreads(t);
     const scene = new Scene(t);
     const store = await scene.open('store', {}, { wal: { flushInterval: HOUR } });
     const [stream, large] = [await store.stream('large'), Buffer.alloc(5 * 1024 * 1024, 'abc')];
@@ -201,6 +204,7 @@ suite('a replica', () => {
   });
 
   test('leaves a directory to another thread, which may hang in it', async (t) => {
+    useThreads(t);
     const scene = new Scene(t);
     const names = ['statSync', 'listSync', 'openSync', 'open', 'remove'] as const;
     const spies = names.map((name) => t.mock.method(NodeFileSystem.prototype, name));

@@ -9,6 +9,7 @@ import { FEEDS_MAX, FEEDS_PER_STREAM_MAX, HEADERS_MAX } from '../../src/limits/l
 import { PackedRecords } from '../../src/record/packed-records.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const ORDERS = { prefix: 'order-' };
@@ -258,6 +259,7 @@ test('wrong declarations are refused with a code', async (t) => {
 });
 
 test('a stream is never both in a feed and with a producer', async (t) => {
+  useThreads(t);
   const store = await openStore(t);
   const producer = await attachProducer(await store.producer());
   const held = await producer.stream('order-a');

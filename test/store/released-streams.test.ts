@@ -10,6 +10,7 @@ import { coordinatorBehind, SimulatedDisk, UnreliableService } from '../../src/t
 import { until } from '../support/child-processes.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { SEED } from '../support/seed.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const MODES = {
@@ -168,6 +169,7 @@ test('what recovery found of a stream does not come back after a release', async
 });
 
 test('a stream stays open while a producer has it', async (t) => {
+  useThreads(t);
   const subject = await subjectOf(t);
   await subject.use('a', (stream) => stream.append('store'));
   const producer = await attachProducer(await subject.store.producer());

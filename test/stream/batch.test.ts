@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { attachProducer, type Store, type Stream } from '../../src/index.ts';
 import { MIB, REFERENCES_MAX } from '../../src/limits/limits.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { coded, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const FILLER = Buffer.alloc(8_000, 'f');
@@ -66,6 +67,7 @@ test('8 MiB of small records take one block of the log on defaults', async (t) =
 });
 
 test('a batch is refused whole, by commit, whichever part is wrong', async (t) => {
+  useThreads(t);
   const { folder, store, input, output } = await pipeline(t);
   const [held, deleted, foreign] = [await store.stream('held'), await store.stream('x'), (await pipeline(t)).input];
   await held.append('x');

@@ -6,6 +6,7 @@ import { finished } from 'node:stream/promises';
 import { attachProducer, type HeaderInput, type Store, type Stream } from '../../src/index.ts';
 import { checkContent, type Content, contentOf, mixedRecords, userBytesOf } from '../support/headers.ts';
 import { sharedStores } from '../support/shared-stores.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { coded, collect, openStore, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 
 type Append = (stream: Stream, records: readonly Content[], store: Store) => Promise<unknown>;
@@ -49,6 +50,7 @@ suite('headers', () => {
   }
 
   test('go in through a producer', async (t) => {
+    useThreads(t);
     const store = await openStore(t);
     const records = mixedRecords(12);
     await using producer = await attachProducer(await store.producer());

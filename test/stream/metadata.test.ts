@@ -10,6 +10,7 @@ import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { sharedStores } from '../support/shared-stores.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 
 const metadata = { owner: 'billing', schema: { version: 2, fields: ['id', 'total'] } };
@@ -93,6 +94,7 @@ suite('stream metadata', () => {
   });
 
   test('is set by a producer, under the same rules', async (t) => {
+    useThreads(t);
     const store = await openStore(t);
     const producer = await attachProducer(await store.producer());
     for (const value of [() => 1, new URL('file:///')]) {

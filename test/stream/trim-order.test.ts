@@ -13,7 +13,7 @@ import { openIn } from '../../src/store/open/open.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
-import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
+import { openInThread, SINGLE_THREAD, useThreads } from '../support/single-thread.ts';
 import { SmallDisk } from '../support/small-disk.ts';
 import { coded, StoreFolder, texts } from '../support/test-store.ts';
 import { patientStore } from './patient-store.ts';
@@ -204,6 +204,7 @@ test("trims take a writable's buffer along once and in order, but nothing behind
 });
 
 test("a trim follows a producer's appends to its own stream only", async (t) => {
+  useThreads(t);
   const { store, fail } = await storeBehindOutages(t);
   const [log, idle] = [await logOf(store), await logOf(store, 'idle')];
   const producer = await attachProducer(await store.producer());
@@ -221,6 +222,7 @@ test("a trim follows a producer's appends to its own stream only", async (t) => 
 });
 
 test('a producer that answers no more, and then ends, concerns only the trims behind its appends', async (t) => {
+  useThreads(t);
   const { store, fail } = await storeBehindOutages(t);
   const [log, idle] = [await logOf(store), await logOf(store, 'idle')];
   const handle = await store.producer();

@@ -5,12 +5,16 @@
 import type { TestContext } from 'node:test';
 import type { OpenOptions, Store } from '../../src/index.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../src/store/config/environment.ts';
+import { CopyPool } from '../../src/store/threads/pool.ts';
 import { InProcessPool } from '../../src/testing/in-process-pool.ts';
 import { InProcessWal } from '../../src/testing/in-process-wal.ts';
+import { atEnd } from './at-end.ts';
 import { inProcessCopies } from './in-process-copies.ts';
 import { StoreFolder } from './test-store.ts';
 import { SAME_WORKERS } from './child-options.ts';
 import { shortOrLong } from './length.ts';
+
+const THREADS: StoreEnvironment = { makeCopyPool: (...replica) => new CopyPool(...replica), ...systemEnvironment };
 
 export const SINGLE_THREAD: StoreEnvironment = {
   ...systemEnvironment,
@@ -21,6 +25,13 @@ export const SINGLE_THREAD: StoreEnvironment = {
 
 /** For the stores of a file with real threads that only prepare or inspect, or whose threads other tests cover. */
 export const THREADS_IF_LONG: StoreEnvironment = shortOrLong(SINGLE_THREAD, systemEnvironment);
+
+/** Gives the stores of this test real threads. For the files that `NO_THREADS` lists in scripts/test-needs.mjs. */
+export function useThreads(t: TestContext): void {
+  const before = { ...systemEnvironment };
+  Object.assign(systemEnvironment, THREADS);
+  atEnd(t, () => void Object.assign(systemEnvironment, before));
+}
 
 export function openInThread(t: TestContext, options: Partial<OpenOptions> = {}): Promise<Store> {
   return new StoreFolder(t, SINGLE_THREAD).open(options);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { attachProducer } from '../../src/index.ts';
 import { sharedStores } from '../support/shared-stores.ts';
+import { useThreads } from '../support/single-thread.ts';
 import { coded, collect, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const LARGE = 'x'.repeat(40_000);
@@ -29,6 +30,7 @@ test('an invalid batch holds nothing back, and its records are never called dupl
 
 for (const ending of ['release', 'close']) {
   test(`refused ids go to a producer with their stream, and come back on ${ending}`, async (t) => {
+    useThreads(t);
     const store = await openStore(t, NO_QUEUE);
     const here = (await store.stream('s')).publisher('p');
     await using producer = await attachProducer(await store.producer(LANE));
@@ -99,6 +101,7 @@ test('a retry that waits for a lower id is rejected when the store closes', asyn
 });
 
 test('ids that the store refused and a producer passed are not called duplicates', async (t) => {
+  useThreads(t);
   const store = await openStore(t);
   const here = (await store.stream('s')).publisher('p');
   const producer = await attachProducer(await store.producer(LANE));

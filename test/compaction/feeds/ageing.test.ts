@@ -7,6 +7,7 @@ import { Machine } from '../../deletion/machine.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { useThreads } from '../../support/single-thread.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { DAY, HOUR, MINUTE } from '../world.ts';
 
@@ -126,6 +127,7 @@ async function forceDown(store: Store): Promise<void> {
 }
 
 test('force leaves only live entries, with real threads and after a truncation', async (t) => {
+  useThreads(t);
   const directory = temporaryDirectory();
   atEnd(t, () => directory.remove());
   const store = await open({ dir: directory.path, compaction: false });

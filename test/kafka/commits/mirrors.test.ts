@@ -5,6 +5,7 @@ import { serve } from '../../../src/products/server/server.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
+import { useThreads } from '../../support/single-thread.ts';
 import { numbered } from '../../support/test-store.ts';
 import { DAY, Subject } from './subject.ts';
 
@@ -85,6 +86,7 @@ test('a mirror that cannot be stored fails neither its commit nor other mirrors'
 });
 
 test('a group commits on a stream that a producer thread holds', async (t) => {
+  useThreads(t);
   const subject = await Subject.open(t);
   await subject.commit('g', 1);
   const producer = await attachProducer(await subject.store.producer());

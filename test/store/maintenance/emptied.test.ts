@@ -15,6 +15,7 @@ import { atEnd } from '../../support/at-end.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { openStreamsOf } from '../../support/open-streams.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
+import { useThreads } from '../../support/single-thread.ts';
 import { coded, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 const DAY = 86_400_000;
@@ -204,6 +205,7 @@ test('an append that waits for room keeps the stream', async (t) => {
 });
 
 test('a stream stays while a producer holds it', async (t) => {
+  useThreads(t);
   const store = await openStore(t);
   const producer = await attachProducer(await store.producer());
   const stream = await dueStream(store);

@@ -9,6 +9,7 @@ import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { until } from '../../support/child-processes.ts';
 import { SimulatedHost } from '../../support/simulated-host.ts';
+import { useThreads } from '../../support/single-thread.ts';
 import { StoreFolder } from '../../support/test-store.ts';
 
 /** They wait for 40 s. */
@@ -121,6 +122,7 @@ suite('the automatic flush interval', () => {
   });
 
   test('holds in the lane of a producer, until retention needs a record', async (t) => {
+    useThreads(t);
     const time = new SimulatedTime();
     const timers = time.process();
     const hold = (): (() => void) => systemTimers.hold();
