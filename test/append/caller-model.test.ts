@@ -8,6 +8,7 @@ import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { attachProducer, isMillraceError, type RecordInput, type Stream } from '../../src/index.ts';
+import { shortOrLong } from '../support/length.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { collect, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 
@@ -239,7 +240,7 @@ for (const [mode, codes] of [
     const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 30 }), async (steps) => {
       for (const code of await runHistory(t, mode, steps)) met.add(code);
     });
-    await fc.assert(property, { numRuns: 5, examples: [[OVERLOAD]], endOnFailure: true });
+    await fc.assert(property, { numRuns: shortOrLong(3, 5), examples: [[OVERLOAD]], endOnFailure: true });
     assert.deepEqual([...met].sort(), codes);
   });
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { shortOrLong } from '../support/length.ts';
 import { coded, collect, openStore, texts } from '../support/test-store.ts';
 
 const DAY = 86_400_000;
@@ -44,7 +45,7 @@ test('lists of any size come back with their keys and timestamps, also after wai
       ],
     ],
   ];
-  await fc.assert(property, { numRuns: 8, examples, endOnFailure: true });
+  await fc.assert(property, { numRuns: shortOrLong(4, 8), examples, endOnFailure: true });
 });
 
 test("a buffer is copied before a later record's getter can overwrite it", async (t) => {

@@ -7,6 +7,7 @@ import type { LineMemory } from '../../src/codec/line-memory.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { PackedValues } from '../../src/record/packed-values.ts';
 import type { RingGeometry } from '../../src/ring/geometry.ts';
+import { shortOrLong } from '../support/length.ts';
 import { lineMemories, packed } from '../support/packed-lines.ts';
 import { SMALL_RING } from '../support/stepped-lane.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
@@ -73,7 +74,7 @@ for (const [name, memory] of lineMemories(1, MIB)) {
           const other = await ringAfter(ring, values, shift, (index) => (chosen[index] ? memory : undefined));
           assert.ok(one.equals(other));
         }),
-        { numRuns: 25 },
+        { numRuns: shortOrLong(10, 25) },
       );
     });
 

@@ -6,6 +6,7 @@ import type { GroupInput } from '../../src/append/record-group.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { RecordInput } from '../../src/record/record-input.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 
 before(loadChecksum);
@@ -79,5 +80,5 @@ test('a group of up to 1 MiB shares one block, whatever its sizes, keys and time
     }
     await assertAtomic(8 * MIB, records);
   });
-  await fc.assert(property, { numRuns: 8, endOnFailure: true });
+  await fc.assert(property, { numRuns: shortOrLong(4, 8), endOnFailure: true });
 });

@@ -4,10 +4,11 @@ import { measure } from '../../bench/shared/measure.ts';
 import { parseSharedOptions } from '../../bench/shared/options.ts';
 import { sharedText } from '../../bench/shared/output.ts';
 import type { Sample } from '../../bench/shared/scenario.ts';
+import { ONLY_IF_LONG } from '../support/length.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 
 const programs = findPostgres();
-const skip = 'missing' in programs && programs.missing;
+const skip = ONLY_IF_LONG || ('missing' in programs && programs.missing);
 
 test('the benchmark of shared stores counts round trips and bucket requests', { skip }, async (t) => {
   assert.ok('bin' in programs);

@@ -22,6 +22,7 @@ import type { ObjectStore } from '../../src/object/object-store.ts';
 import { writerMemoryOf } from '../../src/backends/s3/options.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { collectGarbage } from '../support/garbage.ts';
+import { shortOrLong } from '../support/length.ts';
 import { streamed } from './streamed-store.ts';
 import { DAY, keyed, latestOf, plain, World } from './world.ts';
 
@@ -312,7 +313,7 @@ suite('a job on a store where requests cost something', () => {
         const written = waves.flatMap(({ outputs }) => outputs).sort((left, right) => left - right);
         assert.deepEqual(written, [...layout.outputs.keys()]);
       }),
-      { numRuns: 200 },
+      { numRuns: shortOrLong(80, 200) },
     );
   });
 

@@ -10,6 +10,7 @@ import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { HOUR, type Part, plain, STORE_ID, World } from './world.ts';
+import { shortOrLong } from '../support/length.ts';
 
 const TRACKING = [{ type: TRACKING_ENTRY.offset, reference: 'r'.repeat(200), offset: 0 }];
 const RUN_QUERIES = new Set<unknown>(['objectRuns', 'objectRunsFrom', 'cutRuns', 'findTrackingRuns']);
@@ -162,5 +163,5 @@ test('after any history, a view has the deadlines and the superseded tracking of
       assert.deepEqual(kept, fresh);
     }
   });
-  await fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: shortOrLong(16, 40) });
 });

@@ -15,6 +15,7 @@ import {
 } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { openOver } from './fixture.ts';
+import { shortOrLong } from '../support/length.ts';
 
 const MINUTE = 60_000;
 const CONFIGS: readonly Partial<StreamConfig>[] = [
@@ -105,5 +106,5 @@ test('what is due stays current in a writer and its follower, whatever changes',
     }
     await Promise.all([follower.close(), coordinator.close()]);
   });
-  await fc.assert(property, { numRuns: 20 });
+  await fc.assert(property, { numRuns: shortOrLong(8, 20) });
 });

@@ -13,7 +13,7 @@ import { runSharedCase } from './shared.ts';
 import type { Mode } from './steps.ts';
 import { assertReached, stepsDuring } from '../support/job-steps.ts';
 import type { Fate } from '../support/ledger.ts';
-import { shortOrLong } from '../support/length.ts';
+import { shortOrLong, ONLY_IF_LONG } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 
 /** An ordinary run takes a slice of it; `npm run test:faults` goes on for longer. */
@@ -38,20 +38,25 @@ describe('a store on a disk that loses power', () => {
     assert.ok(opened > 0 && opened < states, `${opened} of ${states} states were opened`);
   });
 
-  it('does the same again with the same seed and as many workloads, however slow the machine is', async () => {
-    const traces: bigint[] = [];
-    let calls = 0;
-    const stalls = (): undefined => {
-      calls += 1;
-      if (calls % 20 === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
-    };
-    for (const faults of [{}, { onCall: stalls }]) {
-      const { counts } = await runCampaign({ seed: 14, seconds: Infinity, workloads: shortOrLong(1, 2), ...faults });
-      traces.push(counts.trace);
-    }
-    assert.ok(calls > 200);
-    assert.equal(traces[0], traces[1]);
-  });
+  const skip = ONLY_IF_LONG;
+  it(
+    'does the same again with the same seed and as many workloads, however slow the machine is',
+    { skip },
+    async () => {
+      const traces: bigint[] = [];
+      let calls = 0;
+      const stalls = (): undefined => {
+        calls += 1;
+        if (calls % 20 === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+      };
+      for (const faults of [{}, { onCall: stalls }]) {
+        const { counts } = await runCampaign({ seed: 14, seconds: Infinity, workloads: 2, ...faults });
+        traces.push(counts.trace);
+      }
+      assert.ok(calls > 200);
+      assert.equal(traces[0], traces[1]);
+    },
+  );
 
   it('is found to have lost something when the disk lies about syncs, by a few steps that show it again', async () => {
     const faults = { onCall: liar };

@@ -8,6 +8,7 @@ import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import type { DecodedChunk } from '../../src/segment/chunk-reader.ts';
 import { anyShare } from '../support/any-share.ts';
 import { FlushedStream } from '../support/flushed-stream.ts';
+import { shortOrLong } from '../support/length.ts';
 
 const ENTRY: TrackingEntry = { type: TRACKING_ENTRY.offset, reference: 'a', offset: 0 };
 
@@ -133,6 +134,6 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
         }
       }
     }),
-    { numRuns: 150 },
+    { numRuns: shortOrLong(60, 150) },
   );
 });

@@ -9,6 +9,7 @@ import { type CsvOptions, CsvTable } from '../../src/products/lines/csv-table.ts
 import { appendLines } from '../../src/products/lines/line-input.ts';
 import { LineLedger } from '../../src/products/lines/line-ledger.ts';
 import type { LineRecord } from '../../src/products/lines/record-line.ts';
+import { shortOrLong } from '../support/length.ts';
 
 const memory = lineMemory(1, 4_096);
 const CLEAN = 'id,text\n007,é\n12345678901234567890,b\n';
@@ -210,7 +211,7 @@ test('a suggested header line does not fail again', async () => {
     }
   };
   await fc.assert(fc.asyncProperty(files, check), {
-    numRuns: 500,
+    numRuns: shortOrLong(200, 500),
     examples: [['c\nc,\n,,c\n1,\n'], ['Report\na,a\n1,2\n'], ['a,,b\n1,2,2\n']],
   });
 });

@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../../src/limits/limits.ts';
 import { elementsOf, JsonProblem, scanJson } from '../../src/products/lines/json-scanner.ts';
 import { stringBytes } from '../../src/products/lines/json-values.ts';
+import { shortOrLong } from '../support/length.ts';
 
 const PIECES = String.raw`{ } [ ] , : " \ "a" "a": \u \u00e4 \ud83d \ude00 \n \/ \x 0 1 9 - + . e E ä /`;
 const piece = fc.constantFrom(
@@ -51,7 +52,7 @@ test('takes what JSON.parse takes, and finds the members that it finds', () => {
       else if (scan()) assert.deepEqual(Object.fromEntries(members), expected.value);
       else assert.deepEqual([members, text.trimStart().startsWith('{')], [[], false]);
     }),
-    { numRuns: 20_000 },
+    { numRuns: shortOrLong(8_000, 20_000) },
   );
 });
 

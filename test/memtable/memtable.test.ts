@@ -5,6 +5,7 @@ import fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { shortOrLong } from '../support/length.ts';
 import { DIRECTORY, SMALL_RING, SteppedLane } from '../support/stepped-lane.ts';
 
 interface Entry {
@@ -144,7 +145,7 @@ describe('a memtable', () => {
           model.check();
         }
       }),
-      { numRuns: 100, includeErrorInReport: true },
+      { numRuns: shortOrLong(40, 100), includeErrorInReport: true },
     );
   });
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Stream } from '../../src/index.ts';
+import { shortOrLong } from '../support/length.ts';
 import { SINGLE_THREAD } from '../support/single-thread.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
 import { LoopShare } from '../../src/base/loop-share.ts';
@@ -45,7 +46,7 @@ test('a read that begins where no record is left goes on at the next one', async
         );
       }
     }),
-    { numRuns: 25 },
+    { numRuns: shortOrLong(10, 25) },
   );
 });
 

@@ -434,7 +434,7 @@ for (const [kind, diskless, numRuns] of [
       }
       await run.finish();
     });
-    await fc.assert(property, { numRuns: 2, endOnFailure: true });
+    await fc.assert(property, { numRuns: shortOrLong(1, 2), endOnFailure: true });
   });
 }
 

@@ -5,3 +5,6 @@ const IS_LONG = process.env['MILLRACE_LONG'] === '1';
 export function shortOrLong<T>(short: T, long: T): T {
   return IS_LONG ? long : short;
 }
+
+/** The `skip` of a slow test that checks a benchmark or a test tool, and not the product. */
+export const ONLY_IF_LONG: string | false = !IS_LONG && 'runs with MILLRACE_LONG=1';

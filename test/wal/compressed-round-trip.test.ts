@@ -13,6 +13,7 @@ import type { SealedSlot } from '../../src/ring/producer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { compressionStats } from '../../src/wal/compression-state.ts';
 import { anyShare } from '../support/any-share.ts';
+import { shortOrLong } from '../support/length.ts';
 import { flushedChunks } from '../support/stepped-flush.ts';
 import { DIRECTORY, recover, SteppedLane } from '../support/stepped-lane.ts';
 
@@ -98,7 +99,7 @@ test('compressed blocks bring back every frame of every stream in order, and flu
       compressed += compressionStats(lane.compression).blocks;
       all += lane.producer.blockSequence;
     }),
-    { numRuns: 40, includeErrorInReport: true },
+    { numRuns: shortOrLong(20, 40), includeErrorInReport: true },
   );
   assert.ok(compressed > all / 4 && compressed < all, `${compressed} of ${all} blocks were compressed`);
 });

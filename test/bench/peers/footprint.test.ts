@@ -11,6 +11,7 @@ import { runPhases, type Series } from '../../../bench/peers/footprint/rounds.ts
 import { WRK } from '../../../bench/peers/http/wrk.ts';
 import { absenceOf } from '../../../bench/peers/servers/program.ts';
 import { MIB } from '../../../src/limits/limits.ts';
+import { ONLY_IF_LONG } from '../../support/length.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'millrace-bench-footprint-'));
 after(() => {
@@ -24,7 +25,7 @@ function series(workload: string, step: Step, engine: string, count: number, ...
 }
 
 suite('a footprint run', () => {
-  test('fills every row for millrace, without the peers', async () => {
+  test('fills every row for millrace, without the peers', { skip: ONLY_IF_LONG }, async () => {
     const { phases, streams } = parsePlan(['--quick', '--streams', '50', '--peers', 'millrace']);
     const atRest = phases.filter(({ workload }) => !workload.startsWith('memory'));
     const all = await runPhases(atRest, dir, quiet);
@@ -36,7 +37,7 @@ suite('a footprint run', () => {
     assert.equal(rows.filter((row) => /^\| [^|]+ \| -?\d/.test(row)).length, 23);
   });
 
-  const skip = process.platform === 'linux' ? absenceOf(WRK) : 'peak RSS is read from /proc';
+  const skip = ONLY_IF_LONG || (process.platform === 'linux' ? absenceOf(WRK) : 'peak RSS is read from /proc');
   test('fills every memory row for millrace', { skip }, async () => {
     const { phases, streams } = parsePlan(['--quick', '--only', 'memory', '--peers', 'millrace']);
     const all = await runPhases(phases, dir, quiet);

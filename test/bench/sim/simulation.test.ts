@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { suite, test } from 'node:test';
+import { before, suite, test } from 'node:test';
 import { READS_DEFAULT } from '../../../bench/sim/options.ts';
 import { simulationPage } from '../../../bench/sim/page.ts';
 import { PRICES_DEFAULT } from '../../../bench/sim/prices.ts';
@@ -19,14 +19,16 @@ function run(
 }
 
 suite('a simulated fleet', () => {
+  let usual: VariantResult;
+  before(() => (usual = run()));
+
   test('gives the same figures for the same seed, and others for another', () => {
-    const first = run();
-    assert.deepEqual(run(), first);
-    assert.notDeepEqual(run({ seed: 2 }).figures, first.figures);
+    assert.deepEqual(run(), usual);
+    assert.notDeepEqual(run({ seed: 2 }).figures, usual.figures);
   });
 
   test('keeps its deadlines, its write amplification and its invariants', () => {
-    const { figures, jobs } = run();
+    const { figures, jobs } = usual;
     assert.equal(figures.deadlinesMissed, 0);
     assert.ok(figures.deadlinesMet > 0);
     assert.ok(figures.writeAmplification > 1.9 && figures.writeAmplification < 4.5, String(figures.writeAmplification));
@@ -42,20 +44,20 @@ suite('a simulated fleet', () => {
   });
 
   test('reads a stream with ten times fewer requests after merging', () => {
-    const { figures } = run();
+    const { figures } = usual;
     assert.ok(figures.readGetsPerGibBefore >= 10 * figures.readGetsPerGibAfter, JSON.stringify(figures));
   });
 
   test('costs per GiB the same when half as much of it is simulated', () => {
     const full = run({ workload: { ...WORKLOAD, thinning: 256 } }).figures;
-    const half = run().figures;
+    const half = usual.figures;
     assert.ok(Math.abs(half.writeAmplification / full.writeAmplification - 1) < 0.15);
     assert.ok(Math.abs(half.ingestPutsPerGib / full.ingestPutsPerGib - 1) < 0.01);
     assert.ok(Math.abs(half.rewriteGetsPerGib / full.rewriteGetsPerGib - 1) < 0.15);
   });
 
   test('costs more where requests do', () => {
-    const cheap = run().figures;
+    const cheap = usual.figures;
     const dear = run({ prices: { ...PRICES_DEFAULT, get: 1 } }).figures;
     assert.ok(dear.dollars.total > cheap.dollars.total);
     assert.equal(dear.dollars.ingest, cheap.dollars.ingest);
@@ -69,7 +71,7 @@ suite('a simulated fleet', () => {
       reads: READS_DEFAULT,
       days: 2,
       seed: 1,
-      variants: [run(), { ...run(), name: 'other' }],
+      variants: [usual, { ...usual, name: 'other' }],
     };
     assert.match(simulationText(result), /storage amplification/);
     const page = simulationPage(result);

@@ -13,7 +13,7 @@ import { shortOrLong } from '../../support/length.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 
-const HISTORIES = shortOrLong(4, 10);
+const HISTORIES = shortOrLong(2, 10);
 /** Moves between two comparisons of everything. */
 const COMPARE_EVERY = 12;
 

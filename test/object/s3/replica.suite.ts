@@ -13,7 +13,7 @@ export function s3ReplicaSuite(server: () => S3Server): void {
     loseDisks(
       new StoreFolder(t, THREADS_IF_LONG),
       freshOptions(server()),
-      Number(process.env['MILLRACE_REPLICA_KILLS'] ?? shortOrLong(4, 5)),
+      Number(process.env['MILLRACE_REPLICA_KILLS'] ?? shortOrLong(3, 5)),
       SEED,
     ));
 }

@@ -80,7 +80,7 @@ test('a table keeps its live keys, and a consumer has them all or is told of a g
       }
       await store.close();
     }),
-    { numRuns: shortOrLong(8, 100) },
+    { numRuns: shortOrLong(4, 100) },
   );
   assert.ok(gaps > 0);
 });

@@ -7,6 +7,7 @@ import { Slicer } from '../../../src/base/slices.ts';
 import type { RunsAnswer } from '../../../src/coordinator/coordinator.ts';
 import { StandbyLag } from '../../../src/backends/postgres/standby-lag.ts';
 import { FeedWindow } from '../../../src/stream/feed/feed-window.ts';
+import { shortOrLong } from '../../support/length.ts';
 import { openStreamsOf } from '../../support/open-streams.ts';
 import { type Steer, steered } from '../../support/steered-object-store.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
@@ -105,7 +106,7 @@ test('any range of a feed has what its streams have, whatever was done to them',
     assert.deepEqual(await collect(feed.read()), await expected(store));
     await store.close();
   });
-  await fc.assert(property, { numRuns: 4, endOnFailure: true });
+  await fc.assert(property, { numRuns: shortOrLong(2, 4), endOnFailure: true });
 });
 
 const REMOVALS: Record<string, (setup: Setup) => Promise<unknown>> = {
