@@ -4,6 +4,7 @@ import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
+import { unlessAborted } from '../errors/aborted.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { CONSUMER_NAME_PREFIX, type ConsumerPart, consumerPrefixOf } from '../record/consumer-state.ts';
 import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../record/consumer-state.ts';
@@ -31,12 +32,14 @@ export class ConsumerStates implements ConsumerTies {
   readonly shortening: Map<number, Promise<unknown>> = new Map();
   readonly #parts: Parts;
   readonly #streams: () => OpenStreams;
+  readonly #closing: AbortSignal;
   /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
   #mayHaveOrphans = false;
 
-  constructor(parts: Parts, streams: () => OpenStreams) {
+  constructor(parts: Parts, streams: () => OpenStreams, closing: AbortSignal) {
     this.#parts = parts;
     this.#streams = streams;
+    this.#closing = closing;
   }
 
   /** Other coordinators would have to list all streams to find these. */
@@ -136,9 +139,9 @@ export class ConsumerStates implements ConsumerTies {
 
   /** Erases twice: a crash must not leave copies under the deadline, and a consumer may write some in between. */
   async shortenDeadline(before: StreamDescription, deadline: number, configure: () => Promise<void>): Promise<void> {
-    // In a shared store, only the coordinator knows whether another process has started a consumer.
     if (this.areKnown || (this.#parts.shared && this.isSupported)) {
-      const configured = this.#eraseCopies(before, deadline).then(configure);
+      const erased = this.areKnown ? this.#eraseCopies(before, deadline) : this.#eraseUnknownCopies(before, deadline);
+      const configured = erased.then(configure);
       this.shortening.set(before.streamId, Promise.allSettled([configured]));
       await configured.finally(() => this.shortening.delete(before.streamId));
     } else await configure();
@@ -147,18 +150,27 @@ export class ConsumerStates implements ConsumerTies {
     });
   }
 
+  /** Another process may have made some. Closing ends the search, since it must not fail a call that had begun. */
+  async #eraseUnknownCopies(source: StreamDescription, deadline: number): Promise<void> {
+    await unlessAborted(this.#closing, () => this.#eraseCopies(source, deadline)).catch((error: unknown) => {
+      if (!this.#closing.aborted) throw error;
+    });
+  }
+
   async #eraseCopies({ streamId, name, config }: StreamDescription, deadline: number): Promise<void> {
     if (isConsumerName(name)) return;
     const all = await this.#list(CONSUMER_NAME_PREFIX, 'copies');
     if (all.length === 0) return;
+    const feeds = (await selectStreams(this.#parts.coordinator, { prefix: INDEX_NAME_PREFIX })).map(definitionOf);
+    const ids = [streamId, ...feeds.flatMap((feed) => (isInFeed(name, feed.prefix) ? feed.streamId : []))];
+    const related = all.filter((copies) => ids.includes(sourceIdOf(copies.name)));
+    if (related.length === 0) return;
     const source = this.#streams().stateOf(streamId)?.handle;
     const range = source && (await unlessGone(rangeOf(source), undefined));
     if (range?.nextOffset === 0 && range.epoch === 0) return;
-    const feeds = (await selectStreams(this.#parts.coordinator, { prefix: INDEX_NAME_PREFIX })).map(definitionOf);
-    const ids = [streamId, ...feeds.flatMap((feed) => (isInFeed(name, feed.prefix) ? feed.streamId : []))];
     // A stream that had a deadline has no live copies.
     const how = config.deletionDeadline === undefined ? eraseAll : shorten;
-    for (const copies of all) if (ids.includes(sourceIdOf(copies.name))) await this.#erase(copies.name, deadline, how);
+    for (const copies of related) await this.#erase(copies.name, deadline, how);
   }
 
   async #erase(name: string, deadline: number, how: typeof eraseAll): Promise<void> {

@@ -29,7 +29,7 @@ export interface ConsumerTies {
   sourcesDeleted(sources: readonly StreamDescription[]): Promise<void>;
   /** Calls `configure`, which gives a stream a shorter deletion deadline than in `before`, and erases its copies. */
   shortenDeadline(before: StreamDescription, deadline: number, configure: () => Promise<void>): Promise<void>;
-  /** By stream id, those of these calls that neither a deletion nor closing may overtake. */
+  /** By stream id, those of these calls that a deletion must not overtake. */
   readonly shortening: ReadonlyMap<number, Promise<unknown>>;
 }
 

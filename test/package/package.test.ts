@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { build } from 'esbuild';
-import { shortOrLong } from '../support/length.ts';
 
 const ROOT: string = join(import.meta.dirname, '..', '..', '..');
 const RUN_MS_MAX = 300_000;
@@ -153,8 +152,6 @@ suite('installed into an empty project', () => {
        void load({ thresholds: [JSON.parse('')] }).then(({ thresholds }) => released(thresholds[0].metric));
        void load({ thresholds: ['p95<5'] }).then(({ thresholds }) => thresholds[0].metric === 'p95');`,
     );
-    // In the gate, `check:package` gives the declarations to the older and slower compiler.
-    const compiler = shortOrLong('typescript-native', 'typescript');
     const common = { target: 'es2023', lib: ['es2023', 'es2024.sharedmemory', 'esnext.disposable'], types: ['node'] };
     const strict = { strict: true, noEmit: true, skipLibCheck: false, exactOptionalPropertyTypes: true };
     for (const modules of [
@@ -165,7 +162,7 @@ suite('installed into an empty project', () => {
         'tsconfig.json',
         JSON.stringify({ compilerOptions: { ...common, ...strict, ...modules }, files: ['app.ts'] }),
       );
-      const { status, stdout } = runNode(join(ROOT, 'node_modules', compiler, 'bin', 'tsc'), '-p', '.');
+      const { status, stdout } = runNode(join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc'), '-p', '.');
       assert.equal(status, 0, `${modules.moduleResolution}: ${stdout}`);
     }
   });

@@ -116,7 +116,7 @@ async function run(t: TestContext, bin: string, lags: boolean): Promise<void> {
   t.diagnostic(`seed ${SEED}: ${found.size} stored, ${counted('refused')} refused, ${counted('unknown')} in doubt`);
 }
 
-for (const lags of shortOrLong([true], [false, true])) {
+for (const lags of [false, true]) {
   const standby = lags ? 'lacks commits that wait for it' : 'is streaming';
   test(`transfers hold through kills and a failover to a standby that ${standby}`, { skip }, async (t) => {
     if ('bin' in programs) await run(t, programs.bin, lags);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { setImmediate, setTimeout } from 'node:timers/promises';
+import { setImmediate } from 'node:timers/promises';
 import pg from 'pg';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import type { Timers } from '../../../src/base/timers.ts';
@@ -245,12 +245,8 @@ async function closesAfterDeadline(t: TestContext): Promise<void> {
   const { join } = newStore(t);
   const { store, stream } = await join();
   const { coordinator } = stream.readParts().context;
-  const configure = coordinator.configureStream.bind(coordinator);
-  // As after a slow search for consumers.
-  t.mock.method(coordinator, 'configureStream', async (...given: Parameters<typeof configure>) => {
-    await Promise.race([once(store, 'close'), setTimeout(1_000)]);
-    return configure(...given);
-  });
+  // The search for consumers ends only after the store has closed.
+  t.mock.method(coordinator, 'streams', () => once(store, 'close').then(() => []), { times: 1 });
   await Promise.all([stream.configure({ deletionDeadline: 1_000 }), setImmediate().then(() => store.close())]);
   assert.equal((await join()).stream.config.deletionDeadline, 1_000);
 }

@@ -65,9 +65,9 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'closing overtakes a new deadline',
-    file: 'src/store/store.ts',
-    source: 'if (shortening.size > 0) await Promise.all(shortening.values());',
-    replacement: '',
+    file: STATES,
+    source: 'unlessAborted(this.#closing, ',
+    replacement: 'unlessAborted(undefined, ',
     breaks: 'a call that has begun before closing takes effect',
     caughtBy: test(POSTGRES, 'closing does not overtake a new deadline'),
     needs: 'postgres',
