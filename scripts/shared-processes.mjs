@@ -12,14 +12,16 @@ import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 /** Files in one process. These keep it far from its timeout, and leave work for every core until the end. */
 const FILES_MAX = { engine: 30, system: 10, disks: 1 };
 
+const MEASURES_PROCESS =
+  /(memory|resource)Usage|collectGarbage|getHeapStatistics|limits\/heap|\/proc\/self|node:async_hooks/;
+
 /** A file that matches one of these gets a process of its own. */
 const NEEDS_OWN_PROCESS = [
   // Outside a suite, these hooks would apply to the tests of the other files.
   /^(afterEach|beforeEach)\(/m,
   // While it loads, the tests of the other files could end, and the last hooks would run early.
   /^(const .* = \(?)?await /m,
-  // It measures the whole process.
-  /memoryUsage|collectGarbage|\/proc\/self|node:async_hooks/,
+  MEASURES_PROCESS,
   // It listens to the whole process. Some warnings are emitted only once in each.
   /process\.(on|once)\(|\(process, '|coded-warnings/,
   // It replaces what other files use.
@@ -69,7 +71,10 @@ function processesOf(files) {
 export function preloadsOf(file, text) {
   const names = ['untracked-promises'];
   const hasThreads = isListed(file, REAL_THREADS) || NEEDS_THREADS.test(text) || PATCHES_NODE.test(text);
-  if (!hasThreads || isListed(file, NO_THREADS)) names.push('single-thread-default');
+  if (!hasThreads || isListed(file, NO_THREADS)) {
+    names.push('single-thread-default');
+    if (!MEASURES_PROCESS.test(text)) names.push('rare-collections');
+  }
   return names.map((name) => `dist/test/support/${name}.js`);
 }
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { build } from 'esbuild';
+import { shortOrLong } from '../support/length.ts';
 
 const ROOT: string = join(import.meta.dirname, '..', '..', '..');
 const RUN_MS_MAX = 300_000;
@@ -153,7 +154,9 @@ suite('installed into an empty project', () => {
        void load({ thresholds: ['p95<5'] }).then(({ thresholds }) => thresholds[0].metric === 'p95');`,
     );
     const common = { target: 'es2023', lib: ['es2023', 'es2024.sharedmemory', 'esnext.disposable'], types: ['node'] };
-    const strict = { strict: true, noEmit: true, skipLibCheck: false, exactOptionalPropertyTypes: true };
+    // Checking the libraries is most of the time. In the gate, `check:package` does that for the package's own.
+    const skipLibCheck = shortOrLong(true, false);
+    const strict = { strict: true, noEmit: true, skipLibCheck, exactOptionalPropertyTypes: true };
     for (const modules of [
       { module: 'node16', moduleResolution: 'node16' },
       { module: 'esnext', moduleResolution: 'bundler' },

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import type { Figures } from '../../../bench/start/report.ts';
 import { open } from '../../../src/index.ts';
+import { ONLY_IF_LONG } from '../../support/length.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const START = join(import.meta.dirname, '..', '..', '..', 'bench', 'start.js');
@@ -36,7 +37,7 @@ suite('start', () => {
     directory.remove();
   });
 
-  test('--keep leaves the store, and --json has the same figures', async () => {
+  test('--keep leaves the store, and --json has the same figures', { skip: ONLY_IF_LONG }, async () => {
     const directory = temporaryDirectory();
     const { code, stdout } = await start('--bytes', '10000000', '--dir', directory.path, '--keep', '--json');
     assert.equal(code, 0);
