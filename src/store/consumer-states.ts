@@ -4,7 +4,6 @@ import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
-import { unlessAborted } from '../errors/aborted.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { CONSUMER_NAME_PREFIX, type ConsumerPart, consumerPrefixOf } from '../record/consumer-state.ts';
 import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../record/consumer-state.ts';
@@ -32,14 +31,12 @@ export class ConsumerStates implements ConsumerTies {
   readonly shortening: Map<number, Promise<unknown>> = new Map();
   readonly #parts: Parts;
   readonly #streams: () => OpenStreams;
-  readonly #closing: AbortSignal;
   /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
   #mayHaveOrphans = false;
 
-  constructor(parts: Parts, streams: () => OpenStreams, closing: AbortSignal) {
+  constructor(parts: Parts, streams: () => OpenStreams) {
     this.#parts = parts;
     this.#streams = streams;
-    this.#closing = closing;
   }
 
   /** Other coordinators would have to list all streams to find these. */
@@ -121,10 +118,23 @@ export class ConsumerStates implements ConsumerTies {
     const deadlines = new Map(sources.map(({ streamId, config }) => [streamId, config.deletionDeadline]));
     await this.#delete(streams.filter(({ name }) => !deadlines.has(sourceIdOf(name))));
     for (const { name } of streams) {
-      const deadline = name.endsWith('copies') ? deadlines.get(sourceIdOf(name)) : undefined;
-      if (deadline !== undefined) await this.#erase(name, deadline, eraseAll);
+      const isForbidden = name.endsWith('copies') && deadlines.get(sourceIdOf(name)) !== undefined;
+      if (isForbidden) await unlessGone(this.#eraseForbidden(name), undefined);
     }
     this.#mayHaveOrphans = false;
+  }
+
+  async #eraseForbidden(name: string): Promise<void> {
+    const copies = (await this.#streams().findIndex(name))?.handle;
+    if (copies === undefined) return;
+    const { firstOffset, nextOffset } = await rangeOf(copies);
+    if (firstOffset === nextOffset) return;
+    // After the range: once somebody has cleared the deadline, later copies are needed.
+    const [source] = await selectStreams(this.#parts.coordinator, { streamIds: [sourceIdOf(name)] });
+    const deadline = source?.config.deletionDeadline;
+    if (deadline === undefined) return;
+    await shorten(copies, deadline);
+    await copies.trim(nextOffset);
   }
 
   /** Retention must not delete a stream together with its waiting records. */
@@ -139,21 +149,14 @@ export class ConsumerStates implements ConsumerTies {
 
   /** Erases twice: a crash must not leave copies under the deadline, and a consumer may write some in between. */
   async shortenDeadline(before: StreamDescription, deadline: number, configure: () => Promise<void>): Promise<void> {
+    // In a shared store, only the coordinator knows whether another process has started a consumer.
     if (this.areKnown || (this.#parts.shared && this.isSupported)) {
-      const erased = this.areKnown ? this.#eraseCopies(before, deadline) : this.#eraseUnknownCopies(before, deadline);
-      const configured = erased.then(configure);
+      const configured = this.#eraseCopies(before, deadline).then(configure);
       this.shortening.set(before.streamId, Promise.allSettled([configured]));
       await configured.finally(() => this.shortening.delete(before.streamId));
     } else await configure();
     await this.#eraseCopies(before, deadline).catch((error: unknown) => {
       if (this.areKnown || !isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
-    });
-  }
-
-  /** Another process may have made some. Closing ends the search, since it must not fail a call that had begun. */
-  async #eraseUnknownCopies(source: StreamDescription, deadline: number): Promise<void> {
-    await unlessAborted(this.#closing, () => this.#eraseCopies(source, deadline)).catch((error: unknown) => {
-      if (!this.#closing.aborted) throw error;
     });
   }
 
@@ -168,14 +171,12 @@ export class ConsumerStates implements ConsumerTies {
     const source = this.#streams().stateOf(streamId)?.handle;
     const range = source && (await unlessGone(rangeOf(source), undefined));
     if (range?.nextOffset === 0 && range.epoch === 0) return;
-    // A stream that had a deadline has no live copies.
-    const how = config.deletionDeadline === undefined ? eraseAll : shorten;
-    for (const copies of related) await this.#erase(copies.name, deadline, how);
-  }
-
-  async #erase(name: string, deadline: number, how: typeof eraseAll): Promise<void> {
-    const copies = (await this.#streams().findIndex(name))?.handle;
-    if (copies !== undefined) await unlessGone(how(copies, deadline), undefined);
+    for (const { name: copiesName } of related) {
+      const copies = (await this.#streams().findIndex(copiesName))?.handle;
+      if (copies === undefined) continue;
+      // A stream that had a deadline has no live copies.
+      await unlessGone((config.deletionDeadline === undefined ? eraseAll : shorten)(copies, deadline), undefined);
+    }
   }
 
   async #summary(name: string): Promise<ConsumerSummary | undefined> {
@@ -206,8 +207,7 @@ export class ConsumerStates implements ConsumerTies {
 /** Removes all records of a stream, and has them erased within `deadline`. */
 export async function eraseAll(stream: Stream, deadline: number): Promise<void> {
   await shorten(stream, deadline);
-  const { firstOffset, nextOffset } = await rangeOf(stream);
-  if (firstOffset < nextOffset) await stream.trim(nextOffset);
+  await stream.trim((await rangeOf(stream)).nextOffset);
 }
 
 async function shorten(stream: Stream, deletionDeadline: number): Promise<void> {

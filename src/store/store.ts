@@ -114,7 +114,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const removals = parts.followed?.streams.removals ?? new Removals();
     this.#trimming = parts.writer && trimmingOf(parts, parts.writer, removals);
     this.#exitFlush = new ExitFlush(parts.timers, () => this.#writer().trackers.flush());
-    const consumers = new ConsumerStates(parts, () => this.#streams, this.#ending.signal);
+    const consumers = new ConsumerStates(parts, () => this.#streams);
     const context = streamContext(parts, segments, removals, this.#exitFlush, consumers, {
       check: () => {
         this.#check();
@@ -511,6 +511,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     this.#exitFlush.stop();
     this.#ending.abort(closed());
     if (this.#loadingBackup !== undefined) await this.#loadingBackup;
+    // Only a shared store looks for unknown consumers first. In another, these calls may wait for what closing hurries.
+    const { shortening } = this.#context.consumers;
+    if (this.#parts.shared && shortening.size > 0) await Promise.all(shortening.values());
     const closing = closeParts(this.#parts, this.#context.order, this.#upkeep);
     await closing.finally(() => emitLater(this, 'close'));
   }

@@ -2,12 +2,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { setImmediate } from 'node:timers/promises';
+import { setTimeout } from 'node:timers/promises';
 import pg from 'pg';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import type { Timers } from '../../../src/base/timers.ts';
 import { restore, type StreamRecord } from '../../../src/index.ts';
 import { postgres, type PostgresOptions } from '../../../src/postgres.ts';
+import { CONSUMER_NAME_PREFIX } from '../../../src/record/consumer-state.ts';
 import { ConsumerSource } from '../../../src/store/consumer-source.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
@@ -70,7 +71,8 @@ suite('consumers on PostgreSQL', { skip: 'missing' in found && found.missing }, 
     test(`another process sets a deadline: the consumer of a ${kind} keeps no copy`, (t) => obeysDeadline(t, kind));
   }
   test('a process that has seen no consumer erases the copies before it sets a deadline', erasesFirst);
-  test('closing does not overtake a new deadline', closesAfterDeadline);
+  test('closing does not overtake a new deadline', (t) => closesAfterDeadline(t, false));
+  test('no deadline is set if closing keeps the copies from being erased', (t) => closesAfterDeadline(t, true));
   test('waiting records are in no count, listing, feed or list of topics', hides);
   for (const locale of shortOrLong(['en-u-ka-shifted'], ['en-u-ka-shifted', 'en-US', 'da-u-kn-ka-shifted']))
     test(`consumers are found without reading idle streams, in the collation ${locale}`, (t) => looksUp(t, locale));
@@ -241,14 +243,24 @@ async function erasesFirst(t: TestContext): Promise<void> {
   assert.deepEqual(await texts((await new ConsumerSource(feed).openPart('c', 'copies')).read()), []);
 }
 
-async function closesAfterDeadline(t: TestContext): Promise<void> {
+async function closesAfterDeadline(t: TestContext, hasCopies: boolean): Promise<void> {
   const { join } = newStore(t);
-  const { store, stream } = await join();
+  const [{ store, stream }, other] = [await join(), await join()];
+  await stream.append('x');
+  if (hasCopies) await leaveWaiting(t, await sourceOf(other.store, 'feed'), 1);
   const { coordinator } = stream.readParts().context;
-  // The search for consumers ends only after the store has closed.
-  t.mock.method(coordinator, 'streams', () => once(store, 'close').then(() => []), { times: 1 });
-  await Promise.all([stream.configure({ deletionDeadline: 1_000 }), setImmediate().then(() => store.close())]);
-  assert.equal((await join()).stream.config.deletionDeadline, 1_000);
+  const [list, searching] = [coordinator.streams.bind(coordinator), newGate()];
+  t.mock.method(coordinator, 'streams', async (...given: Parameters<typeof list>) => {
+    if (given[0]?.prefix === CONSUMER_NAME_PREFIX) {
+      searching.open();
+      await Promise.race([once(store, 'close'), setTimeout(500)]);
+    }
+    return list(...given);
+  });
+  const configured = stream.configure({ deletionDeadline: 1_000 });
+  const ended = hasCopies ? assert.rejects(configured, coded('ERR_MILLRACE_CLOSED')) : configured;
+  await Promise.all([ended, searching.opened.then(() => store.close())]);
+  assert.equal((await join()).stream.config.deletionDeadline, hasCopies ? undefined : 1_000);
 }
 
 async function hides(t: TestContext): Promise<void> {

@@ -49,7 +49,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'consume keeps copies under a deadline after a crash',
     file: STATES,
-    source: 'if (deadline !== undefined) await this.#erase(name, deadline, eraseAll);',
+    source: 'if (isForbidden) await unlessGone(this.#eraseForbidden(name), undefined);',
     replacement: '',
     breaks: 'waiting records obey the deletion deadline',
     caughtBy: test('consume/source-changes', 'a deadline has reached only their source'),
@@ -65,9 +65,9 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'closing overtakes a new deadline',
-    file: STATES,
-    source: 'unlessAborted(this.#closing, ',
-    replacement: 'unlessAborted(undefined, ',
+    file: 'src/store/store.ts',
+    source: 'if (this.#parts.shared && shortening.size > 0) await Promise.all(shortening.values());',
+    replacement: '',
     breaks: 'a call that has begun before closing takes effect',
     caughtBy: test(POSTGRES, 'closing does not overtake a new deadline'),
     needs: 'postgres',
