@@ -13,6 +13,9 @@ export const CONSUMER_NAME_BOUNDS: readonly [string, string] = ['/millrace-consu
 /** Only `copies` holds the content of records. */
 export type ConsumerPart = 'state' | 'copies';
 
+/** The only header of a record in `copies`: the id of the stream that it was copied from. */
+export const ORIGIN_HEADER = 'streamId';
+
 /** In the last record of the part `state`, as JSON. */
 export interface ConsumerSummary {
   readonly version: number;

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
-import { selectStreams } from '../coordinator/select-streams.ts';
+import { pagesOfStreams, selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { CONSUMER_NAME_PREFIX, type ConsumerPart, consumerPrefixOf } from '../record/consumer-state.ts';
@@ -115,24 +115,31 @@ export class ConsumerStates implements ConsumerTies {
     const streams = await this.#list(CONSUMER_NAME_PREFIX);
     const streamIds = [...new Set(streams.map(({ name }) => sourceIdOf(name)))];
     const sources = streamIds.length === 0 ? [] : await selectStreams(this.#parts.coordinator, { streamIds });
-    const deadlines = new Map(sources.map(({ streamId, config }) => [streamId, config.deletionDeadline]));
-    await this.#delete(streams.filter(({ name }) => !deadlines.has(sourceIdOf(name))));
+    const byId = new Map(sources.map((source) => [source.streamId, source]));
+    await this.#delete(streams.filter(({ name }) => !byId.has(sourceIdOf(name))));
     for (const { name } of streams) {
-      const isForbidden = name.endsWith('copies') && deadlines.get(sourceIdOf(name)) !== undefined;
-      if (isForbidden) await unlessGone(this.#eraseForbidden(name), undefined);
+      const source = name.endsWith('copies') ? byId.get(sourceIdOf(name)) : undefined;
+      if (source !== undefined) await unlessGone(this.#eraseForbidden(name, source), undefined);
     }
     this.#mayHaveOrphans = false;
   }
 
-  async #eraseForbidden(name: string): Promise<void> {
+  async #eraseForbidden(name: string, source: StreamDescription): Promise<void> {
+    const { coordinator } = this.#parts;
+    const isFeed = source.name.startsWith(INDEX_NAME_PREFIX);
+    if (!isFeed && source.config.deletionDeadline === undefined) return;
     const copies = (await this.#streams().findIndex(name))?.handle;
     if (copies === undefined) return;
     const { firstOffset, nextOffset } = await rangeOf(copies);
-    if (firstOffset === nextOffset) return;
+    if (firstOffset === nextOffset || (isFeed && (await coordinator.shortestDeadline()) === Infinity)) return;
+    let deadline = Infinity;
     // After the range: once somebody has cleared the deadline, later copies are needed.
-    const [source] = await selectStreams(this.#parts.coordinator, { streamIds: [sourceIdOf(name)] });
-    const deadline = source?.config.deletionDeadline;
-    if (deadline === undefined) return;
+    for await (const page of pagesOfStreams(
+      coordinator,
+      isFeed ? await originsOf(copies, nextOffset) : [source.streamId],
+    ))
+      for (const { config } of page) deadline = Math.min(deadline, config.deletionDeadline ?? Infinity);
+    if (deadline === Infinity) return;
     await shorten(copies, deadline);
     await copies.trim(nextOffset);
   }
@@ -208,6 +215,14 @@ export class ConsumerStates implements ConsumerTies {
 export async function eraseAll(stream: Stream, deadline: number): Promise<void> {
   await shorten(stream, deadline);
   await stream.trim((await rangeOf(stream)).nextOffset);
+}
+
+/** The ids of the streams that the copies before `to` were made of. */
+async function originsOf(copies: Stream, to: number): Promise<number[]> {
+  const ids = new Set<number>();
+  for await (const batch of copies.readBatches({ to, onTrimmed: 'skip' }))
+    for (const { headers } of batch) for (const [, id] of headers) ids.add(Number(String(id)));
+  return [...ids];
 }
 
 async function shorten(stream: Stream, deletionDeadline: number): Promise<void> {

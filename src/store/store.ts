@@ -485,6 +485,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   async ready(): Promise<this> {
     await this.#feeds.start((error) => this.#parts.background.task('housekeeping').failed(error));
     if (this.#parts.writer !== undefined) await this.#context.consumers.findSources().catch(unlessCoded);
+    await this.#upkeep?.repairConsumers();
     await this.#gauge.refresh();
     return this;
   }

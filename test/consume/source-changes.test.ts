@@ -67,6 +67,34 @@ for (const kind of ['stream', 'feed']) {
     });
   }
 
+  test(`${kind}: opening erases the copies if a deadline has reached only their source`, async (t) => {
+    const [folder, secret] = [new StoreFolder(t), 'aZ9qX7wK3vB1'];
+    const { store: first, stream, source } = await setUp(folder, [secret, 'a1']);
+    await leaveWaiting(t, source, 2);
+    // As a crash leaves it, or a release that knows no copies.
+    await first.catalogue.change(stream, () => ({ deletionDeadline: 1 }));
+    await stream.trim(1);
+    await first.close();
+    const store = await folder.open();
+    const again = await (kind === 'feed' ? store.feed('f') : store.stream('s'));
+    assert.deepEqual(await texts((await new ConsumerSource(again).openPart('c', 'copies')).read()), []);
+    await erased(store, folder, secret);
+    assert.deepEqual(await drain(t, again), { values: ['a1'], gaps: [[0, 1]] });
+  });
+
+  test(`${kind}: the deadline of a stream without copies erases none`, async (t) => {
+    const folder = new StoreFolder(t);
+    const { store: first, stream, source } = await setUp(folder, ['a0']);
+    await (await first.stream('s2', { deletionDeadline: 1 })).append('b0');
+    await leaveWaiting(t, source, kind === 'feed' ? 2 : 1);
+    await stream.trim(1);
+    await first.close();
+    const store = await folder.open();
+    await store.compact();
+    const { values } = await drain(t, await (kind === 'feed' ? store.feed('f') : store.stream('s')));
+    assert.deepEqual(values.sort(), kind === 'feed' ? ['a0', 'b0'] : ['a0']);
+  });
+
   test(`${kind}: a truncation drops only the waiting records that it reaches`, async (t) => {
     const { stream, source } = await setUp(new StoreFolder(t), numbered(40));
     await leaveWaiting(t, source, 40);
@@ -189,24 +217,6 @@ for (const isConsumed of [false, true]) {
     await assert.doesNotReject(erased(store, folder, secret));
   });
 }
-
-test('copies are erased after a deadline has reached only their source', async (t) => {
-  const [folder, secret] = [new StoreFolder(t), 'aZ9qX7wK3vB1'];
-  const first = await folder.open();
-  const stream = await first.stream('s');
-  await stream.appendMany(keyed(secret, 'a1'));
-  await leaveWaiting(t, stream, 2);
-  // As a crash leaves it, or a release that knows no copies.
-  await first.catalogue.change(stream, () => ({ deletionDeadline: 1 }));
-  await stream.trim(1);
-  await first.close();
-  const store = await folder.open();
-  await store.compact();
-  const copies = await new ConsumerSource(await store.stream('s')).openPart('c', 'copies');
-  assert.deepEqual(await texts(copies.read()), []);
-  await erased(store, folder, secret);
-  assert.deepEqual(await drain(t, await store.stream('s')), { values: ['a1'], gaps: [[0, 1]] });
-});
 
 test('deleting a consumer keeps its place before a later offset, and before closing', async (t) => {
   const folder = new StoreFolder(t);

@@ -9,6 +9,7 @@ import { termKey } from '../../src/backup/target/format.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { attachProducer, backups, MillraceError, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
 import { serveKafka } from '../../src/products/kafka/index.ts';
+import { leaveWaiting, ownStreams } from '../consume/running.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
@@ -82,6 +83,23 @@ suite('a newcomer', () => {
     assert.deepEqual(filesBelow(scene.target), before);
     await append(old, 'b');
     await old.replicated();
+  });
+
+  test('repairs the streams of consumers only once it has the claim', async (t) => {
+    const [scene, old] = await withWriter(t);
+    const gone = await old.stream('gone');
+    await gone.append('x');
+    await leaveWaiting(t, gone, 1);
+    // As a crash leaves it.
+    await gone.readParts().context.coordinator.deleteStream(gone.streamId);
+    await old.replicated();
+    await (await scene.open('failed', {}, { compaction: {} })).close();
+    await append(old, 'b');
+    await old.replicated();
+    const next = await scene.open('next');
+    assert.equal((await ownStreams(next)).length, 2);
+    await append(next, 'c');
+    await until('the repair', async () => (await ownStreams(next)).length === 0);
   });
 
   test('leaves shared objects to their owner until its first edit, and replaces what that has deleted', async (t) => {

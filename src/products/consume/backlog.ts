@@ -199,7 +199,7 @@ export class Backlog {
     const bytes = encodeCopy({ streamId: streamId ?? 0, record });
     // The record that was read keeps its whole batch in memory.
     item.record = decodeCopy(bytes).record;
-    const pieces = streamId === undefined ? [] : this.#journal.addCopy(bytes);
+    const pieces = streamId === undefined ? [] : this.#journal.addCopy(bytes, streamId);
     this.#begin(item.queue);
     const offset = this.#journal.end;
     const entry = { place: item.place, pieces, subtrees: pushEntry(item.queue.trees, offset) };

@@ -4,6 +4,7 @@
  */
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordInput, Stream } from '../../index.ts';
+import { ORIGIN_HEADER } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { type DeadLetter, openDeadLetters } from './dead-letters.ts';
@@ -97,13 +98,13 @@ export class Journal {
   }
 
   /** Returns the offsets of the pieces. The copy of a large record exceeds the limit of one record. */
-  addCopy(bytes: Buffer): number[] {
+  addCopy(bytes: Buffer, streamId: number): number[] {
     const most = Math.min(this.#stepBytes, this.#consumer.source.maxRecordBytes - NUMBER_BYTES);
     return Array.from({ length: Math.ceil(bytes.length / most) }, (_, index) => {
       const value = bytes.subarray(index * most, (index + 1) * most);
       this.#reserve(value.length + NUMBER_BYTES);
       const offset = this.#step.end.copies;
-      this.#step.copies.push({ key: String(offset), value });
+      this.#step.copies.push({ key: String(offset), value, headers: [[ORIGIN_HEADER, String(streamId)]] });
       return offset;
     });
   }

@@ -1,5 +1,6 @@
 /** Runs retention, compaction and garbage collection in their order: on timers, on request, and at close. */
 import type { Task } from '../../base/background.ts';
+import type { ChangeGate } from '../../base/change-gate.ts';
 import type { CompactionAgent, CompactRequest, CompactSummary } from '../../compaction/agent.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
@@ -12,7 +13,7 @@ import type { JournalMoves } from './journal-moves.ts';
 import type { RecordSource } from './retained.ts';
 
 const INTERVAL = 10_000;
-/** How long closing works on what is due, and how long it then waits for the jobs to give up. */
+/** How long opening and closing work on what is due, and how long closing then waits for the jobs to give up. */
 const CATCH_UP_TIME = 5_000;
 const GIVE_UP_TIME = 1_000;
 /** What closing adds to the reserve on a roomy disk, where all processes may be too short for a round. */
@@ -20,7 +21,8 @@ const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
   readonly writer?: { readonly flush: { readonly grown: Set<number> } } | undefined;
-  readonly consumers: { deleteOrphans(always: boolean): Promise<void> };
+  readonly consumers: { readonly areKnown: boolean; deleteOrphans(always: boolean): Promise<void> };
+  readonly replica?: { readonly isStandby: boolean; readonly gate: ChangeGate } | undefined;
   readonly room: Room;
   readonly compaction: CompactionAgent;
   readonly journals?: JournalMoves | undefined;
@@ -52,6 +54,15 @@ export class Upkeep {
     if (compactInBackground) compaction.start();
   }
 
+  /** For the opening: a short process sees no round, and closing can no longer read or trim a consumer's copies. */
+  async repairConsumers(): Promise<void> {
+    const { background, consumers, replica } = this.#parts;
+    if (!consumers.areKnown) return;
+    const repair = (): Promise<void> => consumers.deleteOrphans(false).catch(this.#expiry.task.failed);
+    if (replica?.isStandby === true) replica.gate.whenOpened(() => void repair());
+    else await background.finish(repair, CATCH_UP_TIME);
+  }
+
   #expire(all: boolean, signal?: AbortSignal, isLast = false): Promise<unknown> {
     const grown = this.#parts.writer?.flush.grown;
     // A short process must not read the tables that others have filled.
@@ -59,7 +70,8 @@ export class Upkeep {
     grown?.clear();
     return this.#expiry.pass(all, onlyTables).finally(async () => {
       await deleteEmptiedStreams(this.#parts, signal);
-      await this.#parts.consumers.deleteOrphans(all);
+      // A repair is an edit, for which a standby would claim the replica's target.
+      if (this.#parts.replica?.isStandby !== true) await this.#parts.consumers.deleteOrphans(all);
     });
   }
 

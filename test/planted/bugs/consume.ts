@@ -49,10 +49,18 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'consume keeps copies under a deadline after a crash',
     file: STATES,
-    source: 'if (isForbidden) await unlessGone(this.#eraseForbidden(name), undefined);',
+    source: 'if (source !== undefined) await unlessGone(this.#eraseForbidden(name, source), undefined);',
     replacement: '',
     breaks: 'waiting records obey the deletion deadline',
     caughtBy: test('consume/source-changes', 'a deadline has reached only their source'),
+  },
+  {
+    name: 'a standby claims the replica to repair a consumer',
+    file: 'src/store/maintenance/upkeep.ts',
+    source: 'if (this.#parts.replica?.isStandby !== true) await',
+    replacement: 'await',
+    breaks: 'a standby can end without affecting the writer',
+    caughtBy: test('replica/deploys', 'repairs the streams of consumers'),
   },
   {
     name: 'consume erases copies only after the deadline is set',
