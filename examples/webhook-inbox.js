@@ -28,6 +28,7 @@ async function receive(request) {
   const { id, customer } = JSON.parse(body) ?? {};
   if (typeof id !== 'string' || typeof customer !== 'string')
     return [400, { error: 'id and customer must be strings' }];
+  if (id === '' || Buffer.byteLength(id) > 255) return [400, { error: 'id must have 1 to 255 bytes' }];
   // Each event is a publisher with one record. The stream remembers the 65,536 most recent publishers.
   const { duplicate } = await events.publisher(id).append(0, body, { key: customer });
   return [202, { duplicate }];

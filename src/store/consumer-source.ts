@@ -15,7 +15,8 @@ import { Stream } from '../stream/stream.ts';
 import type { StreamState } from '../stream/tail.ts';
 import { definitionOf } from '../record/feed-definition.ts';
 import { required } from '../base/assert.ts';
-import { type ConsumerStates, eraseAll } from './consumer-states.ts';
+import { eraseAll } from './consumer-copies.ts';
+import type { ConsumerStates } from './consumer-states.ts';
 import { type Store, STORES } from './store.ts';
 
 export class ConsumerSource {

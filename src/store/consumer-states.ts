@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
-import { pagesOfStreams, selectStreams } from '../coordinator/select-streams.ts';
+import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { CONSUMER_NAME_PREFIX, type ConsumerPart, consumerPrefixOf } from '../record/consumer-state.ts';
@@ -13,6 +13,7 @@ import type { ConsumerTies } from '../stream/context.ts';
 import { rangeOf } from '../stream/stream-range.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
+import { eraseAll, findErasure, isFeedIndex, shorten } from './consumer-copies.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { StoreParts } from './parts.ts';
 
@@ -24,6 +25,14 @@ const CONFIG: StreamConfig = {
 };
 
 type Parts = Pick<StoreParts, 'coordinator' | 'shared'>;
+type Edit = () => Promise<void>;
+
+export interface RepairHost {
+  /** Makes the change now, or has it made later. */
+  edit(change: Edit): Promise<void>;
+  /** For what concerns one consumer, and so must not stop the repair of the others. */
+  failed(error: unknown): void;
+}
 
 export class ConsumerStates implements ConsumerTies {
   areKnown = false;
@@ -73,8 +82,10 @@ export class ConsumerStates implements ConsumerTies {
     for (const { name } of states) {
       const summary = await unlessGone(this.#summary(name), undefined);
       if (summary === undefined) continue;
-      const { reference, waiting, deadLetters } = summary;
+      const { reference, deadLetters } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
+      // The next start drops the waiting records after an offset that was moved back, and all if it was moved forward.
+      const waiting = offset > summary.offset ? 0 : Math.min(summary.waiting, offset + 1);
       all.set(reference, { reference, offset, lag: lag + waiting, waiting, deadLetters });
     }
     return [...all.values()].sort((left, right) => (left.reference < right.reference ? -1 : 1));
@@ -109,39 +120,37 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** Also erases copies that a deadline forbids. Unless it is to look `always`, it rests after its first success. */
-  async deleteOrphans(always: boolean): Promise<void> {
+  /** Deletes orphans and erases forbidden copies. Unless it is to look `always`, it rests after its first success. */
+  async repair(always: boolean, host: RepairHost): Promise<void> {
     if (!(always && this.areKnown) && !this.#mayHaveOrphans) return;
+    const { coordinator } = this.#parts;
+    const failed = (error: unknown): void => {
+      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return;
+      this.#mayHaveOrphans ||= isMillraceError(error) && error.retryable;
+      host.failed(error);
+    };
     const streams = await this.#list(CONSUMER_NAME_PREFIX);
     const streamIds = [...new Set(streams.map(({ name }) => sourceIdOf(name)))];
-    const sources = streamIds.length === 0 ? [] : await selectStreams(this.#parts.coordinator, { streamIds });
-    const byId = new Map(sources.map((source) => [source.streamId, source]));
-    await this.#delete(streams.filter(({ name }) => !byId.has(sourceIdOf(name))));
-    for (const { name } of streams) {
-      const source = name.endsWith('copies') ? byId.get(sourceIdOf(name)) : undefined;
-      if (source !== undefined) await unlessGone(this.#eraseForbidden(name, source), undefined);
-    }
+    const sources = streamIds.length === 0 ? [] : await selectStreams(coordinator, { streamIds });
     this.#mayHaveOrphans = false;
+    const byId = new Map(sources.map((source) => [source.streamId, source]));
+    const orphans = streams.filter(({ name }) => !byId.has(sourceIdOf(name)));
+    if (orphans.length > 0) await host.edit(() => this.#delete(orphans).catch(failed));
+    for (const copies of streams.filter(({ name }) => name.endsWith('copies'))) {
+      const source = byId.get(sourceIdOf(copies.name));
+      const erase = source && (await this.#findErasure(source, copies, always).catch(failed));
+      if (erase !== undefined) await host.edit(() => erase().catch(failed));
+    }
   }
 
-  async #eraseForbidden(name: string, source: StreamDescription): Promise<void> {
+  /** A feed's copies have to be read. Those that a crash has left got a deadline before their stream did. */
+  async #findErasure(source: StreamDescription, copies: StreamDescription, always: boolean): Promise<Edit | undefined> {
     const { coordinator } = this.#parts;
-    const isFeed = source.name.startsWith(INDEX_NAME_PREFIX);
-    if (!isFeed && source.config.deletionDeadline === undefined) return;
-    const copies = (await this.#streams().findIndex(name))?.handle;
-    if (copies === undefined) return;
-    const { firstOffset, nextOffset } = await rangeOf(copies);
-    if (firstOffset === nextOffset || (isFeed && (await coordinator.shortestDeadline()) === Infinity)) return;
-    let deadline = Infinity;
-    // After the range: once somebody has cleared the deadline, later copies are needed.
-    for await (const page of pagesOfStreams(
-      coordinator,
-      isFeed ? await originsOf(copies, nextOffset) : [source.streamId],
-    ))
-      for (const { config } of page) deadline = Math.min(deadline, config.deletionDeadline ?? Infinity);
-    if (deadline === Infinity) return;
-    await shorten(copies, deadline);
-    await copies.trim(nextOffset);
+    const isSuspect = isFeedIndex(source)
+      ? copies.config.deletionDeadline !== undefined || (always && (await coordinator.shortestDeadline()) < Infinity)
+      : source.config.deletionDeadline !== undefined;
+    const found = isSuspect ? await this.#streams().findIndex(copies.name) : undefined;
+    return found && findErasure(coordinator, source, found.handle);
   }
 
   /** Retention must not delete a stream together with its waiting records. */
@@ -163,7 +172,8 @@ export class ConsumerStates implements ConsumerTies {
       await configured.finally(() => this.shortening.delete(before.streamId));
     } else await configure();
     await this.#eraseCopies(before, deadline).catch((error: unknown) => {
-      if (this.areKnown || !isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
+      // The deadline is set, and the next opening repairs the rest.
+      if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
     });
   }
 
@@ -209,24 +219,6 @@ export class ConsumerStates implements ConsumerTies {
       });
     }
   }
-}
-
-/** Removes all records of a stream, and has them erased within `deadline`. */
-export async function eraseAll(stream: Stream, deadline: number): Promise<void> {
-  await shorten(stream, deadline);
-  await stream.trim((await rangeOf(stream)).nextOffset);
-}
-
-/** The ids of the streams that the copies before `to` were made of. */
-async function originsOf(copies: Stream, to: number): Promise<number[]> {
-  const ids = new Set<number>();
-  for await (const batch of copies.readBatches({ to, onTrimmed: 'skip' }))
-    for (const { headers } of batch) for (const [, id] of headers) ids.add(Number(String(id)));
-  return [...ids];
-}
-
-async function shorten(stream: Stream, deletionDeadline: number): Promise<void> {
-  if (deletionDeadline < (stream.config.deletionDeadline ?? Infinity)) await stream.configure({ deletionDeadline });
 }
 
 /** A reference may be as long as a whole stream name. */

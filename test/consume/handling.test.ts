@@ -123,12 +123,15 @@ test('a dead letter keeps the record, and adds its origin and the error', async 
   ] as const;
   await stream.append(null, { key: Buffer.from([255]), headers, timestamp: 5 });
   const refuse = () => Promise.reject(new Error('fetch failed', { cause: new AggregateError([new Error('reset')]) }));
-  await start(t, stream, refuse, { attempts: 2, backoff: () => 150 }, 'a/b').shows(stream, { lag: 0, deadLetters: 1 });
-  const [letter] = await collect((await store.stream('dead.s.a%2Fb')).read());
+  await start(t, stream, refuse, { attempts: 2, backoff: () => 150 }, 'a/b.c').shows(stream, {
+    lag: 0,
+    deadLetters: 1,
+  });
+  const [letter] = await collect((await store.stream('dead.s.a%2Fb%2Ec')).read());
   assert.deepEqual([letter!.key, letter!.value, letter!.headers.slice(0, 2)], [Buffer.from([255]), null, headers]);
   assert.deepEqual(originOf(letter!), {
-    consumer: 'a/b',
-    deadLetter: 'dead.s.a%2Fb',
+    consumer: 'a/b.c',
+    deadLetter: 'dead.s.a%2Fb%2Ec',
     stream: 's',
     offset: 0,
     timestamp: 5,
@@ -158,15 +161,31 @@ test('invalid JSON and a backoff of false make dead letters at once', async (t) 
   );
 });
 
-test('dead letters do not go round in a feed of all streams, and a replayed one is handled', async (t) => {
-  const store = await openStore(t);
-  const [feed, stream] = [await store.feed('f', { prefix: '' }), await store.stream('s')];
-  await stream.append('bad');
-  const consumers = ['c', 'd'].map((name) => start(t, feed, fail, { attempts: 1 }, name));
-  for (const consumer of consumers) await consumer.shows(feed, { offset: 4, lag: 0, deadLetters: 2 });
-  for (const consumer of consumers) await consumer.stop();
-  await stream.appendMany(await collect((await store.stream('dead.f.c')).read({ limit: 1 })));
-  assert.deepEqual((await drain(t, feed)).values, ['bad']);
+for (const value of ['bad', 'no room for headers'.padEnd(1_024)]) {
+  test(`dead letters do not multiply in feeds of all streams, and a replayed one is handled: ${value.trim()}`, async (t) => {
+    const store = await openStore(t, { maxRecordBytes: 1_024 });
+    const [feed, other] = [await store.feed('f', { prefix: '' }), await store.feed('g', { prefix: '' })];
+    const [dead, stream] = [await store.feed('dead', { prefix: 'dead.' }), await store.stream('s')];
+    await stream.append(value);
+    const sources = { c: feed, d: feed, e: other };
+    const consumers = Object.entries(sources).map(([name, source]) => {
+      return { source, ...start(t, source, fail, { attempts: 1 }, name) };
+    });
+    const offset = value === 'bad' ? 3 : 6;
+    for (const { source, shows } of consumers) await shows(source, { offset, lag: 0, deadLetters: 1 });
+    for (const { stop } of consumers) await stop();
+    assert.equal((await drain(t, dead)).values.length, offset);
+    await stream.appendMany((await collect((await store.stream('dead.f.c')).read())).slice(-1));
+    assert.deepEqual((await drain(t, feed)).values, [value]);
+  });
+}
+
+test('an attempt counts although the backoff fails on its error', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  await stream.append('x');
+  const options = { attempts: 2, backoff: () => assert.fail('an unexpected error') };
+  await assert.rejects(consume(stream, 'c', fail, options), /an unexpected error/);
+  await start(t, stream, fail, options).shows(stream, { lag: 0, deadLetters: 1 });
 });
 
 test('a second instance is refused, and the first goes on', async (t) => {

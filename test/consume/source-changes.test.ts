@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { test } from 'node:test';
-import { restore, type Store } from '../../src/index.ts';
+import { type Feed, MillraceError, restore, type Store, type Stream } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
 import { coded, numbered, openStore, StoreFolder, texts } from '../support/test-store.ts';
@@ -22,6 +22,15 @@ function erased(store: Store, folder: StoreFolder, text: string): Promise<void> 
       .then(() => !holds(folder, text))
       .catch(() => false),
   );
+}
+
+function copiesOf(source: Stream | Feed): Promise<Stream> {
+  return new ConsumerSource(source).openPart('c', 'copies');
+}
+
+/** Without a thought for copies. */
+function setDeadlineAlone(store: Store, stream: Stream): Promise<unknown> {
+  return store.catalogue.change(stream, () => ({ deletionDeadline: 1 }));
 }
 
 for (const kind of ['stream', 'feed']) {
@@ -67,19 +76,35 @@ for (const kind of ['stream', 'feed']) {
     });
   }
 
-  test(`${kind}: opening erases the copies if a deadline has reached only their source`, async (t) => {
-    const [folder, secret] = [new StoreFolder(t), 'aZ9qX7wK3vB1'];
-    const { store: first, stream, source } = await setUp(folder, [secret, 'a1']);
-    await leaveWaiting(t, source, 2);
-    // As a crash leaves it, or a release that knows no copies.
-    await first.catalogue.change(stream, () => ({ deletionDeadline: 1 }));
-    await stream.trim(1);
+  const sourceOf = (store: Store) => (kind === 'feed' ? store.feed('f') : store.stream('s'));
+
+  for (const cause of ['a crash', 'release 0.4.0']) {
+    test(`${kind}: copies that ${cause} has left under a deadline are erased`, async (t) => {
+      const [folder, secret] = [new StoreFolder(t), 'aZ9qX7wK3vB1'];
+      const { store: first, stream, source } = await setUp(folder, [secret, 'a1']);
+      await leaveWaiting(t, source, 2);
+      if (cause === 'a crash') await (await copiesOf(source)).configure({ deletionDeadline: 1 });
+      await setDeadlineAlone(first, stream);
+      await stream.trim(1);
+      await first.close();
+      const store = await folder.open();
+      if (kind === 'feed' && cause !== 'a crash') await store.compact();
+      assert.deepEqual(await texts((await copiesOf(await sourceOf(store))).read()), []);
+      await erased(store, folder, secret);
+      assert.deepEqual(await drain(t, await sourceOf(store)), { values: ['a1'], gaps: [[0, 1]] });
+    });
+  }
+
+  test(`${kind}: a deadline of release 0.4.0 can reach copies that are trimmed`, async (t) => {
+    const folder = new StoreFolder(t);
+    const { store: first, stream, source } = await setUp(folder, ['a0']);
+    await leaveWaiting(t, source, 1);
+    await (await copiesOf(source)).trim(1);
+    await setDeadlineAlone(first, stream);
     await first.close();
     const store = await folder.open();
-    const again = await (kind === 'feed' ? store.feed('f') : store.stream('s'));
-    assert.deepEqual(await texts((await new ConsumerSource(again).openPart('c', 'copies')).read()), []);
-    await erased(store, folder, secret);
-    assert.deepEqual(await drain(t, again), { values: ['a1'], gaps: [[0, 1]] });
+    if (kind === 'feed') for (const deletionDeadline of [null, 1]) await store.stream('s', { deletionDeadline });
+    assert.equal((await copiesOf(await sourceOf(store))).config.deletionDeadline, 1);
   });
 
   test(`${kind}: the deadline of a stream without copies erases none`, async (t) => {
@@ -91,7 +116,7 @@ for (const kind of ['stream', 'feed']) {
     await first.close();
     const store = await folder.open();
     await store.compact();
-    const { values } = await drain(t, await (kind === 'feed' ? store.feed('f') : store.stream('s')));
+    const { values } = await drain(t, await sourceOf(store));
     assert.deepEqual(values.sort(), kind === 'feed' ? ['a0', 'b0'] : ['a0']);
   });
 
@@ -118,12 +143,14 @@ for (const kind of ['stream', 'feed']) {
     const { store, stream, source } = await setUp(new StoreFolder(t), numbered(9));
     await leaveWaiting(t, source, 9);
     await source.storeOffset('c', 3);
+    assert.deepEqual(await source.offsets(), [{ reference: 'c', offset: 3, lag: 9, waiting: 4, deadLetters: 0 }]);
     assert.deepEqual((await drain(t, source)).values, numbered(9));
     assert.equal(await source.deleteOffset('c'), true);
     assert.deepEqual([await source.offsets(), await ownStreams(store)], [[], []]);
     await leaveWaiting(t, source, 9);
     await stream.appendMany(['passed', 'next']);
     await source.storeOffset('c', 9);
+    assert.deepEqual(await source.offsets(), [{ reference: 'c', offset: 9, lag: 1, waiting: 0, deadLetters: 0 }]);
     assert.deepEqual((await drain(t, source)).values, ['next']);
     assert.match(warnings().join(), /drops 9 waiting records/);
   });
@@ -217,6 +244,25 @@ for (const isConsumed of [false, true]) {
     await assert.doesNotReject(erased(store, folder, secret));
   });
 }
+
+test('copies that cannot be read stop neither compaction nor the repair of other consumers', async (t) => {
+  const store = await openStore(t);
+  const [feed, member, stream] = [
+    await store.feed('f', { prefix: 's' }),
+    await store.stream('s'),
+    await store.stream('z'),
+  ];
+  await Promise.all([member.append('x'), stream.append('y')]);
+  for (const source of [feed, stream]) await leaveWaiting(t, source, 1);
+  await setDeadlineAlone(store, stream);
+  const error = new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', 'a bit has flipped');
+  t.mock.method(await copiesOf(feed), 'readBatches', () => assert.fail(error));
+  const warnings = warningsOf(t, 'MILLRACE_BACKGROUND_FAILED');
+  await store.compact();
+  assert.deepEqual(await texts((await copiesOf(stream)).read()), []);
+  assert.equal(store.stats().background?.['expiry']?.lastError, error.code);
+  assert.equal(warnings().length, 1);
+});
 
 test('deleting a consumer keeps its place before a later offset, and before closing', async (t) => {
   const folder = new StoreFolder(t);

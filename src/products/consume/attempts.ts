@@ -4,7 +4,7 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Backlog, Item, Queue } from './backlog.ts';
 import { type Caution, crashError } from './caution.ts';
 import type { Consumer } from './consumer.ts';
-import { deadLettersOf, isOwnDeadLetter } from './dead-letters.ts';
+import { deadLettersOf, isEcho } from './dead-letters.ts';
 import type { SourceRecord } from './format.ts';
 import type { Saver } from './saver.ts';
 
@@ -37,7 +37,7 @@ export class Attempts {
     const { consumer, backlog, saver, caution } = this.#parts;
     const item = await backlog.first(queue);
     const { record } = item;
-    if (record === undefined || isOwnDeadLetter(consumer, record)) return backlog.finish(item);
+    if (record === undefined || isEcho(consumer, record)) return backlog.finish(item);
     if (queue.due === false) return this.#giveUp(item, record, queue.attempts, crashError());
     backlog.update(queue, { isRunning: true });
     if (caution.savesFirst(queue)) await saver.now();
@@ -92,7 +92,13 @@ export class Attempts {
   #failed(item: Item, record: SourceRecord, error: unknown): boolean {
     const { consumer, backlog } = this.#parts;
     const attempts = item.queue.attempts + 1;
-    const delay = consumer.settings.delayAfter(attempts, error);
+    let delay: number | false = 0;
+    try {
+      delay = consumer.settings.delayAfter(attempts, error);
+    } catch (thrown) {
+      // The attempt still counts, or this record would end the consumer at every start.
+      consumer.fail(thrown);
+    }
     backlog.stall(item.queue);
     if (delay === false) return this.#giveUp(item, record, attempts, error);
     // The clock counts whole milliseconds.

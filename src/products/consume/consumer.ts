@@ -13,6 +13,8 @@ export class Consumer {
   readonly feed: Feed | undefined;
   readonly state: Stream;
   readonly copies: Stream;
+  /** By stream, the offset of a dead letter whose note was passed over. */
+  readonly noted: Map<string, number> = new Map();
   readonly #epoch: number;
   readonly #stopping = new AbortController();
   readonly #warned = new Set<string>();

@@ -3,6 +3,7 @@ import { inspect } from 'node:util';
 import { isError } from '../../base/any-error.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import type { RecordHeader, Stream } from '../../index.ts';
+import { isInFeed } from '../../internal.ts';
 import { HEADERS_BYTES_MAX, HEADERS_MAX } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { bytesOf, type SourceRecord } from './format.ts';
@@ -34,7 +35,8 @@ export function deadLettersOf(
   const { name, maxRecordBytes } = consumer.source;
   const { key, value, headers, stream = name, offset, position, timestamp } = record;
   const origin = {
-    ...ownerOf(consumer),
+    consumer: consumer.settings.reference,
+    feed: consumer.feed?.name,
     deadLetter: consumer.settings.deadLetter,
     stream,
     offset,
@@ -58,20 +60,30 @@ export function deadLettersOf(
 }
 
 /**
- * A feed may include streams of dead letters. Its consumer must not handle its own, nor those that another consumer has
- * made of them, or one bad record would go round for ever.
+ * A feed may include streams of dead letters. Its consumers pass over those that were made of the feed's own records, or
+ * they would handle these twice, and one bad record would multiply.
  */
-export function isOwnDeadLetter(consumer: Consumer, { stream, headers }: SourceRecord): boolean {
-  if (stream === consumer.settings.deadLetter) return true;
-  if (stream === undefined || headers.at(-2)?.[0] !== ORIGIN) return false;
-  const origins = headers.flatMap(([name, content]) => (name === ORIGIN ? String(content) : []));
-  const has = (origin: string | undefined, fields: object): boolean =>
-    origin?.includes(JSON.stringify(fields).slice(1, -1)) === true;
-  return has(origins.at(-1), { deadLetter: stream }) && origins.some((origin) => has(origin, ownerOf(consumer)));
+export function isEcho({ feed, settings, noted }: Consumer, { stream, offset, headers }: SourceRecord): boolean {
+  if (feed === undefined || stream === undefined) return false;
+  if (stream === settings.deadLetter || (noted.get(stream) === offset && noted.delete(stream))) return true;
+  if (headers.at(-2)?.[0] !== ORIGIN) return false;
+  const origins = headers.flatMap(([name, content]) => (name === ORIGIN ? parseOrigin(content) : []));
+  const last = origins.at(-1);
+  // A replayed one is in another stream.
+  if (last?.deadLetter !== stream) return false;
+  if (!origins.some((origin) => typeof origin.stream === 'string' && isInFeed(origin.stream, feed.prefix)))
+    return false;
+  if (last.note === true) noted.set(stream, offset + 1);
+  return true;
 }
 
-function ownerOf({ settings, feed }: Consumer): object {
-  return { consumer: settings.reference, feed: feed?.name };
+/** Anybody can write such a header. */
+function parseOrigin(content: Buffer | null): Partial<Record<'stream' | 'deadLetter' | 'note', unknown>> {
+  try {
+    return { ...(JSON.parse(String(content)) as object) };
+  } catch {
+    return {};
+  }
 }
 
 /** With its causes, since only they say why a `fetch` has failed. */

@@ -105,7 +105,8 @@ function defaultBackoff(attempt: number): number {
 }
 
 function defaultName(source: string, reference: string): string {
-  const name = `dead.${source}.${reference.replace(/[/\\]/g, encodeURIComponent)}`;
+  // With dots in the reference, consumers of different sources could get the same name.
+  const name = `dead.${source}.${reference.replace(/[%/\\]/g, encodeURIComponent).replaceAll('.', '%2E')}`;
   if (Buffer.byteLength(name) <= STREAM_NAME_BYTES_MAX) return name;
   return `dead.${createHash('sha256').update(name).digest('hex')}`;
 }

@@ -6,6 +6,7 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
+import type { ConsumerStates } from '../consumer-states.ts';
 import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
 import { Expiry } from './expiry.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
@@ -21,7 +22,7 @@ const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
   readonly writer?: { readonly flush: { readonly grown: Set<number> } } | undefined;
-  readonly consumers: { readonly areKnown: boolean; deleteOrphans(always: boolean): Promise<void> };
+  readonly consumers: Pick<ConsumerStates, 'areKnown' | 'repair'>;
   readonly replica?: { readonly isStandby: boolean; readonly gate: ChangeGate } | undefined;
   readonly room: Room;
   readonly compaction: CompactionAgent;
@@ -56,11 +57,21 @@ export class Upkeep {
 
   /** For the opening: a short process sees no round, and closing can no longer read or trim a consumer's copies. */
   async repairConsumers(): Promise<void> {
-    const { background, consumers, replica } = this.#parts;
-    if (!consumers.areKnown) return;
-    const repair = (): Promise<void> => consumers.deleteOrphans(false).catch(this.#expiry.task.failed);
-    if (replica?.isStandby === true) replica.gate.whenOpened(() => void repair());
-    else await background.finish(repair, CATCH_UP_TIME);
+    const { background, consumers } = this.#parts;
+    if (consumers.areKnown)
+      await background.finish(() => this.#repair(false).catch(this.#expiry.task.failed), CATCH_UP_TIME);
+  }
+
+  #repair(always: boolean): Promise<void> {
+    const { consumers, replica } = this.#parts;
+    return consumers.repair(always, {
+      failed: this.#expiry.task.failed,
+      edit: async (change) => {
+        // A standby would claim the replica's target for it.
+        if (replica?.isStandby !== true) await change();
+        else void new Promise<void>((resolve) => replica.gate.whenOpened(resolve)).then(change);
+      },
+    });
   }
 
   #expire(all: boolean, signal?: AbortSignal, isLast = false): Promise<unknown> {
@@ -70,8 +81,7 @@ export class Upkeep {
     grown?.clear();
     return this.#expiry.pass(all, onlyTables).finally(async () => {
       await deleteEmptiedStreams(this.#parts, signal);
-      // A repair is an edit, for which a standby would claim the replica's target.
-      if (this.#parts.replica?.isStandby !== true) await this.#parts.consumers.deleteOrphans(all);
+      await this.#repair(all);
     });
   }
 
