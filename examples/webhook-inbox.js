@@ -3,6 +3,7 @@
  * Run it with `node examples/webhook-inbox.js [directory] [port] [url]`. Without a URL, it prints the events.
  * See docs/guides/consumer-group.md.
  */
+import { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';

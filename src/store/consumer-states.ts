@@ -25,6 +25,7 @@ const CONFIG: StreamConfig = {
 };
 
 type Parts = Pick<StoreParts, 'coordinator' | 'shared'>;
+export type Occasion = 'opening' | 'round' | 'request';
 type Edit = () => Promise<void>;
 
 export interface RepairHost {
@@ -120,34 +121,39 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** Deletes orphans and erases forbidden copies. Unless it is to look `always`, it rests after its first success. */
-  async repair(always: boolean, host: RepairHost): Promise<void> {
-    if (!(always && this.areKnown) && !this.#mayHaveOrphans) return;
+  /** Deletes orphans and erases forbidden copies. Rounds rest after their first success. */
+  async repair(occasion: Occasion, host: RepairHost): Promise<void> {
+    if (!(occasion === 'request' && this.areKnown) && !this.#mayHaveOrphans) return;
     const { coordinator } = this.#parts;
     const failed = (error: unknown): void => {
       if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return;
-      this.#mayHaveOrphans ||= isMillraceError(error) && error.retryable;
+      this.#mayHaveOrphans ||= !isMillraceError(error) || error.kind !== 'corrupt';
       host.failed(error);
     };
     const streams = await this.#list(CONSUMER_NAME_PREFIX);
     const streamIds = [...new Set(streams.map(({ name }) => sourceIdOf(name)))];
     const sources = streamIds.length === 0 ? [] : await selectStreams(coordinator, { streamIds });
-    this.#mayHaveOrphans = false;
+    this.#mayHaveOrphans = occasion === 'opening';
     const byId = new Map(sources.map((source) => [source.streamId, source]));
     const orphans = streams.filter(({ name }) => !byId.has(sourceIdOf(name)));
     if (orphans.length > 0) await host.edit(() => this.#delete(orphans).catch(failed));
     for (const copies of streams.filter(({ name }) => name.endsWith('copies'))) {
       const source = byId.get(sourceIdOf(copies.name));
-      const erase = source && (await this.#findErasure(source, copies, always).catch(failed));
+      const erase = source && (await this.#findErasure(source, copies, occasion).catch(failed));
       if (erase !== undefined) await host.edit(() => erase().catch(failed));
     }
   }
 
-  /** A feed's copies have to be read. Those that a crash has left got a deadline before their stream did. */
-  async #findErasure(source: StreamDescription, copies: StreamDescription, always: boolean): Promise<Edit | undefined> {
+  /** A feed's copies have to be read. Opening waits for that only if a deadline is known to have reached them. */
+  async #findErasure(
+    source: StreamDescription,
+    copies: StreamDescription,
+    occasion: Occasion,
+  ): Promise<Edit | undefined> {
     const { coordinator } = this.#parts;
     const isSuspect = isFeedIndex(source)
-      ? copies.config.deletionDeadline !== undefined || (always && (await coordinator.shortestDeadline()) < Infinity)
+      ? copies.config.deletionDeadline !== undefined ||
+        (occasion !== 'opening' && (await coordinator.shortestDeadline()) < Infinity)
       : source.config.deletionDeadline !== undefined;
     const found = isSuspect ? await this.#streams().findIndex(copies.name) : undefined;
     return found && findErasure(coordinator, source, found.handle);
@@ -172,7 +178,7 @@ export class ConsumerStates implements ConsumerTies {
       await configured.finally(() => this.shortening.delete(before.streamId));
     } else await configure();
     await this.#eraseCopies(before, deadline).catch((error: unknown) => {
-      // The deadline is set, and the next opening repairs the rest.
+      // The deadline is set, and the next writer repairs the rest.
       if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
     });
   }

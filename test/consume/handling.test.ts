@@ -180,6 +180,14 @@ for (const value of ['bad', 'no room for headers'.padEnd(1_024)]) {
   });
 }
 
+test("a feed's consumer handles the dead letters of a stream's consumer", async (t) => {
+  const store = await openStore(t);
+  const [feed, stream] = [await store.feed('f', { prefix: '' }), await store.stream('s')];
+  await stream.append('bad');
+  await start(t, stream, fail, { attempts: 1 }).shows(stream, { lag: 0, deadLetters: 1 });
+  assert.deepEqual((await drain(t, feed)).values, ['bad', 'bad']);
+});
+
 test('an attempt counts although the backoff fails on its error', async (t) => {
   const stream = await (await openStore(t)).stream('s');
   await stream.append('x');

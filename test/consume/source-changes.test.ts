@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Feed, MillraceError, restore, type Store, type Stream } from '../../src/index.ts';
+import { Scene } from '../replica/scene.ts';
 import { until } from '../support/child-processes.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
 import { coded, numbered, openStore, StoreFolder, texts } from '../support/test-store.ts';
@@ -244,6 +245,24 @@ for (const isConsumed of [false, true]) {
     await assert.doesNotReject(erased(store, folder, secret));
   });
 }
+
+test("rounds of retention find a feed's forbidden copies, and try again after a failure", async (t) => {
+  const scene = new Scene(t);
+  const first = await scene.folder.open();
+  const [feed, stream] = [await first.feed('f', { prefix: 's' }), await first.stream('s')];
+  await stream.append('x');
+  await leaveWaiting(t, feed, 1);
+  await setDeadlineAlone(first, stream);
+  await first.close();
+  const store = await scene.folder.open();
+  const [copies, warnings] = [await copiesOf(await store.feed('f')), warningsOf(t, 'MILLRACE_BACKGROUND_FAILED')];
+  t.mock.method(copies, 'trim', () => Promise.reject(new Error('no space')), { times: 1 });
+  await until('the erasure', async () => {
+    scene.fire(10_000);
+    return (await texts(copies.read())).length === 0;
+  });
+  assert.match(warnings().join(), /no space/);
+});
 
 test('copies that cannot be read stop neither compaction nor the repair of other consumers', async (t) => {
   const store = await openStore(t);

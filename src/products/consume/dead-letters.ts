@@ -60,8 +60,8 @@ export function deadLettersOf(
 }
 
 /**
- * A feed may include streams of dead letters. Its consumers pass over those that were made of the feed's own records, or
- * they would handle these twice, and one bad record would multiply.
+ * A feed may include streams of dead letters. Its consumers pass over those that a feed's consumer has made of a record
+ * of this feed, or one bad record would multiply among them.
  */
 export function isEcho({ feed, settings, noted }: Consumer, { stream, offset, headers }: SourceRecord): boolean {
   if (feed === undefined || stream === undefined) return false;
@@ -71,14 +71,19 @@ export function isEcho({ feed, settings, noted }: Consumer, { stream, offset, he
   const last = origins.at(-1);
   // A replayed one is in another stream.
   if (last?.deadLetter !== stream) return false;
-  if (!origins.some((origin) => typeof origin.stream === 'string' && isInFeed(origin.stream, feed.prefix)))
+  if (
+    !origins.some(
+      (origin) =>
+        origin.feed !== undefined && typeof origin.stream === 'string' && isInFeed(origin.stream, feed.prefix),
+    )
+  )
     return false;
   if (last.note === true) noted.set(stream, offset + 1);
   return true;
 }
 
 /** Anybody can write such a header. */
-function parseOrigin(content: Buffer | null): Partial<Record<'stream' | 'deadLetter' | 'note', unknown>> {
+function parseOrigin(content: Buffer | null): Partial<Record<'stream' | 'feed' | 'deadLetter' | 'note', unknown>> {
   try {
     return { ...(JSON.parse(String(content)) as object) };
   } catch {

@@ -6,7 +6,7 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
-import type { ConsumerStates } from '../consumer-states.ts';
+import type { ConsumerStates, Occasion } from '../consumer-states.ts';
 import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
 import { Expiry } from './expiry.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
@@ -59,12 +59,12 @@ export class Upkeep {
   async repairConsumers(): Promise<void> {
     const { background, consumers } = this.#parts;
     if (consumers.areKnown)
-      await background.finish(() => this.#repair(false).catch(this.#expiry.task.failed), CATCH_UP_TIME);
+      await background.finish(() => this.#repair('opening').catch(this.#expiry.task.failed), CATCH_UP_TIME);
   }
 
-  #repair(always: boolean): Promise<void> {
+  #repair(occasion: Occasion): Promise<void> {
     const { consumers, replica } = this.#parts;
-    return consumers.repair(always, {
+    return consumers.repair(occasion, {
       failed: this.#expiry.task.failed,
       edit: async (change) => {
         // A standby would claim the replica's target for it.
@@ -81,7 +81,7 @@ export class Upkeep {
     grown?.clear();
     return this.#expiry.pass(all, onlyTables).finally(async () => {
       await deleteEmptiedStreams(this.#parts, signal);
-      await this.#repair(all);
+      await this.#repair(all ? 'request' : 'round');
     });
   }
 
