@@ -275,7 +275,9 @@ test('info counts exactly after any mixture of appends, flushes, trims and limit
           const { firstOffset: first, nextOffset, records, userBytes } = await stream.info();
           assert.equal(nextOffset, bytes.length);
           assert.equal(records, nextOffset - first);
-          assert.equal((await collect(stream.read({ onTrimmed: 'skip' }))).length, (await stream.info()).records);
+          // A flush in the background may let the limit trim meanwhile.
+          const { length } = await collect(stream.read({ onTrimmed: 'skip' }));
+          assert.ok(length <= records && length >= (await stream.info()).records, `${length} of ${records} were read`);
           const kept = bytes.slice(first).reduce((sum, size) => sum + size, 0);
           assert.ok(userBytes >= kept, 'of a run that is cut, all bytes count');
         }
