@@ -42,7 +42,7 @@ export async function survive(options: SurvivalOptions): Promise<Survival> {
 /** As `survive`, and resolves with `undefined` when the process was killed by `options.kill`. */
 export async function live(options: SurvivalOptions): Promise<Survival | undefined> {
   const { scratch, expectation } = options;
-  const seen = join(scratch, 'seen.json');
+  const seen = join(scratch, 'seen.jsonl');
   rmSync(seen, { force: true });
   const survival = await run({ ...options.trial, publishFrom: expectation.publishFrom(), seen }, options);
   if (survival === undefined) return undefined;
@@ -53,7 +53,8 @@ export async function live(options: SurvivalOptions): Promise<Survival | undefin
   const isRefused = options.shutsDown === true && survival.read === 'ERR_MILLRACE_READ_FAILED';
   if (survival.close !== 'not open' && !isRefused) {
     assert.equal(survival.read, 'read', 'reads go on');
-    expectation.checkSeen(new Map(JSON.parse(readFileSync(seen, 'utf8')) as [string, Content][]));
+    const lines = readFileSync(seen, 'utf8').split('\n').slice(0, -1);
+    expectation.checkSeen(new Map(lines.map((line) => JSON.parse(line) as [string, Content])));
   }
   return survival;
 }

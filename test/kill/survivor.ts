@@ -2,14 +2,13 @@
  * A process to which something happens that it has to survive: a disk that fails, a worker that ends, a thread that is
  * blocked. It works until then, tries what is left to it, closes, and tells all. Argument: a `Trial` as JSON.
  */
-import { existsSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { isMillraceError, open, type OpenOptions, type Store } from '../../src/index.ts';
 import { type WorkerFiles, workerFiles } from '../../src/thread/worker-files.ts';
 import { type Mortality, MORTALITY } from '../support/mortal.worker.ts';
 import { play, type Task } from './child.ts';
-import type { Content } from './expectation.ts';
 import { readWhole } from './reading.ts';
 import { report } from './reports.ts';
 import { Sampler } from './sampler.ts';
@@ -22,7 +21,7 @@ export interface Trial extends Task {
   readonly milliseconds: number;
   /** It stops working before that once this file is there. */
   readonly until?: string;
-  /** Where it writes down what it can still read when all is over: name and content of each stream. */
+  /** Where it writes down what it can still read when all is over: a line with the name and content of each stream. */
   readonly seen: string;
   /** Tell of itself once a second. Default false. */
   readonly sampled?: boolean;
@@ -113,14 +112,14 @@ async function appendOnce(store: Store, name: string, append: string): Promise<s
 
 async function readAll(store: Store, trial: Trial): Promise<void> {
   const workload = workloadNamed(trial.workload);
-  const seen: [string, Content][] = [];
+  writeFileSync(trial.seen, '');
   const names = new Set((await store.streams()).map(({ name }) => name));
   for (const name of [...sharedNames(workload), ...ownedNames(workload), ...producedNames(workload)]) {
     if (!names.has(name)) continue;
     const { content } = await readWhole(await store.stream(name));
-    seen.push([name, content]);
+    // One stream at a time: all of them may not fit into a limited heap.
+    appendFileSync(trial.seen, `${JSON.stringify([name, content])}\n`);
   }
-  writeFileSync(trial.seen, JSON.stringify(seen));
 }
 
 /** Puts a worker that ends in the place of one that does not, where the environment says so. */
