@@ -98,7 +98,12 @@ export class S3Requests {
       return this.#attempt(request, attempt, watch).finally(() => (usefulTime += watch.usefulTime));
     };
     const sleep = (milliseconds: number): Promise<void> => this.#pause(milliseconds, request.signal);
-    return retry(attemptOnce, this.policy, { ...this.environment, clock: wasted, sleep }, request.signal);
+    const environment = { ...this.environment, clock: wasted, sleep };
+    return retry(attemptOnce, this.policy, environment, request.signal).catch((error: unknown) => {
+      // Closing resets the connections, which is no outage.
+      if (isMillraceError(error) && error.retryable) this.#throwIfClosed();
+      throw error;
+    });
   }
 
   /** If it ends early, the next attempt says why. */

@@ -248,12 +248,16 @@ async function closesAfterDeadline(t: TestContext, hasCopies: boolean): Promise<
   const [{ store, stream }, other] = [await join(), await join()];
   await stream.append('x');
   if (hasCopies) await leaveWaiting(t, await sourceOf(other.store, 'feed'), 1);
-  const { coordinator } = stream.readParts().context;
+  const { context } = stream.readParts();
+  const [{ coordinator }, lane, closed] = [context, context.writer(), once(store, 'close')];
   const [list, searching] = [coordinator.streams.bind(coordinator), newGate()];
+  let searches = 0;
   t.mock.method(coordinator, 'streams', async (...given: Parameters<typeof list>) => {
-    if (given[0]?.prefix === CONSUMER_NAME_PREFIX) {
+    if (given[0]?.prefix === CONSUMER_NAME_PREFIX && searches++ === 0) {
       searching.open();
-      await Promise.race([once(store, 'close'), setTimeout(500)]);
+      await setTimeout(500);
+      // If closing has not waited, it wins however slow it is.
+      if (lane.failure !== undefined) await closed;
     }
     return list(...given);
   });

@@ -24,3 +24,10 @@ for (const moment of ['request', 'pause']) {
     assert.equal(outlasting, 0);
   });
 }
+
+test('a last attempt that closing cuts off is no outage', async (t) => {
+  const gateway = await openGateway(t, { attempts: 1 });
+  const objects = new S3ObjectStore(gateway.options, impatient);
+  gateway.fault = () => void objects.close();
+  await assert.rejects(collect(objects.list()), coded('ERR_MILLRACE_CLOSED'));
+});
