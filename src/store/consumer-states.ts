@@ -14,6 +14,7 @@ import { rangeOf } from '../stream/stream-range.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import { eraseAll, findErasure, isFeedIndex, shorten } from './consumer-copies.ts';
+import type { Edit, Occasion, RepairHost } from './maintenance/upkeep.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { StoreParts } from './parts.ts';
 
@@ -25,16 +26,6 @@ const CONFIG: StreamConfig = {
 };
 
 type Parts = Pick<StoreParts, 'coordinator' | 'shared'>;
-export type Occasion = 'opening' | 'round' | 'request';
-type Edit = () => Promise<void>;
-
-export interface RepairHost {
-  /** Makes the change now, or has it made later. */
-  edit(change: Edit): Promise<void>;
-  /** For what concerns one consumer, and so must not stop the repair of the others. */
-  failed(error: unknown): void;
-}
-
 export class ConsumerStates implements ConsumerTies {
   areKnown = false;
   readonly sourceIds: Set<number> = new Set();

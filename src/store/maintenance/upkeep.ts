@@ -6,7 +6,6 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
-import type { ConsumerStates, Occasion } from '../consumer-states.ts';
 import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
 import { Expiry } from './expiry.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
@@ -20,9 +19,20 @@ const GIVE_UP_TIME = 1_000;
 /** What closing adds to the reserve on a roomy disk, where all processes may be too short for a round. */
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
+/** When the streams of consumers are repaired. */
+export type Occasion = 'opening' | 'round' | 'request';
+export type Edit = () => Promise<void>;
+
+export interface RepairHost {
+  /** Makes the change now, or has it made later. */
+  edit(change: Edit): Promise<void>;
+  /** For what concerns one consumer, and so must not stop the repair of the others. */
+  failed(error: unknown): void;
+}
+
 export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
   readonly writer?: { readonly flush: { readonly grown: Set<number> } } | undefined;
-  readonly consumers: Pick<ConsumerStates, 'areKnown' | 'repair'>;
+  readonly consumers: { readonly areKnown: boolean; repair(occasion: Occasion, host: RepairHost): Promise<void> };
   readonly replica?: { readonly isStandby: boolean; readonly gate: ChangeGate } | undefined;
   readonly room: Room;
   readonly compaction: CompactionAgent;
