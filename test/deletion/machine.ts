@@ -1,6 +1,6 @@
 /** A simulated machine that runs one store process after another, and knows when the process is idle. */
 import assert from 'node:assert/strict';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
 import type { OpenOptions, Store } from '../../src/index.ts';
@@ -71,7 +71,9 @@ export class Machine {
         coordinatorBehind(await this.#track(connect(time, times)), network),
     };
     this.awakeSince = this.now;
-    return this.finish(openIn(environment, { dir: DIRECTORY, ...options, ...(coordinator && { coordinator }) }));
+    const opening = openIn(environment, { dir: DIRECTORY, ...options, ...(coordinator && { coordinator }) });
+    // The first opening loads modules, which takes real time.
+    return this.finish(opening, 300);
   }
 
   /** Ends the process. A seed other than 0 also cuts the power. */
@@ -84,13 +86,14 @@ export class Machine {
   }
 
   /** Waits for the work and all that it starts. Time passes only while the work waits for a timer. */
-  async finish<T>(work: Promise<T>): Promise<T> {
+  async finish<T>(work: Promise<T>, realWaits: number = 0): Promise<T> {
     const state = { isDone: false };
     void Promise.allSettled([work]).then(() => (state.isDone = true));
     for (let waits = 0; ; waits += 1) {
       await this.#idle();
       if (state.isDone) return work;
-      assert.ok(waits < 200, 'the operation never ends');
+      assert.ok(waits < 200 + realWaits, 'the operation never ends');
+      if (waits >= 200) await setTimeout(100);
       this.time.passAtOnce(250);
     }
   }
