@@ -3,10 +3,12 @@ import { totalmem } from 'node:os';
 import { messageOf } from '../base/any-error.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { isNoLimit, readSize } from '../units/quantities.ts';
-import { MIB } from './limits.ts';
+import { GIB, MIB } from './limits.ts';
 
 /** Less is more likely a forgotten unit than a budget. */
 const BUDGET_BYTES_MIN: number = 16 * MIB;
+/** Such a machine gets a budget as a container does. Some sandboxes show their limit only as the machine's memory. */
+const SMALL_MACHINE_BYTES: number = 2 * GIB;
 /** Each further worker of a kind needs this much of the budget, for itself and for the work that it takes on. */
 const BYTES_PER_WORKER: number = 128 * MIB;
 /** From here on, V8's own bounds on garbage will do. */
@@ -59,8 +61,12 @@ export const NO_BUDGET: MemoryPlan = planMemory(Infinity);
 /** `given` is `MILLRACE_MEMORY`. Throws `ERR_MILLRACE_INVALID_ARGUMENT` if it is malformed. */
 export function budgetOf(given: string | undefined, limitBytes: number | undefined, machineBytes: number): number {
   const text = given?.trim() ?? '';
-  // Without a limit, Node reports nothing, 0 or about 2^64.
-  if (text === '') return limitBytes && limitBytes < machineBytes ? Math.floor(limitBytes / 2) : Infinity;
+  if (text === '') {
+    // Without a limit, Node reports nothing, 0 or about 2^64.
+    const limit = limitBytes && limitBytes <= machineBytes ? limitBytes : Infinity;
+    const machine = machineBytes > 0 && machineBytes <= SMALL_MACHINE_BYTES ? machineBytes : Infinity;
+    return Math.max(BUDGET_BYTES_MIN, Math.floor(Math.min(limit, machine) / 2));
+  }
   if (isNoLimit(text)) return Infinity;
   try {
     const bytes = readSize(text);

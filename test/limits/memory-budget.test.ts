@@ -11,8 +11,15 @@ test('the budget is what is given, and otherwise half of the limit of a containe
   assert.equal(budgetOf('128MiB', 256 * GIB, MACHINE), 128 * MIB);
   assert.equal(budgetOf(' 1 GB\n', 256 * MIB, MACHINE), 1e9);
   for (const unset of [undefined, '', ' ']) assert.equal(budgetOf(unset, 256 * MIB, MACHINE), 128 * MIB);
-  for (const unlimited of [undefined, 0, 2 ** 64, MACHINE]) assert.equal(budgetOf('', unlimited, MACHINE), Infinity);
+  for (const unlimited of [undefined, 0, 2 ** 64]) assert.equal(budgetOf('', unlimited, MACHINE), Infinity);
   assert.equal(budgetOf('none', 256 * MIB, MACHINE), Infinity);
+});
+
+test('a limit that equals the memory of the machine counts, as does a small machine, down to the minimum', () => {
+  for (const bytes of [256 * MIB, MACHINE]) assert.equal(budgetOf('', bytes, bytes), bytes / 2);
+  for (const limit of [undefined, 0, 2 ** 64, 3 * GIB]) assert.equal(budgetOf('', limit, 2 * GIB), GIB);
+  for (const machine of [0, 3 * GIB]) assert.equal(budgetOf('', undefined, machine), Infinity);
+  assert.equal(budgetOf('', 20 * MIB, MACHINE), 16 * MIB);
 });
 
 test('a malformed budget is refused with the name of the variable', () => {

@@ -14,8 +14,8 @@ Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
 Errors are one line on standard error, "millrace: CODE: message", or a JSON
 object with --json.
 
-MILLRACE_MEMORY, such as 128MiB, sets a memory budget. In a container, the
-default is half of its limit.
+MILLRACE_MEMORY, such as 128MiB, sets a memory budget. In a container, or on a
+machine of up to 2 GiB, the default is half of its memory.
 
 ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
 feeds with --prefix or --delete, and offsets with --set or --delete require
