@@ -59,6 +59,7 @@ export type {
   CompactionMessage,
   ErrorMessage,
   FlushMessage,
+  FlushReason,
   OvertakenMessage,
   RecoveryMessage,
   TrimMessage,

@@ -51,6 +51,8 @@ export interface DurabilityObserver {
   durable(): void;
   /** Whether any append waits for durability. */
   waiting(waits: boolean): void;
+  /** What the acknowledgements of a WAL write are to wait for, if anything. It never rejects. */
+  delay?(): Promise<void> | undefined;
 }
 
 interface DurableWait {
@@ -93,6 +95,7 @@ export class WalDurability implements Durability {
   readonly #waits = new DurableWaits();
   #durableEnd: number;
   #waiting = false;
+  #isDelayed = false;
   #failure: Error | undefined;
 
   /** `nextBlock` and `logEnd`: where the log of the lane begins. */
@@ -138,6 +141,7 @@ export class WalDurability implements Durability {
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
+    if (this.#isDelayed) this.poll();
     this.#acks.rejectAll(error);
     this.#waits.rejectAll(error);
     this.#observer.waiting(false);
@@ -162,6 +166,14 @@ export class WalDurability implements Durability {
   }
 
   readonly #onDurable = (): void => {
+    const delay = this.#failure === undefined ? this.#observer.delay?.() : undefined;
+    this.#isDelayed = delay !== undefined;
+    if (delay === undefined) this.#acknowledge();
+    else void delay.then(this.#acknowledge);
+  };
+
+  readonly #acknowledge = (): void => {
+    this.#isDelayed = false;
     if (this.#failure !== undefined) return;
     this.poll();
     if (this.#acks.hasMarks) {

@@ -1,6 +1,8 @@
 /** What a lane is built from, and what it reports to its owner. */
+import type { FlushReason } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
+import type { HeldFillings } from '../flush/held-fillings.ts';
 import type { Followed, Memtable } from '../memtable/memtable.ts';
 import type { Doorbell } from '../ring/doorbell.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
@@ -8,6 +10,7 @@ import type { LogPositions } from '../ring/log-positions.ts';
 import type { LaneIdentity, LaneStart, SealedSlot } from '../ring/producer.ts';
 import type { LaneRole } from './block-closer.ts';
 import type { Durability, DurabilityObserver, WaitDurable } from './durability.ts';
+import type { SealPolicy } from './seal-rule.ts';
 
 /** A memtable, and the log positions that it was built with. */
 export interface LaneIndex {
@@ -28,13 +31,13 @@ export interface LaneOptions {
   readonly released: number;
   readonly doorbell: Pick<Doorbell, 'ring'>;
   readonly clock: Clock;
-  /** Given with a WAL, which is to hold as much in an outage under a memory budget as without. */
-  readonly timers?: Timers;
+  readonly timers: Timers;
   readonly maxRecordBytes: number;
   /** Bytes of appends that may wait for a full ring. */
   readonly maxQueuedBytes: number;
-  /** Whether a filling that grows slowly ends before its slot is full. Default false. */
-  readonly sealsEarly?: boolean;
+  readonly policy: SealPolicy;
+  /** The sealed filling that its owner keeps back to flush it with the next. Default none. */
+  readonly held?: Pick<HeldFillings, 'isEmpty' | 'streams'>;
   /** How the WAL worker's word is waited for. Default: in shared memory. */
   readonly waitDurable?: WaitDurable | undefined;
   /** Streams that readers follow. Default none. */
@@ -48,7 +51,11 @@ export interface LaneOptions {
 /** What a lane tells its owner. */
 export interface LaneObserver {
   /** A filling ended; it is to be flushed. */
-  sealed(slot: SealedSlot): void;
+  sealed(slot: SealedSlot, reason: FlushReason): void;
+  /** The held filling is to be flushed, although no other has followed it. */
+  heldDue?(): void;
+  /** The filling's streams have lengthened its wait. */
+  extended?(): void;
   /** More of the log is durable: followers may go on. */
   durable(): void;
   /** Whether any append waits: the process must not end meanwhile. */

@@ -8,10 +8,9 @@ import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
-import { isCrowded } from './crowded-filling.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
-import { RingProducer, type SealedSlot } from '../ring/producer.ts';
+import { RingProducer } from '../ring/producer.ts';
 import { FRAME_HEADER_BYTES, RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { type KeyField, keyRoom } from '../record/header-format.ts';
 import { releaseKey } from '../record/header-input.ts';
@@ -21,10 +20,8 @@ import { type AppendKey, encodedKey, isTextKey } from '../record/text-key.ts';
 import { AppendLatency } from './append-latency.ts';
 import { AtomicBatch, type BatchAppend, type BatchJudge } from './atomic-batch.ts';
 import { BlockCloser } from './block-closer.ts';
-import { BudgetWait } from './budget-wait.ts';
 import { placeTracking, placeTruncation, type TrackingSource } from './control-frames.ts';
-import { type Durability, type GroupSplit, WalDurability } from './durability.ts';
-import { EarlySeal } from './early-seal.ts';
+import { type Durability, type DurabilityObserver, type GroupSplit, WalDurability } from './durability.ts';
 import { FeedTap } from './feed-tap.ts';
 import { FrameAppender, type PublisherTag, type WritableStreamState } from './frame-appender.ts';
 import { HeldFlushes } from './held-flushes.ts';
@@ -36,6 +33,7 @@ import { groupOf, groupRoom } from './record-group.ts';
 import { PendingAppends } from './pending-appends.ts';
 import { QueueBound } from './queue-bound.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
+import { Sealer } from './sealer.ts';
 import { SharedAck } from './shared-ack.ts';
 import { StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
@@ -46,6 +44,7 @@ const DRAIN_SLICE_BYTES: number = 2 * MIB;
 export class Lane {
   readonly memtable: Memtable;
   readonly producer: RingProducer;
+  readonly sealer: Sealer;
   readonly holds: UnflushedHolds;
   readonly feeds: FeedTap;
   readonly clock: Clock;
@@ -58,13 +57,15 @@ export class Lane {
   readonly #queue = new TurnQueue();
   readonly #bound: QueueBound;
   readonly #arena = new StagingArena();
-  readonly #earlySeal: EarlySeal | undefined;
-  readonly #budgetWait: BudgetWait | undefined;
   readonly #latency: AppendLatency;
   readonly #closer: BlockCloser | undefined;
   readonly #heldBack = new HeldFlushes();
   /** Log position one past the last closed block. */
   #closedEnd: number;
+  /** The filling that was sealed to save memory, until it is released. */
+  #shortSlot: number | undefined;
+  /** That filling had reached its size before the flush in front of it committed. */
+  #isBehind = false;
   /** User bytes that may still be placed in this turn of the event loop. */
   #slice = Infinity;
   #isInTick = false;
@@ -82,7 +83,6 @@ export class Lane {
     this.#observer = observer;
     this.#latency = new AppendLatency(options.clock, this.#settleWithBlock);
     const announcer = new Announcer(options.identity.storeId);
-    this.#budgetWait = options.timers && new BudgetWait(options.timers, this.#drainQueue);
     this.producer = new RingProducer(
       options.ring,
       options.geometry,
@@ -108,8 +108,11 @@ export class Lane {
             announcer.tell('append', () => ({ blockSequence: nextBlock - 1 }));
           });
         },
-        sealed: (slot) => observer.sealed(slot),
-        mayOutgrow: this.#budgetWait?.ask.bind(this.#budgetWait),
+        sealed: (slot, reason) => {
+          if (reason === 'size' || reason === 'budget') this.#shortSlot = slot.slotSequence;
+          observer.sealed(slot, reason);
+          this.sealer.sealed();
+        },
       },
       options.index?.positions,
     );
@@ -117,25 +120,38 @@ export class Lane {
     this.memtable = options.index?.memtable ?? new Memtable(options.ring, this.producer.positions, options.followed);
     this.#closer = options.role && new BlockCloser(this.producer, options.clock, options.role, () => this.close());
     this.#bound = new QueueBound(options.maxQueuedBytes, this.#withheldBytes);
-    if (options.sealsEarly) this.#earlySeal = new EarlySeal(this.producer, (slot) => this.memtable.streamsIn(slot));
+    this.sealer = new Sealer(this.producer, this.memtable, options, observer);
     this.holds = new UnflushedHolds(this.producer);
     this.feeds = new FeedTap(options.ring, this.producer, this.memtable, options.clock);
     this.#appender = new FrameAppender(options.ring, this.producer, this.memtable, this.feeds);
     this.#closedEnd = this.producer.logEnd;
-    const durabilityObserver = {
-      durable: (): void => {
+    this.#durability = this.#makeDurability();
+  }
+
+  #makeDurability(): Durability {
+    const { durability, start, waitDurable } = this.#options;
+    const observer: DurabilityObserver = {
+      durable: () => {
         this.#closer?.durable();
-        observer.durable();
+        this.sealer.startAge();
+        this.#observer.durable();
       },
-      waiting: (waits: boolean): void => {
+      waiting: (waits) => {
         this.#awaitsDurability = waits;
-        observer.pending(waits || this.#queue.length > 0);
+        this.#observer.pending(waits || this.#queue.length > 0);
+      },
+      // The flush that is waited for must not wait in turn for these acknowledgements.
+      delay: () => {
+        if (this.durableEnd < this.producer.logEnd - this.producer.slotUsedBytes) return undefined;
+        const delay = this.sealer.delay();
+        if (delay !== undefined) this.#heldBack.releaseAll();
+        return delay;
       },
     };
-    const { blockSequence } = options.start;
-    this.#durability =
-      options.durability?.(durabilityObserver) ??
-      new WalDurability(this.producer.words, blockSequence, this.#closedEnd, durabilityObserver, options.waitDurable);
+    const { words } = this.producer;
+    return (
+      durability?.(observer) ?? new WalDurability(words, start.blockSequence, this.#closedEnd, observer, waitDurable)
+    );
   }
 
   /** Log position up to which everything is durable. */
@@ -185,6 +201,7 @@ export class Lane {
   /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
+    if (this.#isBehind) return true;
     return this.#queue.bytes > 0 || slotsInUse >= this.#options.geometry.slots - 1 || slotUsedBytes >= MIB;
   }
 
@@ -353,11 +370,10 @@ export class Lane {
     return this.#bound.isFull(this.#queue.bytes, bytes);
   }
 
-  /** Whole slots, because what is left at the end of a short filling may be too little for a record. */
+  /** A whole slot, because what is left at the end of a short filling may be too little for a record. */
   readonly #withheldBytes = (): number => {
     const { geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
-    if (this.producer.words.budgetLimit(usualSlotBytes) < usualSlotBytes) return geometry.slots * usualSlotBytes;
-    return this.#earlySeal?.holdsSlot === true ? usualSlotBytes : 0;
+    return this.#shortSlot === undefined ? 0 : usualSlotBytes;
   };
 
   #refused(
@@ -401,8 +417,8 @@ export class Lane {
   }
 
   /** Ends the current filling, so that it is flushed. */
-  seal(): SealedSlot | undefined {
-    return this.producer.sealSlot();
+  seal(): void {
+    this.sealer.ask('requested');
   }
 
   /** Resolves when everything before `logEnd` is durable; rejects when it never will be. */
@@ -434,14 +450,10 @@ export class Lane {
     this.memtable.dropThrough(slotSequence);
     this.producer.release(slotSequence);
     this.holds.release(slotSequence);
-    this.#budgetWait?.released(this.producer.slotsInUse <= 1);
-    if (this.#failure === undefined) this.#drainQueue();
-  }
-
-  /** No flush is to be waited for: places at once what the ring takes without a memory budget. */
-  useWholeRing(): void {
-    this.#budgetWait?.end();
-    if (this.hasQueue) this.#drainQueue(Infinity);
+    if (slotSequence === this.#shortSlot) this.#shortSlot = undefined;
+    this.#drainQueue();
+    this.sealer.check();
+    this.#isBehind = this.#shortSlot !== undefined;
   }
 
   /** Fail stop: rejects everything that waits and everything to come. Reads go on. */
@@ -449,7 +461,7 @@ export class Lane {
     if (this.#failure !== undefined) return;
     this.#failure = error;
     this.#closer?.stop();
-    this.#budgetWait?.stop();
+    this.sealer.stop();
     const queued = this.#queue.clear();
     this.#arena.clear();
     this.#durability.fail(error);
@@ -579,10 +591,10 @@ export class Lane {
   };
 
   /** Slice by slice: filling a whole slot at once would hold up the thread for tens of milliseconds. */
-  readonly #drainQueue = (slice: number = DRAIN_SLICE_BYTES): void => {
+  readonly #drainQueue = (): void => {
     if (this.#failure !== undefined) return;
     this.#now = this.#options.clock.now();
-    this.#slice = slice;
+    this.#slice = DRAIN_SLICE_BYTES;
     this.#queue.drain();
     if (this.#queue.length === 0) this.#arena.clear();
     const more = this.#slice <= 0 && this.#queue.length > 0;
@@ -622,10 +634,8 @@ export class Lane {
     if (this.#failure !== undefined) return;
     this.#appender.finish();
     this.#sharedAck = undefined;
-    const slot = this.producer.slotSequence;
-    const hasCrowd = isCrowded(this.memtable.streamsAtMostIn(slot)) && isCrowded(this.memtable.streamsIn(slot));
-    if (hasCrowd || this.#earlySeal?.isDue(this.#tick.start) === true) this.seal();
-    else this.#closer?.tickEnded();
+    this.sealer.check();
+    this.#closer?.tickEnded();
     this.#publishBacklog();
   };
 }

@@ -13,6 +13,21 @@ export interface AppendMessage {
   readonly blockSequence: number;
 }
 
+/** Why a slot was flushed. `docs/reference/streams.md` explains each reason. Later releases may add more. */
+export type FlushReason =
+  | 'full'
+  | 'streams'
+  | 'requested'
+  | 'age'
+  | 'size'
+  | 'budget'
+  | 'newStreams'
+  | 'retention'
+  | 'deadline'
+  | 'offsets'
+  | 'inline'
+  | 'recovery';
+
 /** `millrace:flush`: a segment was committed. */
 export interface FlushMessage {
   /** 32 hexadecimal digits. */
@@ -27,6 +42,8 @@ export interface FlushMessage {
   readonly bytes: number;
   /** Milliseconds from the start of the job that wrote it to its commit. */
   readonly duration: number;
+  /** Why its slot was flushed. A store always sets it. */
+  readonly reason?: FlushReason;
 }
 
 /** `millrace:compaction`: a job was committed. */

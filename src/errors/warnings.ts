@@ -76,8 +76,6 @@ type WarningCode =
   | 'MILLRACE_REPLICA_WAITING'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
-  /** The [memory budget](../guides/operating.md#memory) does not limit a store's ring yet. The message says why. */
-  | 'MILLRACE_RING_OVER_BUDGET'
   /** A table stays above its [`retention.maxBytes`](deletion.md#retention) until key compaction runs. */
   | 'MILLRACE_TABLE_OVER_LIMIT'
   /** The last id of a [publisher](diskless.md#sharing-streams), or its answer "duplicate", could not be confirmed. */

@@ -12,7 +12,8 @@ import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import { lostUploadAsOutage } from '../object/object-errors.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
-import type { RingGeometry } from '../ring/geometry.ts';
+import { type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
+import { LaneWords } from '../ring/lane-words.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
@@ -354,7 +355,8 @@ export class FlushScheduler {
     this.counters.records += records;
     this.#options.announcer?.tell('flush', () => {
       const duration = this.#options.clock.monotonic() - written.startedAt;
-      return { objectKey: key, runs: runs.length, records, bytes, duration };
+      const reason = new LaneWords(from.ring).reason(slotIndexOf(from.geometry, slot.slotSequence));
+      return { objectKey: key, runs: runs.length, records, bytes, duration, reason };
     });
     return answer;
   }

@@ -8,6 +8,7 @@
 
 import { assert } from '../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
+import type { FlushReason } from '../base/channels.ts';
 import { SLOT_BYTES_MAX, SLOTS_MAX } from '../limits/limits.ts';
 
 /** 128 bytes apart: processors fetch cache lines in pairs, and a shared pair would still ping-pong. */
@@ -23,8 +24,9 @@ const BUDGET_LIMIT = 6 * WORD_STRIDE;
 const SLOT_ENDS = 7 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
 const TOUCHED = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
+const REASONS = TOUCHED + SLOTS_MAX;
 /** A bit for each stream id, modulo 32,768. */
-const BACKLOG_STREAMS = TOUCHED + SLOTS_MAX;
+const BACKLOG_STREAMS = REASONS + SLOTS_MAX;
 const BACKLOG_WORDS = 1_024;
 const WORDS = BACKLOG_STREAMS + BACKLOG_WORDS;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
@@ -33,6 +35,22 @@ export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
 const STATES = 4;
 const PARKED = 1;
 const RESUMED = 2;
+
+/** A new ring is zero, so a slot that no lane has sealed was recovered. */
+const REASON_NAMES = [
+  'recovery',
+  'full',
+  'streams',
+  'requested',
+  'age',
+  'size',
+  'budget',
+  'newStreams',
+  'retention',
+  'deadline',
+  'offsets',
+  'inline',
+] as const;
 
 const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
@@ -231,6 +249,16 @@ export class LaneWords {
     return ahead === 0 ? pages * PAGE_BYTES : RECYCLED;
   }
 
+  /** Writer: producer, before the slot's end, which publishes it. */
+  setReason(slotIndex: number, reason: FlushReason): void {
+    this.#words[REASONS + slotIndex] = REASON_NAMES.indexOf(reason);
+  }
+
+  /** Reader: the store's thread, until it releases the slot. */
+  reason(slotIndex: number): FlushReason {
+    return REASON_NAMES[this.#words[REASONS + slotIndex] as number] as FlushReason;
+  }
+
   /** Writer: the store's thread. The size that the slot's file should not outgrow; rounded down to pages. */
   publishSlotLimit(slotIndex: number, bytes: number): void {
     Atomics.store(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE, Math.floor(bytes / PAGE_BYTES));
@@ -241,14 +269,14 @@ export class LaneWords {
     return this.#limit(SLOT_LIMITS + slotIndex * WORD_STRIDE, slotBytes);
   }
 
-  /** Writer: the store's thread. The limit of all slots by the memory budget; rounded down to pages. */
+  /** Writer: the store's thread. The limit of all slots by the memory budget, or 0; rounded down to pages. */
   publishBudgetLimit(bytes: number): void {
     Atomics.store(this.#words, BUDGET_LIMIT, Math.floor(bytes / PAGE_BYTES));
   }
 
-  /** As `slotLimit`, by the memory budget. A filling may outgrow it. */
-  budgetLimit(slotBytes: number): number {
-    return this.#limit(BUDGET_LIMIT, slotBytes);
+  /** Reader: producer. `Infinity` where the budget leaves slots whole. A filling may outgrow it. */
+  get budgetLimit(): number {
+    return this.#limit(BUDGET_LIMIT, Infinity);
   }
 
   /** Writer: recovery, and then the producer, before either writes the slot up to `end`. It orders nothing. */

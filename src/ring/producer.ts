@@ -6,6 +6,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
+import type { FlushReason } from '../base/channels.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET } from '../limits/limits.ts';
 import { BLOCK_HEADER_BYTES, resizeBlock, writeBlockHeader } from './block-format.ts';
@@ -32,12 +33,7 @@ export interface ProducerObserver {
   /** A block was published. `nextBlock` is one past its sequence, `logEnd` the log position one past its bytes. */
   closed(nextBlock: number, logEnd: number): void;
   /** A filling ended. */
-  sealed(slot: SealedSlot): void;
-  /**
-   * The filling has reached the limit of the memory budget, and an earlier one is not released: whether it may use the
-   * rest of its slot. If not, the ring counts as full. Without this method, the filling ends.
-   */
-  mayOutgrow?: (() => boolean) | undefined;
+  sealed(slot: SealedSlot, reason: FlushReason): void;
 }
 
 /** A filling that takes no more blocks. */
@@ -73,8 +69,6 @@ export class RingProducer {
   /** Log position at which the current filling begins. */
   #logStart = 0;
   #slotLimit = 0;
-  /** What that would be without a memory budget. */
-  #slotEnd = 0;
   #blockSequence: number;
   #blockStart = NO_BLOCK;
   /** Next free byte, as an index into the ring. */
@@ -171,7 +165,7 @@ export class RingProducer {
     this.closeBlock();
     const needed = BLOCK_HEADER_BYTES + bytes;
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
-    if (this.#slotOpen && this.#position + needed > this.#slotLimit && !this.#passLimit(needed)) return -1;
+    if (this.#slotOpen && this.#position + needed > this.#slotLimit) this.sealSlot();
     if (!this.#slotOpen && !this.#openSlot()) return -1;
     // The first block of a filling may exceed the limit of its slot.
     this.#slotLimit = Math.max(this.#slotLimit, alignUp(this.#position + needed, PAGE_BYTES));
@@ -329,7 +323,7 @@ export class RingProducer {
   }
 
   /** Ends the current filling; `undefined` when it holds nothing. The next `reserve` opens another. */
-  sealSlot(): SealedSlot | undefined {
+  sealSlot(reason: FlushReason = 'full'): SealedSlot | undefined {
     this.closeBlock();
     if (!this.#slotOpen || this.#position === this.#base + FIRST_BLOCK_POSITION) return undefined;
     const sealed = {
@@ -338,13 +332,14 @@ export class RingProducer {
       lastBlock: this.#blockSequence - 1,
     };
     const slotIndex = slotIndexOf(this.geometry, this.#slotSequence);
+    this.words.setReason(slotIndex, reason);
     this.words.publishSlotEnd(slotIndex, this.#slotSequence, sealed.endPosition);
     this.#doorbell.ring();
     this.#slotOpen = false;
     this.#slotSequence += 1;
     this.positions.endFilling(sealed.endPosition);
     this.#logStart = this.positions.of(this.#slotSequence, 0);
-    this.#observer.sealed(sealed);
+    this.#observer.sealed(sealed, reason);
     return sealed;
   }
 
@@ -355,22 +350,11 @@ export class RingProducer {
     this.#released = slotSequence;
   }
 
-  /** Ends the filling or raises its limit. Returns false if it has to wait. */
-  #passLimit(needed: number): boolean {
-    const { mayOutgrow } = this.#observer;
-    if (mayOutgrow === undefined || this.slotsInUse === 1 || this.#position + needed > this.#slotEnd) this.sealSlot();
-    else if (mayOutgrow()) this.#slotLimit = this.#slotEnd;
-    else return false;
-    return true;
-  }
-
   #openSlot(): boolean {
     if (this.#slotSequence - this.geometry.slots > this.#released) return false;
     this.#base = slotBase(this.geometry, this.#slotSequence);
     const slotIndex = slotIndexOf(this.geometry, this.#slotSequence);
-    const bytes = this.words.slotLimit(slotIndex, this.geometry.slotBytes);
-    this.#slotEnd = this.#base + bytes;
-    this.#slotLimit = this.#base + this.words.budgetLimit(bytes);
+    this.#slotLimit = this.#base + this.words.slotLimit(slotIndex, this.geometry.slotBytes);
     this.#position = this.#base + FIRST_BLOCK_POSITION;
     this.#slotOpen = true;
     return true;

@@ -405,7 +405,7 @@ export class OpenStreams {
     const { writer, wal } = this.#parts;
     if (writer?.lane.failure === undefined && needsFlush(writer?.lane.holds.size ?? 0, this.#heapBytes)) {
       // A failed flush stops appends, but not the opening of streams.
-      await wal?.flushOwn().catch(() => undefined);
+      await wal?.flushOwn('offsets').catch(() => undefined);
     }
     const trackers = writer?.trackers.size ?? 0;
     checkRoomToOpen(name, { streams: this.#streams.size, trackers }, this.#heapBytes);
@@ -416,7 +416,7 @@ export class OpenStreams {
     this.#context.configured(description);
     const open = new OpenStream(description, EMPTY, this.#context, this.#refusals);
     this.#streams.add(open);
-    this.#parts.wal?.streamCreated();
+    this.#parts.wal?.lane.sealer.streamCreated();
     return open;
   }
 

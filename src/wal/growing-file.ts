@@ -36,8 +36,7 @@ export class GrowingFile implements SlotWriteHandle {
   /** The header page, in the ring. */
   readonly #header: Uint8Array;
   readonly #slotBytes: number;
-  /** For a filling that has reached `end`. */
-  readonly #limit: (end: number) => number;
+  readonly #limit: () => number;
   #bytes: number;
 
   /** Opens a file whose header recovery has read into the ring. Throws a coded error. */
@@ -45,10 +44,7 @@ export class GrowingFile implements SlotWriteHandle {
     this.#header = headerPage(lane, slotIndex);
     this.#slotBytes = lane.geometry.slotBytes;
     const words = new LaneWords(lane.ring);
-    this.#limit = (end): number => {
-      const bytes = words.slotLimit(slotIndex, this.#slotBytes);
-      return end > words.budgetLimit(bytes) ? bytes : words.budgetLimit(bytes);
-    };
+    this.#limit = (): number => words.slotLimit(slotIndex, this.#slotBytes);
     this.#bytes = readSlotHeader(viewOf(this.#header)).fileBytes;
     try {
       ({ file: this.file, mode: this.mode } = openForWriting(fileSystem, path, this.#header));
@@ -68,12 +64,12 @@ export class GrowingFile implements SlotWriteHandle {
 
   /** Makes room for a write up to `end`, and for some more within the slot's limit. */
   cover(end: number): void {
-    if (end > this.#bytes) this.grow(Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), this.#limit(end))));
+    if (end > this.#bytes) this.grow(Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), this.#limit())));
   }
 
   /** One step towards twice what a filling uses up to `end`, or one full write more. False when none is due. */
   growAhead(end: number): boolean {
-    const limit = this.#limit(end);
+    const limit = this.#limit();
     if (this.#bytes >= Math.min(end + Math.min(end, WRITE_BYTES_MAX), limit)) return false;
     this.grow(Math.min(this.#bytes + Math.min(this.#bytes, STEP_BYTES), limit));
     return true;

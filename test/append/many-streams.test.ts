@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { isCrowded } from '../../src/append/crowded-filling.ts';
 import { CommitDurability } from '../../src/append/commit-durability.ts';
 import { Lane } from '../../src/append/lane.ts';
 import { ManualClock } from '../../src/base/clock.ts';
 import { HELD_STREAMS_MAX, MIB } from '../../src/limits/limits.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { ringBytes } from '../../src/ring/geometry.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { newStream } from '../support/stream-state.ts';
 
 test('a filling ends with the tick in which it has very many streams, although its slot has room', async () => {
@@ -23,6 +23,8 @@ test('a filling ends with the tick in which it has very many streams, although i
       released: -1,
       doorbell: new Doorbell(allocateDoorbell()),
       clock: new ManualClock(),
+      timers: new SimulatedTime(),
+      policy: { interval: 'auto', isSizeAuto: true },
       maxRecordBytes: MIB,
       maxQueuedBytes: MIB,
       durability: (observer) => new CommitDurability(observer),
@@ -37,10 +39,4 @@ test('a filling ends with the tick in which it has very many streams, although i
   };
   assert.equal(await sealedAfter(HELD_STREAMS_MAX), 0);
   assert.equal(await sealedAfter(HELD_STREAMS_MAX + 1), 1);
-});
-
-test('a filling of many streams ends sooner where the heap has no room for their runs', () => {
-  const crowded = (streams: number, freeMib: number): boolean => isCrowded(streams, 128 * MIB, () => freeMib * MIB);
-  assert.deepEqual([crowded(20_000, 100), crowded(20_000, 30)], [false, true]);
-  assert.deepEqual([crowded(1_000, 0), crowded(1_100, 0)], [false, true]);
 });

@@ -9,6 +9,7 @@ import type { WritableStreamState } from '../../src/append/frame-appender.ts';
 import { createSlotFiles } from '../../src/wal/slot-files.ts';
 import { WalWriter } from '../../src/wal/writer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { DIRECTORY, recover, SMALL_RING, STORE_ID } from './stepped-lane.ts';
 import { newStream } from './stream-state.ts';
 
@@ -63,6 +64,8 @@ export class SteppedWal {
         released,
         doorbell,
         clock,
+        timers: new SimulatedTime(),
+        policy: { interval: 'auto', isSizeAuto: false },
         maxRecordBytes,
         maxQueuedBytes,
       },

@@ -7,8 +7,8 @@ import type { Settings } from './options.ts';
 /** Bytes of a slot that a single record can never use: the file's header page, block and frame headers, padding. */
 const SLOT_OVERHEAD_BYTES = 8_192;
 
-/** The slot whose flush meets an outage is short, so a ring that the budget cuts takes one more to keep its room. */
-export const SLOTS_WITH_SPARE: number = SLOTS_DEFAULT + 1;
+/** Release 0.5.0 gave some stores a spare slot that nobody had asked for. */
+const SLOTS_WITH_SPARE: number = SLOTS_DEFAULT + 1;
 
 /** A spare slot gives way to a size that fits only without it. */
 export function resized(

@@ -1,5 +1,5 @@
 /** What `open` takes: plain data, checked once, with every default in one place. */
-import type { FlushInterval } from '../../append/flush-interval.ts';
+import type { FlushInterval } from '../../append/seal-rule.ts';
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
 import { MOVE_ADVICE } from '../../errors/advice.ts';
 import { warnIgnored } from '../../errors/ignored-options.ts';
@@ -45,7 +45,7 @@ export interface WalOptions<Interval extends number | 'auto' = number> {
   readonly slots?: number;
   /**
    * Bytes of a slot, a multiple of 64 KiB. Larger slots make larger segments. Default: what the store has, 32 MiB in a
-   * new one; changed like `slots`. Unless it is given, a light load and the memory budget use only a part of each slot.
+   * new one; changed like `slots`. Unless it is given, slots are sealed before they are full while flushes keep pace.
    */
   readonly slotBytes?: number;
   /**

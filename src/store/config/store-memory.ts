@@ -1,13 +1,11 @@
 /** A store's part of the memory of the process: its shares of the budget, and its rings until they are used again. */
 import { inSlices } from '../../base/slices.ts';
-import { MIB, SLOTS_DEFAULT } from '../../limits/limits.ts';
+import { MIB } from '../../limits/limits.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
-import { geometryProblem, type RingGeometry } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import { touchedBytes } from '../../ring/spare-rings.ts';
 import type { LaneRing } from '../../wal/growing-file.ts';
 import type { StoreEnvironment } from './environment.ts';
-import { SLOTS_WITH_SPARE } from './geometry.ts';
 import type { Settings } from './options.ts';
 
 /** However many lanes there are: a slot takes one whole block. */
@@ -37,25 +35,16 @@ export class StoreMemory {
     return this.#rings.reduce((sum, { ring, geometry }) => sum + touchedBytes(ring, geometry), 0);
   }
 
-  /** With a spare slot where the budget would cut a further ring of that shape, and otherwise `geometry` itself. */
-  withSpareSlot(geometry: RingGeometry): RingGeometry {
-    const { isSlotSizeGiven, geometry: given } = this.#settings;
-    if (!this.#needsSpareSlot || isSlotSizeGiven || given.slots !== undefined) return geometry;
-    const larger = { ...geometry, slots: SLOTS_WITH_SPARE };
-    const isCut = this.#ringShare(lanes.size + 1) < geometry.slots * geometry.slotBytes;
-    return isCut && geometry.slots === SLOTS_DEFAULT && geometryProblem(larger) === undefined ? larger : geometry;
-  }
-
   /** `isSlotSizeGiven`: by an option, which wins over the budget. */
   addLane({ ring, geometry }: LaneRing, isSlotSizeGiven: boolean): void {
     this.#rings.push({ ring, geometry });
-    if (isSlotSizeGiven) return;
+    const { objects, diskless, geometry: given } = this.#settings;
+    // A given number of slots says how much of an outage the WAL is to hold.
+    if (isSlotSizeGiven || (objects !== undefined && diskless === undefined && given.slots !== undefined)) return;
     const words = new LaneWords(ring);
-    const hasSpareSlot = geometry.slots === SLOTS_WITH_SPARE && this.#settings.geometry.slots === undefined;
     this.#share(lanes, (count) => {
-      if (this.#needsSpareSlot && !hasSpareSlot) return;
-      const bytes = this.#ringShare(count) / geometry.slots;
-      words.publishBudgetLimit(Math.min(geometry.slotBytes, Math.max(SLOT_BYTES_LEAST, bytes)));
+      const bytes = Math.max(SLOT_BYTES_LEAST, this.#ringShare(count) / geometry.slots);
+      words.publishBudgetLimit(bytes < (diskless ?? geometry).slotBytes ? bytes : 0);
     });
   }
 
@@ -83,11 +72,6 @@ export class StoreMemory {
   async close(unused: readonly LaneRing[] = []): Promise<void> {
     for (const end of this.#atClose.splice(0)) end();
     if (this.#borrowers === 0) for (const lane of unused) await this.giveBack(lane);
-  }
-
-  /** Whether the WAL acknowledges appends through outages of an object store. */
-  get #needsSpareSlot(): boolean {
-    return this.#settings.objects !== undefined && this.#settings.diskless === undefined;
   }
 
   #ringShare(count: number): number {

@@ -13,12 +13,6 @@ import { isCleanMarkName } from '../../wal/clean-mark.ts';
 import { createSlotFiles, parseSlotFileName, slotFileName } from '../../wal/slot-files.ts';
 import { SESSION_TOKEN, type StorePaths } from './paths.ts';
 
-interface Replacement {
-  readonly fileBytes?: number | undefined;
-  /** Fails, before it changes `wal`, if this user cannot give the new files the owner and mode of the old. */
-  readonly mustKeepAccess?: boolean;
-}
-
 /** Puts files of `geometry`, empty, in the place of the present ones, which must hold nothing of value. */
 export async function replaceWalFolder(
   fileSystem: FileSystem,
@@ -26,7 +20,7 @@ export async function replaceWalFolder(
   storeId: Uint8Array,
   lane: number,
   geometry: RingGeometry,
-  { fileBytes, mustKeepAccess = false }: Replacement = {},
+  fileBytes?: number,
 ): Promise<void> {
   if (fileSystem.statSync(paths.wal)?.kind === 'other') {
     const message = `${paths.wal} is a link, so its slots cannot be changed: leave out wal.slots and wal.slotBytes`;
@@ -39,7 +33,7 @@ export async function replaceWalFolder(
     try {
       fileSystem.copyAccessSync?.(join(paths.wal, from), join(paths.walNew, to));
     } catch (error) {
-      if (mustKeepAccess || isSystemError(error, 'EIO')) throw error;
+      if (isSystemError(error, 'EIO')) throw error;
     }
   };
   for (let slot = 0; slot < geometry.slots; slot += 1) copyAccess(slotFileName(lane, 0), slotFileName(lane, slot));
@@ -52,12 +46,6 @@ export async function replaceWalFolder(
   fileSystem.renameSync(paths.walNew, paths.wal);
   fileSystem.syncDirectorySync(paths.root);
   removeFolder(fileSystem, paths.walOld);
-}
-
-/** Whether a replacement would take away nothing but the files of lanes. */
-export function holdsOnlyLanes(fileSystem: FileSystem, { wal }: StorePaths): boolean {
-  const isOurs = (name: string): boolean => name === SESSION_TOKEN || isLaneFile(name);
-  return fileSystem.statSync(wal)?.kind === 'directory' && fileSystem.listSync(wal).every(isOurs);
 }
 
 /** At open: finishes a replacement that a crash cut short, or takes it back, and clears what else it left. */

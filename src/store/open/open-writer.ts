@@ -15,7 +15,7 @@ import { removeUnfinished } from '../maintenance/janitor.ts';
 import type { StoreParts } from '../parts.ts';
 import { NO_LANES, recoverLanes, withLanes } from '../recovery/lane-recovery.ts';
 import { settleLostTrims } from '../recovery/lost-trims.ts';
-import { addSpareSlot, codecsOf, LANE, openLog } from '../recovery/open-log.ts';
+import { codecsOf, LANE, openLog } from '../recovery/open-log.ts';
 import { recoveredMemtable } from '../recovery/recovered-memtable.ts';
 import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
 import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
@@ -69,7 +69,7 @@ async function openLocalWriter(
   // Another geometry would replace the files of stranded lanes, and their pending trims would pass for lost.
   const log = stranded
     ? await openLog({ ...base, settings: { ...base.settings, geometry: {} } }, true)
-    : await addSpareSlot(base, await settleLostTrims(base, await openLog(base, !isNew)));
+    : await settleLostTrims(base, await openLog(base, !isNew));
   const { geometry, ring, recovered, report, replaced, wasClean } = log;
   const { records, blocks, damages } = report;
   jobs.announcer.tell('recovery', () => ({ records, blocks, damages: damages.length }));

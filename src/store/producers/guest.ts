@@ -20,7 +20,6 @@ import {
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { copyRecords, appendKey, snapshotValue } from '../../record/record-snapshot.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
-import { FillingAge } from '../../append/filling-age.ts';
 import type { NamedStreamState } from '../../append/atomic-batch.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
 import { Lane } from '../../append/lane.ts';
@@ -75,7 +74,6 @@ function claim(lane: LaneHandover): void {
 /** A lane of one's own: streams that are open here take appends of this thread only. */
 export class Producer {
   readonly #lane: Lane;
-  readonly #age: FillingAge;
   readonly #calls: PortCalls<ProducerRequest, StoreRequest>;
   readonly #streams = new Map<number, ProducerStream>();
   readonly #named = new Map<string, ProducerStream>();
@@ -90,14 +88,6 @@ export class Producer {
 
   /** @internal */
   constructor(port: MessagePort, { ring, geometry, identity, start, released, ...limits }: LaneHandover) {
-    this.#age = new FillingAge(
-      {
-        isEmpty: () => this.#lane.failure !== undefined || this.#lane.producer.slotUsedBytes === 0,
-        streams: () => this.#lane.memtable.streamsIn(this.#lane.producer.slotSequence),
-        end: () => void this.#lane.seal(),
-      },
-      limits.flushInterval,
-    );
     this.#calls = new PortCalls(port, {
       handle: (request) => this.#handle(request),
       gone: () => {
@@ -117,16 +107,13 @@ export class Producer {
         timers: systemTimers,
         maxRecordBytes: limits.maxRecordBytes,
         maxQueuedBytes: limits.maxQueuedBytes,
-        sealsEarly: limits.sealsEarly,
+        policy: limits.policy,
       },
       {
         sealed: () => {
-          this.#age.stop();
           this.#calls.tell({ type: 'sealed' });
         },
-        durable: () => {
-          this.#age.start();
-        },
+        durable: () => undefined,
         pending: (waiting) => {
           this.#calls.hold(waiting);
         },
@@ -240,12 +227,13 @@ export class Producer {
       case 'released':
         this.#lane.release(request.slotSequence);
         return undefined;
+      case 'due':
+        return this.#lane.sealer.ask(request.reason);
       case 'seal':
         return this.#settle();
       case 'closing':
         for (const stream of this.#streams.values()) stream.bar();
         this.#closing ??= Promise.resolve();
-        this.#lane.useWholeRing();
         return this.#settle();
       case 'appends': {
         const stream = this.#streams.get(request.streamId);
@@ -268,7 +256,6 @@ export class Producer {
   }
 
   #fail(error: MillraceError): void {
-    this.#age.stop();
     this.#lane.fail(error);
     this.#calls.hold(false);
   }

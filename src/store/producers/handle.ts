@@ -1,6 +1,7 @@
 /** What a producer thread is given, and what it and the store say to each other. Plain data, but for the port. */
 import type { MessagePort } from 'node:worker_threads';
-import type { FlushInterval } from '../../append/flush-interval.ts';
+import type { SealPolicy } from '../../append/seal-rule.ts';
+import type { FlushReason } from '../../base/channels.ts';
 import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
@@ -48,8 +49,7 @@ export interface LaneHandover {
   readonly doorbell: SharedArrayBuffer;
   readonly maxRecordBytes: number;
   readonly maxQueuedBytes: number;
-  readonly flushInterval: FlushInterval;
-  readonly sealsEarly: boolean;
+  readonly policy: SealPolicy;
   /** One word, 0 until somebody attaches: two writers of one ring would overwrite each other's records. */
   readonly claim: SharedArrayBuffer;
 }
@@ -82,6 +82,8 @@ export type ProducerRequest =
 export type StoreRequest =
   /** A filling is in a segment. Told. */
   | { readonly type: 'released'; readonly slotSequence: number }
+  /** The filling is due for a flush. Told. */
+  | { readonly type: 'due'; readonly reason: FlushReason }
   /** Ends the filling; answered when everything appended before is durable. */
   | { readonly type: 'seal' }
   /** The store closes: no appends any more, then as `seal`. */

@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../../base/assert.ts';
+import type { FlushReason } from '../../base/channels.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { isMillraceError, MillraceError, packError } from '../../errors/millrace-error.ts';
 import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
@@ -157,8 +158,8 @@ export class ProducerHost {
   }
 
   /** Asks the producer to end its filling, without waiting for a thread that may be busy. */
-  sealSoon(): void {
-    if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal' });
+  sealSoon(reason: FlushReason): void {
+    if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'due', reason });
   }
 
   /** As `Lane.earlierAppends`. The producer's thread may be busy, so it is asked only if the ring cannot tell. */

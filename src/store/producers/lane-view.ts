@@ -91,6 +91,7 @@ export class LaneView {
     assert(this.caughtUp, 'a filling ends behind its last block');
     if (!this.isFilling) return;
     const sequence = this.#slotSequence;
+    this.words.setReason(slotIndexOf(this.#geometry, sequence), 'recovery');
     this.words.publishSlotEnd(slotIndexOf(this.#geometry, sequence), sequence, this.#position);
     this.look();
   }
@@ -98,7 +99,9 @@ export class LaneView {
   /** Ends the filling behind its last durable block. The WAL worker has ended: nothing more becomes durable. */
   endDurable(): void {
     this.look();
-    if (this.isFilling) this.#nextFilling();
+    if (!this.isFilling) return;
+    this.words.setReason(slotIndexOf(this.#geometry, this.#slotSequence), 'recovery');
+    this.#nextFilling();
   }
 
   #takeBlock(): void {

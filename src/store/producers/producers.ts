@@ -1,5 +1,6 @@
 /** The producers of a store: which lanes there are, who has them, and which streams they hold. */
 import { MessageChannel } from 'node:worker_threads';
+import type { FlushReason } from '../../base/channels.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
@@ -33,8 +34,8 @@ export interface ProducersHost {
   readonly flush: FlushScheduler;
   readonly doorbell: SharedArrayBuffer;
   /** Of a new lane, by default. */
-  readonly geometry: () => RingGeometry;
-  readonly limits: Pick<LaneHandover, 'maxQueuedBytes' | 'flushInterval'>;
+  readonly geometry: RingGeometry;
+  readonly limits: Pick<LaneHandover, 'maxQueuedBytes' | 'policy'>;
   readonly isSlotSizeGiven: boolean;
   readonly storeId: Uint8Array;
   readonly maxRecordBytes: (geometry: RingGeometry) => number;
@@ -165,16 +166,11 @@ export class Producers {
     await Promise.all(this.#hosts().map((host) => host.seal(last)));
   }
 
-  /** As `seal`, without waiting. */
-  sealSoon(): void {
-    for (const host of this.#hosts()) host.sealSoon();
-  }
-
   /** What each producer has in no segment. */
-  unflushed(): (Pick<LaneView, 'memtable' | 'durableEnd'> & { seal(): void })[] {
+  unflushed(): (Pick<LaneView, 'memtable' | 'durableEnd'> & { seal(reason: FlushReason): void })[] {
     return this.#hosts().map((host) => {
       host.look();
-      return { memtable: host.view.memtable, durableEnd: host.view.durableEnd, seal: () => host.sealSoon() };
+      return { memtable: host.view.memtable, durableEnd: host.view.durableEnd, seal: (why) => host.sealSoon(why) };
     });
   }
 
@@ -233,7 +229,7 @@ export class Producers {
     checkOptionNames(options, OPTION_NAMES, 'store.producer');
     const slots = optional('slots', options.slots, SLOTS_MIN, SLOTS_MAX);
     const slotBytes = optional('slotBytes', options.slotBytes, SLOT_BYTES_MIN, SLOT_BYTES_MAX);
-    const geometry = resized(this.#host.geometry(), { slots, slotBytes });
+    const geometry = resized(this.#host.geometry, { slots, slotBytes });
     const problem = geometryProblem(geometry);
     if (problem !== undefined)
       throw invalid(`options slots ${geometry.slots}, slotBytes ${geometry.slotBytes}: ${problem}`);
@@ -267,7 +263,7 @@ export class Producers {
       doorbell,
       maxRecordBytes: this.#host.maxRecordBytes(geometry),
       ...limits,
-      sealsEarly: limits.flushInterval === 'auto' && !isSlotSizeGiven,
+      policy: { ...limits.policy, isSizeAuto: limits.policy.isSizeAuto && !isSlotSizeGiven },
       claim: new SharedArrayBuffer(CLAIM_BYTES),
     });
   }

@@ -5,7 +5,6 @@ import type { Coordinator } from '../../coordinator/coordinator.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
-import { warn } from '../../errors/warnings.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
@@ -21,7 +20,7 @@ import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { chooseGeometry, recordBytesMax, sameGeometry } from '../config/geometry.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { holdsOnlyLanes, replaceWalFolder, settleWalFolder } from '../directory/wal-folder.ts';
+import { replaceWalFolder } from '../directory/wal-folder.ts';
 import { type FirstFormat, makesFixedFiles } from './first-format.ts';
 
 export const LANE = 0;
@@ -58,8 +57,7 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
   const { settings, paths, storeId } = base;
   const { fileSystem } = base.environment;
   const existing = born ? existingGeometry(fileSystem, paths.wal, LANE) : undefined;
-  const chosen = chooseGeometry(settings, existing);
-  const geometry = born ? chosen : base.memory.withSpareSlot(chosen);
+  const geometry = chooseGeometry(settings, existing);
   recordBytesMax(settings, geometry);
   if (existing === undefined && (!born || settings.salvage)) {
     const place = { fileSystem, directory: paths.wal, storeId, lane: LANE };
@@ -69,48 +67,9 @@ export async function openLog(base: OpenedBase, born: boolean): Promise<OpenedLo
   const wal = { ...settings.wal, preallocate: false };
   const log = await recoverLog({ ...base, settings: { ...settings, wal } }, LANE, existing);
   await flushRecovered(base, LANE, log);
-  await replaceFiles(base, geometry, false);
-  return replacedLog(base, log, geometry);
-}
-
-/** Adds the slot that a memory budget needs. Nobody has asked for it, so it must not make opening wait or fail. */
-export async function addSpareSlot(base: OpenedBase, log: OpenedLog): Promise<OpenedLog> {
-  const { environment, paths } = base;
-  const { fileSystem } = environment;
-  const geometry = base.memory.withSpareSlot(log.geometry);
-  if (geometry === log.geometry || log.failure !== undefined) return log;
-  const without = (reason: string): OpenedLog => {
-    const problem = `the memory budget does not limit the ring of ${paths.root}, whose WAL needs a fifth slot for that`;
-    warn('MILLRACE_RING_OVER_BUDGET', `${problem}: ${reason}`);
-    return log;
-  };
-  if (log.recovered.fillings.length > 0) return without('it has unflushed records, so close it and open it again');
-  const freeBytes = environment.freeBytes?.(paths.wal) ?? Infinity;
-  if (freeBytes < 2 * geometry.slots * geometry.slotBytes) return without('the disk has too little room');
-  if (!holdsOnlyLanes(fileSystem, paths)) return without('its folder is a link or holds other files');
-  try {
-    await replaceFiles(base, geometry, true);
-  } catch (error) {
-    // A mount point cannot be renamed, free room may be over a quota, and only root can give files away.
-    const isUntouched = fileSystem.statSync(paths.wal) !== undefined && fileSystem.statSync(paths.walOld) === undefined;
-    if (!isUntouched || existingGeometry(fileSystem, paths.wal, LANE)?.slots !== log.geometry.slots) throw error;
-    settleWalFolder(fileSystem, paths);
-    return without(`its folder cannot be replaced (${String(error)})`);
-  }
-  await base.memory.giveBack(log);
-  return replacedLog(base, log, geometry);
-}
-
-/** All that the present ones hold is in segments. */
-function replaceFiles(base: OpenedBase, geometry: RingGeometry, mustKeepAccess: boolean): Promise<void> {
-  const { settings, paths, storeId, environment } = base;
   const isFixed = !settings.wal.preallocate && makesFixedFiles(base, paths.wal, geometry);
-  const fileBytes = isFixed ? geometry.slotBytes : undefined;
-  return replaceWalFolder(environment.fileSystem, paths, storeId, LANE, geometry, { fileBytes, mustKeepAccess });
-}
-
-async function replacedLog(base: OpenedBase, { report }: OpenedLog, geometry: RingGeometry): Promise<OpenedLog> {
-  return { ...(await recoverLog(base, LANE, geometry)), report, replaced: true };
+  await replaceWalFolder(fileSystem, paths, storeId, LANE, geometry, isFixed ? geometry.slotBytes : undefined);
+  return { ...(await recoverLog(base, LANE, geometry)), report: log.report, replaced: true };
 }
 
 /** `isNew`: the files were made just now, so there is nothing to scan or sync. */

@@ -1,6 +1,6 @@
 /** Pool jobs on worker threads. */
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
-import { AUTO_INTERVAL_MAX } from '../../append/flush-interval.ts';
+import { AUTO_INTERVAL_MAX } from '../../append/seal-rule.ts';
 import type { CopyJob, CopyRunner } from '../../backup/target/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';

@@ -24,7 +24,6 @@ import { FillingCommit } from './filling-commit.ts';
 import { FillingResends } from './filling-resends.ts';
 import type { StoreWriter } from './store-writer.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
-import { FillingAge } from '../../append/filling-age.ts';
 
 export interface DisklessWriterOptions extends JobContext {
   readonly compression: () => ReadonlyMap<number, Compression>;
@@ -48,8 +47,6 @@ export class DisklessWriter implements StoreWriter {
   readonly #filling: SharedFilling;
   /** Of the fillings that are sealed and not committed, by slot sequence. */
   readonly #notes = new Map<number, FillingCommit>();
-  /** When the current filling is uploaded although it is not full. */
-  readonly #age: FillingAge;
   #release: (() => void) | undefined;
   #isSealingSoon = false;
   #waitingTrims = 0;
@@ -58,11 +55,6 @@ export class DisklessWriter implements StoreWriter {
     this.#options = options;
     const { environment, settings, storeId, coordinator } = options;
     const diskless = required(settings.diskless, 'a store without a WAL says how');
-    const end = (): void => {
-      if (this.lane.failure === undefined) this.lane.seal();
-    };
-    // Started only while an append waits, so the slot is never empty then.
-    this.#age = new FillingAge({ isEmpty: () => false, end }, diskless.interval, environment.timers);
     this.usualSlotBytes = diskless.slotBytes;
     const geometry = { slots: diskless.slots, slotBytes: diskless.batchSlotBytes };
     this.#ring = environment.allocateRing(geometry);
@@ -71,7 +63,7 @@ export class DisklessWriter implements StoreWriter {
     for (let index = 0; index < geometry.slots; index += 1) words.publishSlotLimit(index, diskless.slotBytes);
     options.memory.addLane({ ring: this.#ring, geometry }, settings.isSlotSizeGiven);
     // Feeds and `OrderKeeping` are both what only millrace's own coordinators have.
-    this.#filling = new SharedFilling(() => this.lane.seal(), coordinator.supports('feeds'));
+    this.#filling = new SharedFilling(() => this.lane.sealer.ask('full'), coordinator.supports('feeds'));
     this.#source = { coordinator, segments: options.segments, timers: environment.timers };
     this.trackers = new SharedTrackers(this.#source, options.background, settings.tracking.maxInterval, this.#filling);
     this.flush = this.#makeScheduler();
@@ -87,6 +79,8 @@ export class DisklessWriter implements StoreWriter {
         // Nobody listens: blocks of this ring are written by nobody but the flush.
         doorbell: new Doorbell(allocateDoorbell()),
         clock: environment.clock,
+        timers: environment.timers,
+        policy: { interval: diskless.interval, isSizeAuto: false },
         maxRecordBytes: recordBytesMax(settings, diskless),
         usualSlotBytes: diskless.slotBytes,
         maxQueuedBytes: diskless.maxQueuedBytes,
@@ -141,7 +135,6 @@ export class DisklessWriter implements StoreWriter {
 
   /** Appends are refused from now on, and those that wait may or may not be committed. */
   fail(error: MillraceError): void {
-    this.#age.stop();
     this.trackers.discard();
     const isFirst = this.lane.failure === undefined;
     this.lane.fail(error);
@@ -154,7 +147,6 @@ export class DisklessWriter implements StoreWriter {
     try {
       if (this.lane.failure === undefined) await this.flushAll();
     } finally {
-      this.#age.stop();
       this.lane.fail(new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed'));
       this.#pending(false);
     }
@@ -181,7 +173,6 @@ export class DisklessWriter implements StoreWriter {
   }
 
   #sealed(slot: SealedSlot): void {
-    this.#age.stop();
     const { geometry, logEnd } = this.lane.producer;
     const resends = new FillingResends(this.#source, this.trackers, { ring: this.#ring, geometry, slots: [slot] });
     this.#notes.set(slot.slotSequence, new FillingCommit(this.#filling.take(), resends));
@@ -215,7 +206,7 @@ export class DisklessWriter implements StoreWriter {
       return;
     }
     this.#release ??= this.#options.environment.timers.hold();
-    this.#age.start();
+    this.lane.sealer.startAge();
     if (this.#isDue) this.#sealSoon();
   }
 
@@ -230,7 +221,7 @@ export class DisklessWriter implements StoreWriter {
     this.#isSealingSoon = true;
     setImmediate(() => {
       this.#isSealingSoon = false;
-      if (this.#isDue && this.lane.failure === undefined) this.lane.seal();
+      if (this.#isDue) this.lane.sealer.ask(this.#waitingTrims > 0 ? 'requested' : 'inline');
     });
   }
 }

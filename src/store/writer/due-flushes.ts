@@ -2,9 +2,10 @@
  * Retention and compaction see only segments, and under `wal.flushInterval: 'auto'` a slot of many streams waits for
  * minutes. This ends the wait when they need its records. `docs/internals/decisions/flush.md` has the reasons.
  */
-import { AUTO_INTERVAL_MIN, type FlushInterval, flushIntervalFor } from '../../append/flush-interval.ts';
+import { AUTO_INTERVAL_MIN, type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import type { Background, Task } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
+import type { FlushReason } from '../../base/channels.ts';
 import type { CompactionSettings } from '../../compaction/common/settings.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
@@ -21,8 +22,8 @@ const SOON: number = 30 * 60_000;
 export interface WaitingLane {
   readonly memtable: Memtable;
   readonly durableEnd: number;
-  /** Ends its filling, without waiting. */
-  seal(): void;
+  /** As `Sealer.ask`. */
+  seal(reason: FlushReason): void;
 }
 
 export interface DueFlushesHost {
@@ -45,7 +46,7 @@ export class DueFlushes {
     this.#compactsSoon = Math.min(tombstoneRetention, maxFirstGenerationAge) < SOON || minFirstGenerationAge < SOON / 2;
     this.task = host.background.task('flushes');
     this.task.every(AUTO_INTERVAL_MIN, async (signal) => {
-      for (const lane of this.#waiting()) if ((await this.#isDue(lane)) && !signal.aborted) lane.seal();
+      for (const lane of this.#waiting()) if ((await this.#isDue(lane)) && !signal.aborted) lane.seal('retention');
     });
   }
 

@@ -6,6 +6,7 @@ import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { ChangeGate } from '../../base/change-gate.ts';
+import type { FlushReason } from '../../base/channels.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { memoryBehind } from '../../base/page-memory.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -17,8 +18,6 @@ import { CompressedAreas } from '../../ring/compressed-areas.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { Compression } from '../../record/stream-config.ts';
-import { type AgingFilling, FillingAge } from '../../append/filling-age.ts';
-import { hasManyNewStreams } from '../../append/flush-interval.ts';
 import type { Followers } from '../../read/followers.ts';
 import { Lane } from '../../append/lane.ts';
 import type { LaneIndex } from '../../append/lane-options.ts';
@@ -47,7 +46,7 @@ import { Signal } from '../../base/signal.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { slotFileName } from '../../wal/slot-files.ts';
 import { type JobContext, makeFlushScheduler } from '../config/job-context.ts';
-import { DueFlushes, type DueFlushesHost } from './due-flushes.ts';
+import { DueFlushes, type DueFlushesHost, type WaitingLane } from './due-flushes.ts';
 import { type ErasureHost, type ErasureStart, WalErasure } from './wal-erasure.ts';
 
 export interface LocalWriterOptions extends JobContext, FirstFormat {
@@ -97,7 +96,6 @@ export class LocalWriter implements WalStoreWriter {
   onCommitted: () => void = () => undefined;
   readonly #options: LocalWriterOptions;
   readonly #wal: WalRunner;
-  readonly #age: FillingAge;
   readonly #held: HeldFillings;
   /** For marks and new lanes, which this thread writes next to the slot files: it notices a swapped log by itself. */
   readonly #walFileSystem: FileSystem;
@@ -107,14 +105,13 @@ export class LocalWriter implements WalStoreWriter {
   #closing = false;
   /** End of the last filling that was sealed here, as a log position. */
   #sealedEnd = 0;
-  /** Streams that were created since the last flush began. */
-  #created = 0;
   #mode: 'starting' | 'direct' | 'buffered' = 'starting';
 
   constructor(options: LocalWriterOptions) {
     this.#options = options;
     const { environment, settings, recovered, geometry, ring, storeId } = options;
     const { clock, timers, fileSystem } = environment;
+    const interval = settings.wal.flushInterval;
     this.manifest = options.manifest;
     this.usualSlotBytes = geometry.slotBytes;
     this.rings = new Map([[LANE, ring]]);
@@ -122,7 +119,6 @@ export class LocalWriter implements WalStoreWriter {
     this.#wal = environment.makeWal();
     this.compression = newCompressionState(settings.wal.compression);
     this.#held = new HeldFillings(geometry.slots, environment.heldStreamsMin ?? HELD_STREAMS_MIN);
-    this.#age = new FillingAge(this.#filling(), settings.wal.flushInterval, timers);
     this.flush = makeFlushScheduler(options, {
       compression: options.compression,
       // Whether a producer in another thread waits is not known here.
@@ -154,14 +150,14 @@ export class LocalWriter implements WalStoreWriter {
         timers,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
-        sealsEarly: settings.wal.flushInterval === 'auto' && !settings.isSlotSizeGiven,
+        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven },
+        held: this.#held,
       },
       {
-        sealed: (slot) => {
-          this.#sealed(slot);
-        },
+        sealed: (slot, reason) => this.#sealed(slot, reason),
+        heldDue: () => this.#flushHeld(),
+        extended: () => this.dueFlushes.task.wake(),
         durable: () => {
-          this.#age.start();
           options.followers.wakeDurable(this.lane.memtable, this.lane.durableEnd);
         },
         pending: (waiting) => {
@@ -218,7 +214,7 @@ export class LocalWriter implements WalStoreWriter {
     if (this.lane.failure !== undefined) return;
     this.#logLoss = loss;
     this.producers.endDurable();
-    this.#endFilling();
+    this.lane.seal();
   }
 
   /** Resolves when the WAL worker has its files open. If it cannot, or no flush could, closes and rejects. */
@@ -262,13 +258,6 @@ export class LocalWriter implements WalStoreWriter {
     return this.producers.viewOf(streamId) ?? this.#options.stranded?.get(streamId) ?? this.lane;
   }
 
-  streamCreated(): void {
-    this.#created += 1;
-    // Behind another flush, as in an outage, a short filling would only waste its slot.
-    if (this.flush.counters.waiting > 0 || this.lane.failure !== undefined || this.#closing) return;
-    if (hasManyNewStreams(this.#options.settings.wal.flushInterval, this.#created, this.#streams)) this.#endFilling();
-  }
-
   /** Moves everything appended so far into segments. */
   async flushAll(): Promise<void> {
     // What a producer that is gone had closed is waited for in shared memory, which keeps no process alive.
@@ -283,19 +272,20 @@ export class LocalWriter implements WalStoreWriter {
   }
 
   /** The flush of a producer's filling may come first, and is waited for in shared memory too. */
-  flushOwn(): Promise<void> {
-    return this.#flushOwn().finally(this.#options.environment.timers.hold());
+  flushOwn(reason?: FlushReason): Promise<void> {
+    return this.#flushOwn(reason).finally(this.#options.environment.timers.hold());
   }
 
-  async #flushOwn(): Promise<void> {
+  async #flushOwn(reason: FlushReason = 'requested'): Promise<void> {
     await this.lane.drained();
-    this.#endFilling();
+    this.lane.sealer.ask(reason);
+    // The slot may be sealed only as the pending flushes commit.
+    if (!this.lane.sealer.isEmpty) await this.flush.drain();
     await this.flush.drain();
   }
 
   /** Appends are refused from now on; what was acknowledged is safe. */
   fail(error: MillraceError): void {
-    this.#age.stop();
     this.dueFlushes.task.stop();
     this.trackers.discard();
     const isFirst = this.lane.failure === undefined;
@@ -314,7 +304,6 @@ export class LocalWriter implements WalStoreWriter {
     try {
       if (this.lane.failure === undefined) await this.#flushLast();
     } finally {
-      this.#age.stop();
       // The CLI of release 0.1.0 reports compressed blocks as corrupt, even flushed ones.
       if (this.#options.keepsFirstFormat && compressionStats(this.compression).blocks > 0) this.erasure.makeDue();
       await this.erasure.close().finally(() => this.#stop());
@@ -364,7 +353,6 @@ export class LocalWriter implements WalStoreWriter {
       return;
     }
     // What is in the ring is acknowledged first: only the way into segments is barred.
-    this.lane.useWholeRing();
     this.lane.close();
     const { slotUsedBytes, logEnd } = this.lane.producer;
     const fail = (): void => {
@@ -401,13 +389,12 @@ export class LocalWriter implements WalStoreWriter {
   #producersHost(): ProducersHost {
     const { settings, storeId, followers, geometry, walDirectory } = this.#options;
     const fileSystem = this.#walFileSystem;
-    const { maxQueuedBytes, flushInterval } = settings.wal;
     return {
       own: () => this.lane,
       flush: this.flush,
       doorbell: this.#wal.bell,
-      geometry: () => this.#options.memory.withSpareSlot(geometry),
-      limits: { maxQueuedBytes, flushInterval },
+      geometry,
+      limits: { maxQueuedBytes: settings.wal.maxQueuedBytes, policy: this.lane.sealer.policy },
       isSlotSizeGiven: settings.isSlotSizeGiven,
       storeId,
       maxRecordBytes: (shape) => Math.min(this.#options.maxRecordBytes, recordBytesLimit(shape)),
@@ -450,9 +437,7 @@ export class LocalWriter implements WalStoreWriter {
       failure: () => this.lane.failure,
       failed: this.#options.background.task('housekeeping').failed,
       seal: () => {
-        if (this.lane.failure !== undefined) return;
-        this.#endFilling();
-        this.producers.sealSoon();
+        if (this.lane.failure === undefined) for (const lane of this.#waitingLanes()) lane.seal('deadline');
       },
       flushAll: () => this.flushAll(),
       drain: () => this.flush.drain(),
@@ -466,50 +451,28 @@ export class LocalWriter implements WalStoreWriter {
       manifest,
       flushInterval: settings.wal.flushInterval,
       compaction: settings.compaction,
-      lanes: () => [
-        { memtable: this.lane.memtable, durableEnd: this.lane.durableEnd, seal: () => this.#endFilling() },
-        ...this.producers.unflushed(),
-      ],
+      lanes: () => this.#waitingLanes(),
       flushAll: () => this.flushAll(),
     };
   }
 
-  readonly #streams = (): number =>
-    Math.max(this.#held.streams, this.lane.memtable.streamsIn(this.lane.producer.slotSequence));
-
-  /** What grows old: the filling, and those that are held back. */
-  #filling(): AgingFilling {
-    return {
-      isEmpty: () => this.lane.failure !== undefined || (this.lane.producer.slotUsedBytes === 0 && this.#held.isEmpty),
-      streams: this.#streams,
-      extended: () => this.dueFlushes.task.wake(),
-      end: () => {
-        this.#endFilling();
-      },
-    };
+  #waitingLanes(): WaitingLane[] {
+    const { memtable, durableEnd, sealer } = this.lane;
+    return [{ memtable, durableEnd, seal: (reason) => sealer.ask(reason) }, ...this.producers.unflushed()];
   }
 
-  /** Ends the filling, full or not, and holds none back. */
-  #endFilling(): void {
-    this.lane.seal();
-    this.#flushHeld();
-  }
-
-  #sealed(slot: SealedSlot): void {
+  #sealed(slot: SealedSlot, reason: FlushReason): void {
     this.#sealedEnd = this.lane.producer.logEnd;
     const snapshots = this.trackers.takeSnapshots();
     const waits = this.#held.add(slot, this.lane.memtable.streamsIn(slot.slotSequence));
-    // Under a memory budget, the next filling may wait for this one's flush.
-    const isShort = this.lane.producer.words.budgetLimit(this.usualSlotBytes) < this.usualSlotBytes;
+    const mayWait = reason === 'full' && this.lane.sealer.budgetBytes === Infinity;
     // Snapshots are as of the end of this filling: it has to be the last of its segment.
-    if (!waits || isShort || snapshots.size > 0) this.#flushHeld(snapshots);
+    if (!waits || !mayWait || snapshots.size > 0) this.#flushHeld(snapshots);
   }
 
   #flushHeld(snapshots?: FlushJob['snapshots']): void {
-    this.#age.stop();
     const fillings = this.#held.take();
     if (fillings.length === 0) return;
-    this.#created = 0;
     const { ring, geometry } = this.#options;
     // All lanes commit in one order: those of producers do not wait for a burst of this one.
     const durable = this.producers.isEmpty

@@ -1,5 +1,6 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
 import type { ChangeGate } from '../../base/change-gate.ts';
+import type { FlushReason } from '../../base/channels.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
@@ -70,7 +71,5 @@ export interface WalStoreWriter extends StoreWriter {
   /** The store's own lane writes nothing to the WAL while the gate is shut. */
   holdBehind(gate: ChangeGate): void;
   /** As `flushAll` for the store's own lane: it waits for no other thread. */
-  flushOwn(): Promise<void>;
-  /** May start a flush. */
-  streamCreated(): void;
+  flushOwn(reason?: FlushReason): Promise<void>;
 }

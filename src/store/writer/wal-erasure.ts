@@ -2,7 +2,7 @@
  * Decides when the WAL is flushed and erased for deletion deadlines. Streams share the WAL, so the shortest deadline
  * applies to all of it: a record waits at most a quarter of it for its flush, and another quarter for its erasure.
  */
-import { type FlushInterval, flushIntervalFor } from '../../append/flush-interval.ts';
+import { type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
@@ -42,7 +42,7 @@ export interface ErasureHost {
   failure(): MillraceError | undefined;
   /** An erasure in the background has failed, and will be repeated. */
   failed(error: unknown): void;
-  /** Ends the fillings of all lanes, without waiting. */
+  /** Makes the fillings of all lanes due, without waiting. */
   seal(): void;
   flushAll(): Promise<void>;
   /** Resolves when the fillings that have ended are flushed. */

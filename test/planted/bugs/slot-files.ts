@@ -142,8 +142,8 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
   {
     name: 'growth stops at the limit, short of a large block',
     file: GROWING,
-    source: `Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), this.#limit(end)))`,
-    replacement: `Math.min(end + Math.min(end, STEP_BYTES), this.#limit(end))`,
+    source: `Math.max(end, Math.min(end + Math.min(end, STEP_BYTES), this.#limit()))`,
+    replacement: `Math.min(end + Math.min(end, STEP_BYTES), this.#limit())`,
     breaks: 'a block is written only where the header counts it',
     caughtBy: test('wal/growing-file', 'only a larger block exceeds the limit'),
   },

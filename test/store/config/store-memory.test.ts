@@ -4,17 +4,14 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, chownSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
 import { Signal } from '../../../src/base/signal.ts';
-import { attachProducer, isMillraceError, type OpenOptions, type Store } from '../../../src/index.ts';
+import { attachProducer, isMillraceError, type OpenOptions, type Producer, type Store } from '../../../src/index.ts';
 import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { planMemory } from '../../../src/limits/memory-budget.ts';
 import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { SpareRings } from '../../../src/ring/spare-rings.ts';
 import { serve } from '../../../src/server.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
-import { warningsOf } from '../../support/coded-warnings.ts';
 import { behindOutages } from '../../support/outage-object-store.ts';
 import { coded, flushesSettled, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -36,8 +33,13 @@ function openIn(t: TestContext, environment: StoreEnvironment, options: Partial<
   return new StoreFolder(t, environment).open({ wal: {}, ...options });
 }
 
-async function fill(store: Store, bytes: number): Promise<number> {
-  await (await store.stream('bulk')).appendMany(Array(bytes / (64 * KIB)).fill(Buffer.alloc(64 * KIB - 256, 'x')));
+/** At a pace that the flushes keep up with. Returns the MiB of all rings. */
+async function fill(store: Store, bytes: number, to: Store | Producer = store): Promise<number> {
+  const stream = await to.stream('bulk');
+  for (let count = 0; count < bytes / MIB; count += 1) {
+    await stream.appendMany(Array(16).fill(Buffer.alloc(64 * KIB - 256, 'x')));
+    await flushesSettled(store);
+  }
   await store.flush();
   return store.stats().memory!.ringBytes / MIB;
 }
@@ -60,9 +62,11 @@ describe('under a memory budget', () => {
     assert.ok((await fill(first, 24 * MIB)) < 8.1);
     await second.close();
     const producer = await attachProducer(await first.producer());
-    await (await producer.stream('p')).appendMany(Array(384).fill(Buffer.alloc(64 * KIB - 256)));
+    const reasons = new Set();
+    first.on('flush', ({ reason }) => reasons.add(reason));
+    assert.equal(Math.round(await fill(first, 24 * MIB, producer)), 16);
+    assert.deepEqual([...reasons], ['budget']);
     await producer.close();
-    assert.equal(Math.round(first.stats().memory!.ringBytes / MIB), 16);
   });
 
   test('a slot size that is given wins', async (t) => {
@@ -92,7 +96,7 @@ describe('under a memory budget', () => {
     ['short texts', 'x'.repeat(200)],
     ['large values', Buffer.alloc(1_300 * KIB)],
   ] as const) {
-    test(`a burst of ${kind} is refused no sooner than without, and not much later`, async (t) => {
+    test(`a burst of ${kind} is refused where it would be without`, async (t) => {
       const accepted = async (budget: number): Promise<number> => {
         // The size of a slot is the store's own, and not given to the opening that counts.
         const folder = new StoreFolder(t, withBudget(budget));
@@ -106,8 +110,7 @@ describe('under a memory budget', () => {
         await store.close();
         return first;
       };
-      const ratio = (await accepted(16 * MIB)) / (await accepted(Infinity));
-      assert.ok(ratio >= 1 && ratio < 1.6, String(ratio));
+      assert.equal(await accepted(16 * MIB), await accepted(Infinity));
     });
   }
 
@@ -128,92 +131,51 @@ describe('under a memory budget', () => {
       return { store, stream, other, burst, reopen };
     }
 
-    test('after a wait, in each lane, and HTTP refuses nothing meanwhile', async (t) => {
+    test('in each lane, and HTTP refuses nothing meanwhile', async (t) => {
       const { store, stream, other, burst } = await inOutage(t);
       const server = await serve(store, { port: 0 });
-      const bursts = Promise.all([burst(stream), burst(other)]);
-      await sleep(2_500);
+      const bursts = await Promise.all([burst(stream), burst(other)]);
       const response = await fetch(new URL('/v1/streams/a/records', server.url), { method: 'POST', body: 'x' });
       assert.ok(response.ok, await response.text());
       assert.deepEqual(
-        (await bursts).map((offsets) => offsets.at(-1)),
+        bursts.map((offsets) => offsets.at(-1)),
         [63, 63],
       );
       await server.close();
       await store.close();
     });
 
-    test('at once when the store closes', async (t) => {
+    test('also when the store closes', async (t) => {
       const { store, stream, burst, reopen } = await inOutage(t);
       const [offsets] = await Promise.all([burst(stream), store.close()]);
       assert.equal(offsets.at(-1), 63);
       assert.equal((await (await (await reopen()).stream('a')).info()).records, 64);
     });
-
-    test('a ring that cannot get a spare slot keeps whole ones', async (t) => {
-      const folder = new StoreFolder(t, withBudget(16 * MIB));
-      const outage = join(folder.parent, 'outage');
-      const objects = behindOutages({ root: join(folder.parent, 'objects'), outage });
-      const first = await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } });
-      await (await first.stream('a')).append('unflushed');
-      writeFileSync(outage, '');
-      await first.close();
-      rmSync(outage);
-      const warnings = warningsOf(t, 'MILLRACE_RING_OVER_BUDGET');
-      for (const [wal, slots, isCut] of [
-        [{}, 4, false],
-        [{ slots: 4 }, 4, false],
-        [{}, 5, true],
-        [{}, 5, true],
-      ] as const) {
-        const store = await folder.open({ objects, wal });
-        assert.equal(store.stats().ring?.slots, slots);
-        assert.equal((await fill(store, 16 * MIB)) < 6, isCut);
-        assert.deepEqual(await texts((await store.stream('a')).read()), ['unflushed']);
-        await store.close();
-      }
-      assert.match(warnings().join('\n'), /^.* close it and open it again$/);
-    });
   });
 
-  for (const kind of ['is a link', 'is a mount point', 'holds another file', 'belongs to another user'] as const) {
-    test(`a WAL folder that ${kind} stays as it is`, async (t) => {
-      class Mounted extends NodeFileSystem {
-        override renameSync(from: string, to: string): void {
-          if (from === folder.path('wal')) throw Object.assign(new Error('busy'), { code: 'EBUSY' });
-          super.renameSync(from, to);
-        }
-      }
-      class Foreign extends NodeFileSystem {
-        override copyAccessSync(): void {
-          throw Object.assign(new Error('not permitted'), { code: 'EPERM' });
-        }
-      }
-      const warnings = warningsOf(t, 'MILLRACE_RING_OVER_BUDGET');
-      const foreign = kind === 'belongs to another user' && { fileSystem: new Foreign() };
-      const mounted = kind === 'is a mount point' && { fileSystem: new Mounted() };
-      const folder: StoreFolder = new StoreFolder(t, { ...withBudget(16 * MIB), ...mounted, ...foreign });
-      const [objects, elsewhere] = [join(folder.parent, 'objects'), join(folder.parent, 'elsewhere')];
-      await (await folder.open({ objects, wal: { slots: 4, slotBytes: 4 * MIB } })).close();
-      if (kind === 'holds another file') writeFileSync(folder.path('wal', 'notes'), '');
-      if (kind === 'is a link') {
-        renameSync(folder.path('wal'), elsewhere);
-        symlinkSync(elsewhere, folder.path('wal'), 'junction');
-        const resized = folder.open({ objects, wal: { slots: 3 } });
-        await assert.rejects(resized, coded('ERR_MILLRACE_DIRECTORY_UNUSABLE'));
-      }
-      for (const offset of [0, 1]) {
-        const store = await folder.open({ objects, wal: {} });
-        assert.equal(store.stats().ring?.slots, 4);
-        assert.equal(await (await store.stream('a')).append('x'), offset);
-        await store.close();
-      }
-      const folders = readdirSync(folder.dir).filter((name) => name.startsWith('wal'));
-      assert.deepEqual(folders, ['wal']);
-      assert.equal(readdirSync(folder.path('wal')).includes('notes'), kind === 'holds another file');
-      assert.equal(warnings().length, 2);
-    });
-  }
+  test('a store with objects gets no further slot, keeps a fifth that it has, and a given number wins', async (t) => {
+    const folder = new StoreFolder(t, withBudget(16 * MIB));
+    const objects = join(folder.parent, 'objects');
+    for (const [wal, slots, isCut] of [
+      [{}, 4, true],
+      [{ slots: 5 }, 5, false],
+      [{}, 5, true],
+    ] as const) {
+      const store = await folder.open({ objects, wal });
+      assert.deepEqual([store.stats().ring?.slots, (await fill(store, 16 * MIB)) < 6], [slots, isCut]);
+      await store.close();
+    }
+  });
+
+  test('a WAL folder that is a link stays as it is', async (t) => {
+    const folder = new StoreFolder(t, withBudget(16 * MIB));
+    const elsewhere = join(folder.parent, 'elsewhere');
+    await (await folder.open({ wal: {} })).close();
+    renameSync(folder.path('wal'), elsewhere);
+    symlinkSync(elsewhere, folder.path('wal'), 'junction');
+    await assert.rejects(folder.open({ wal: { slots: 3 } }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE'));
+    assert.equal(await (await (await folder.open({ wal: {} })).stream('a')).append('x'), 0);
+  });
 
   test('a WAL that gets other slots keeps its owner and mode', async (t) => {
     const folder = new StoreFolder(t, withBudget(16 * MIB));
@@ -232,9 +194,9 @@ describe('under a memory budget', () => {
       if (process.getuid?.() === 0) chownSync(path, 1001, 2000);
     }
     const before = access();
-    for (const wal of [{}, { slots: 3 }]) {
+    for (const wal of [{ slots: 5 }, { slots: 3 }]) {
       await (await folder.open({ objects, wal })).close();
-      assert.deepEqual([slotFiles().length, access()], [wal.slots ?? 5, before]);
+      assert.deepEqual([slotFiles().length, access()], [wal.slots, before]);
     }
   });
 

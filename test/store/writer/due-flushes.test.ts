@@ -1,7 +1,6 @@
 /** `wal.flushInterval: 'auto'`: a slot of many streams waits, but not while anything needs its records. */
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
-import { FillingAge } from '../../../src/append/filling-age.ts';
 import { attachProducer, type OpenOptions, type Store, type Stream, type StreamOptions } from '../../../src/index.ts';
 import { systemTimers } from '../../../src/base/timers.ts';
 import { Memtable } from '../../../src/memtable/memtable.ts';
@@ -47,29 +46,6 @@ async function fleet(
 }
 
 suite('the automatic flush interval', () => {
-  test('is 10 s for each 1,000 streams, from 10 s to five minutes, and counts streams that join', () => {
-    const secondsFor = (streamsAt: (second: number) => number): number => {
-      const time = new SimulatedTime();
-      const filling = { second: 0, hasEnded: false };
-      const end = (): void => void (filling.hasEnded = true);
-      new FillingAge(
-        { isEmpty: () => false, streams: () => streamsAt(filling.second), end },
-        'auto',
-        time.process(),
-      ).start();
-      for (; !filling.hasEnded; filling.second += 1) time.passAtOnce(1_000);
-      return filling.second;
-    };
-    assert.deepEqual(
-      [1, 1_000, 1_500, 20_000, 90_000].map((streams) => secondsFor(() => streams)),
-      [10, 10, 15, 200, 300],
-    );
-    assert.equal(
-      secondsFor((second) => (second < 15 ? 2_000 : 7_000)),
-      70,
-    );
-  });
-
   test('ends when half of the streams are new, at 2,048 or more', async (t) => {
     const flushedAfter = async (old: number, created: number, flushInterval: number | 'auto') => {
       const { store, streams, round, pass } = await fleet(t, {}, { wal: { ...WAL, flushInterval } });

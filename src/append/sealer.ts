@@ -1,0 +1,143 @@
+/** Keeps the state of a lane that `seal-rule.ts` decides by, and does what the rule says. Runs on the lane's thread. */
+import type { FlushReason } from '../base/channels.ts';
+import { oldSpaceBytes, spareHeapBytes } from '../limits/heap.ts';
+import type { Memtable } from '../memtable/memtable.ts';
+import type { RingProducer } from '../ring/producer.ts';
+import type { LaneObserver, LaneOptions } from './lane-options.ts';
+import { ackDelay, dueReason, flushIntervalFor, type LaneState, type SealPolicy, sealReason } from './seal-rule.ts';
+
+const HEAP_BYTES: number = oldSpaceBytes();
+
+type SealerOptions = Pick<LaneOptions, 'policy' | 'role' | 'clock' | 'timers' | 'held'>;
+type SealerObserver = Pick<LaneObserver, 'heldDue' | 'extended'>;
+type StreamCounts = Pick<Memtable, 'streamsIn' | 'streamsAtMostIn'>;
+
+export class Sealer implements LaneState {
+  readonly policy: SealPolicy;
+  readonly hasWal: boolean;
+  readonly heapBytes: number = HEAP_BYTES;
+  asked: FlushReason | undefined;
+  age = -1;
+  newStreams = 0;
+  readonly #producer: RingProducer;
+  readonly #memtable: StreamCounts;
+  readonly #options: SealerOptions;
+  readonly #observer: SealerObserver;
+  #sealedAt: number;
+  #created = 0;
+  #isStopped = false;
+  /** Set from the first record until the flush begins. */
+  #cancelAge: (() => void) | undefined;
+  #endDelay: (() => void) | undefined;
+
+  constructor(producer: RingProducer, memtable: StreamCounts, options: SealerOptions, observer: SealerObserver) {
+    this.policy = options.policy;
+    this.hasWal = options.role !== undefined;
+    this.#producer = producer;
+    this.#memtable = memtable;
+    this.#options = options;
+    this.#observer = observer;
+    this.#sealedAt = options.clock.monotonic();
+  }
+
+  get isEmpty(): boolean {
+    return this.#isStopped || (this.bytes === 0 && !this.#isHolding);
+  }
+
+  get pendingSlots(): number {
+    return this.#producer.slotsInUse - (this.bytes > 0 ? 1 : 0) - (this.#isHolding ? 1 : 0);
+  }
+
+  get bytes(): number {
+    return this.#producer.slotUsedBytes;
+  }
+
+  get budgetBytes(): number {
+    return this.#producer.words.budgetLimit;
+  }
+
+  get sinceSeal(): number {
+    return this.#options.clock.monotonic() - this.#sealedAt;
+  }
+
+  get streams(): number {
+    return Math.max(this.#options.held?.streams ?? 0, this.#memtable.streamsIn(this.#producer.slotSequence));
+  }
+
+  get streamsAtMost(): number {
+    return this.#memtable.streamsAtMostIn(this.#producer.slotSequence);
+  }
+
+  get spareHeapBytes(): number {
+    return spareHeapBytes(HEAP_BYTES);
+  }
+
+  get #isHolding(): boolean {
+    return this.#options.held?.isEmpty === false;
+  }
+
+  /** Applies the rule. Call it whenever the state may have changed, but not in the middle of an append. */
+  check(): void {
+    const reason = sealReason(this);
+    if (reason === undefined || this.#producer.sealSlot(reason) !== undefined) return;
+    this.#observer.heldDue?.();
+    this.sealed();
+  }
+
+  /** Asks for a flush of what the lane holds now. The rule decides whether it begins at once. */
+  ask(reason: FlushReason): void {
+    if (this.isEmpty) return;
+    this.asked = reason;
+    this.check();
+  }
+
+  streamCreated(): void {
+    this.newStreams = this.#created += 1;
+    const due = dueReason(this);
+    this.newStreams = 0;
+    if (due !== undefined) this.ask(due);
+  }
+
+  /** The slot ages from now on, unless it does already. */
+  startAge(): void {
+    if (this.#cancelAge === undefined && !this.isEmpty) this.#waitUntil(flushIntervalFor(this.policy.interval, 0));
+  }
+
+  /** Resolves when acknowledgements may go on; `undefined` if they may now. */
+  delay(): Promise<void> | undefined {
+    const delay = ackDelay(this);
+    if (delay < 1) return undefined;
+    return new Promise((resolve) => {
+      const cancel = this.#options.timers.after(delay, resolve);
+      this.#endDelay = (): void => resolve(cancel());
+    });
+  }
+
+  /** A slot was sealed. If it is held for the next one, that one inherits its age and what was asked. */
+  sealed(): void {
+    this.#sealedAt = this.#options.clock.monotonic();
+    this.#endDelay?.();
+    if (this.#isHolding && !this.#isStopped) return;
+    this.#cancelAge?.();
+    this.#cancelAge = this.asked = undefined;
+    this.age = -1;
+    this.#created = 0;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.sealed();
+  }
+
+  /** Streams may join the slot meanwhile, so they are counted at the end of each wait. */
+  #waitUntil(age: number): void {
+    const isFirst = this.age < 0;
+    this.#cancelAge = this.#options.timers.after(isFirst ? age : age - this.age, () => {
+      this.age = age;
+      const due = dueReason(this);
+      if (due !== undefined) return this.ask(due);
+      this.#waitUntil(flushIntervalFor(this.policy.interval, this.streams));
+      if (isFirst) this.#observer.extended?.();
+    });
+  }
+}

@@ -1,0 +1,130 @@
+/** When a store seals its slots, and how much of its ring it touches, in simulated time. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { Signal } from '../../src/base/signal.ts';
+import type { FlushReason, WalOptions } from '../../src/index.ts';
+import { KIB, MIB } from '../../src/limits/limits.ts';
+import { planMemory } from '../../src/limits/memory-budget.ts';
+import { openIn } from '../../src/store/open/open.ts';
+import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
+import { atEnd } from '../support/at-end.ts';
+import { SimulatedHost } from '../support/simulated-host.ts';
+import { flushesSettled, numbered } from '../support/test-store.ts';
+
+/** 24 MiB in appends of 256 KiB, `pause` milliseconds apart. Returns the segments and the MiB of the ring. */
+async function load(t: TestContext, pause: number, wal: WalOptions = {}, idle = 0): Promise<[number, number]> {
+  const host = new SimulatedHost(t);
+  const store = await host.open({ wal, compaction: false });
+  await Promise.all(numbered(idle).map((name) => store.stream(name)));
+  const stream = await store.stream('a');
+  for (let count = 0; count < 96; count += 1) {
+    await stream.append(Buffer.alloc(256 * KIB - 512));
+    await flushesSettled(store);
+    host.time.passAtOnce(pause);
+  }
+  const { flush, memory } = store.stats();
+  return [flush!.segments, Math.round(memory!.ringBytes / MIB)];
+}
+
+test('a slow load uses 4 MiB of each slot, however many streams are idle', async (t) => {
+  // The last block of each slot counts with all the room that it had.
+  for (const idle of [100, 1_000]) assert.deepEqual(await load(t, 50, {}, idle), [6, 19]);
+});
+
+test('a fast load uses 8 MiB of each slot', async (t) => {
+  assert.equal((await load(t, 1))[0], 3);
+});
+
+test('a store with a slot size or an interval of its own fills its slots', async (t) => {
+  for (const wal of [{ slotBytes: 32 * MIB }, { flushInterval: 10_000 }]) assert.equal((await load(t, 50, wal))[0], 0);
+});
+
+test('a burst behind an early seal is refused no sooner than in whole slots', async (t) => {
+  const accepted = async (wal: WalOptions): Promise<number> => {
+    const host = new SimulatedHost(t);
+    await (await host.open({ wal: { slots: 2, slotBytes: 8 * MIB } })).close();
+    const stream = await (await host.open({ wal: { ...wal, maxQueuedBytes: 0 } })).stream('a');
+    await stream.append('first');
+    host.time.passAtOnce(500);
+    const sealing = stream.append(Buffer.alloc(4 * MIB));
+    await new Promise((resolve) => process.nextTick(resolve));
+    const burst = await Promise.allSettled(numbered(20).map(() => stream.append(Buffer.alloc(MIB))));
+    await sealing;
+    return burst.filter(({ status }) => status === 'fulfilled').length;
+  };
+  assert.deepEqual([await accepted({ slotBytes: 8 * MIB }), await accepted({})], [11, 16]);
+});
+
+/** A store whose flushes hang until `resume`, and fail if that is given an error. */
+async function stalled(t: TestContext, budget = Infinity) {
+  const host = new SimulatedHost(t);
+  const environment = new SimulatedEnvironment({ fileSystem: host.disk, time: host.time });
+  const [pool, signal] = [environment.makePool(), new Signal()];
+  const [flush, resumed] = [pool.flush.bind(pool), signal.wait()];
+  let failure: Error | undefined;
+  const jobs = t.mock.method(pool, 'flush', (...job) =>
+    resumed.then(() => (failure ? Promise.reject(failure) : flush(...job))),
+  ).mock;
+  Object.assign(environment, { makePool: () => pool, memoryPlan: () => planMemory(budget) });
+  const store = await openIn(environment, { dir: '/data/store', compaction: false });
+  const reasons: FlushReason[] = [];
+  store.on('flush', ({ reason }) => reasons.push(reason!));
+  const resume = (error?: Error): Promise<void> => {
+    failure = error;
+    signal.notify();
+    return flushesSettled(store);
+  };
+  atEnd(t, () => resume().then(() => store.close()));
+  return { host, store, reasons, resume, jobs };
+}
+
+for (const [reason, count, config] of [
+  ['age', 1, {}],
+  ['deadline', 1, { deletionDeadline: 4_000 }],
+  ['retention', 2_000, { retention: { maxAge: 600_000 } }],
+] as const) {
+  test(`in an outage at light load, ${reason} seals one slot, and the next when the outage ends`, async (t) => {
+    const { host, store, reasons, resume } = await stalled(t);
+    const streams = await Promise.all(numbered(count).map((name) => store.stream(name, config)));
+    for (let round = 0; round < 8; round += 1) {
+      await Promise.all(streams.map((stream) => stream.append('x')));
+      await host.pass(15_000, 3);
+      assert.equal(store.stats().ring?.slotsInUse, Math.min(2, round + 1));
+    }
+    await resume();
+    assert.deepEqual([reasons, store.stats().flush?.records], [[reason, reason], 8 * count]);
+  });
+}
+
+for (const end of ['its time has passed', 'the flush commits', 'the flush fails', 'a flush is requested'] as const) {
+  test(`an append beyond the budget enters the ring at once, and is acknowledged when ${end}`, async (t) => {
+    const { host, store, reasons, resume } = await stalled(t, 16 * MIB);
+    const stream = await store.stream('a');
+    await stream.append(Buffer.alloc(MIB));
+    let isAcknowledged = false;
+    const append = stream.append(Buffer.alloc(3 * MIB)).finally(() => (isAcknowledged = true));
+    await host.pass(200);
+    assert.deepEqual([isAcknowledged, store.stats().ring?.queuedBytes], [false, 0]);
+    if (end === 'its time has passed') await host.pass(60);
+    else if (end === 'a flush is requested') void store.flush();
+    else await resume(end === 'the flush fails' ? new Error('broken') : undefined);
+    assert.equal(await append, 1);
+    await resume();
+    assert.deepEqual(
+      reasons,
+      end === 'the flush fails' ? [] : ['budget', end.endsWith('requested') ? 'requested' : 'budget'],
+    );
+  });
+}
+
+test('a slot that reached its size behind a flush is flushed in large writes', async (t) => {
+  const { store, reasons, resume, jobs } = await stalled(t);
+  const stream = await store.stream('a');
+  for (let count = 0; count < 2; count += 1) await stream.append(Buffer.alloc(8 * MIB));
+  await resume();
+  assert.deepEqual(reasons, ['size', 'size']);
+  assert.deepEqual(
+    jobs.calls.map((call) => call.arguments[0]?.gentle),
+    [true, false],
+  );
+});
