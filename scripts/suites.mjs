@@ -44,6 +44,7 @@ export const SUITES = {
     'object/s3/certificates.',
     'object/s3/connections.',
     'object/s3/credentials.',
+    'object/s3/hanging.',
     'object/s3/outages.',
     'object/s3/real-server.',
     'object/s3/slow-link.',

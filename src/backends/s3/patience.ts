@@ -20,10 +20,13 @@ export class Patience {
   /** So many bytes are progress: fewer are a trickle. */
   readonly stepBytes: number;
   readonly timeout: number;
+  /** Milliseconds. Only an upload gets a longer limit, and may use it only while the server answers probes. */
+  readonly unansweredLimit: number;
   readonly #memory: StoreMemory;
 
   constructor(timeout: number, memory: StoreMemory) {
     this.timeout = timeout;
+    this.unansweredLimit = TIMEOUTS_MAX * timeout;
     this.stepBytes = timeout * BYTES_PER_MILLISECOND_MIN;
     this.#memory = memory;
   }
@@ -48,6 +51,6 @@ export class Patience {
   }
 
   #lastLimit(bytes: number): number {
-    return Math.max(TIMEOUTS_MAX * this.timeout, Math.min(LIMIT_MAX, bytes / BYTES_PER_MILLISECOND_MIN));
+    return Math.max(this.unansweredLimit, Math.min(LIMIT_MAX, bytes / BYTES_PER_MILLISECOND_MIN));
   }
 }

@@ -9,7 +9,17 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { RequestCounts } from '../../object/request-tally.ts';
 import { retry, type RetryEnvironment, type RetryPolicy } from '../../object/retry.ts';
 import type { Patience } from './patience.ts';
-import { errorName, type FailedRequest, isExpiry, mayBeExpiry, providerError, s3Error, through } from './s3-errors.ts';
+import {
+  errorName,
+  type FailedRequest,
+  isExpiry,
+  mayBeExpiry,
+  providerError,
+  s3Error,
+  statusOf,
+  through,
+} from './s3-errors.ts';
+import { sdk } from './sdk.ts';
 import type { Signer, SigningClient } from './signing-client.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Watch } from './watch.ts';
@@ -76,6 +86,11 @@ export class S3Requests {
     this.environment = options.environment;
   }
 
+  /** The option `requestTimeout`. */
+  get timeout(): number {
+    return this.#options.patience.timeout;
+  }
+
   /** The key as S3 knows it. */
   remoteKey(key: string): string {
     return this.#options.prefix + key;
@@ -94,7 +109,7 @@ export class S3Requests {
     let usefulTime = 0;
     const wasted = { now: () => clock.now(), monotonic: () => clock.monotonic() - usefulTime };
     const attemptOnce = (attempt: number): Promise<T> => {
-      const watch = this.watch(request.isLengthy);
+      const watch = new Watch(this.#options.patience, request.isLengthy, () => this.#probe(request.key));
       return this.#attempt(request, attempt, watch).finally(() => (usefulTime += watch.usefulTime));
     };
     const sleep = (milliseconds: number): Promise<void> => this.#pause(milliseconds, request.signal);
@@ -104,6 +119,21 @@ export class S3Requests {
       if (isMillraceError(error) && error.retryable) this.#throwIfClosed();
       throw error;
     });
+  }
+
+  /** Any status is an answer: it tells a slow link from a server that hangs. */
+  async #probe(key: string = 'probe'): Promise<boolean> {
+    let isAnswered = false;
+    const send = async (client: S3Client, abortSignal: AbortSignal): Promise<void> => {
+      const command = new (sdk().HeadObjectCommand)({ Bucket: this.bucket, Key: this.remoteKey(key) });
+      await client.send(command, { abortSignal }).catch((error: unknown) => {
+        isAnswered = statusOf(error) !== undefined;
+        throw error;
+      });
+      isAnswered = true;
+    };
+    await this.once({ operation: 'HeadObject', send }).catch(() => undefined);
+    return isAnswered;
   }
 
   /** If it ends early, the next attempt says why. */

@@ -7,7 +7,9 @@
  */
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { PageArena } from '../../base/page-arena.ts';
+import { systemTimers } from '../../base/timers.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { objectExists, UPLOAD_LOST } from '../../object/object-errors.ts';
 import type { ObjectWriter } from '../../object/object-store.ts';
@@ -83,15 +85,22 @@ export class S3Writer implements ObjectWriter {
   async abort(): Promise<void> {
     if (this.#state === 'committed' || this.#state === 'aborted') return;
     this.#state = 'aborted';
-    await this.#upload?.abort();
     this.#giveBack();
-    if (!this.#inDoubt) return;
+    const { requests, key } = this.#options;
+    const isStored = this.#endUpload();
     try {
-      const { requests, key } = this.#options;
-      if (await this.#isOurs()) await deleteObjects(requests, [key], new DeletePace());
+      // A server that hangs is not waited for twice. A late answer deletes nothing: the key may be in use again.
+      if (!(await finishesWithin(isStored, requests.timeout, systemTimers))) return;
+      if (await isStored) await deleteObjects(requests, [key], new DeletePace());
     } catch {
       // The coordinator knows the key and deletes what may be there once its reservation has expired.
     }
+  }
+
+  /** Resolves to whether the object has arrived all the same. */
+  async #endUpload(): Promise<boolean> {
+    await this.#upload?.abort();
+    return this.#inDoubt && this.#isOurs();
   }
 
   /** The first buffer grows to what a single request takes; beyond, it is the first parts of an upload. */

@@ -1,0 +1,61 @@
+/** A bucket that accepts connections and never answers. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer, type RequestListener, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { test, type TestContext } from 'node:test';
+import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
+import { allocateStoreMemory, StoreMemory } from '../../../src/backends/s3/store-memory.ts';
+import { KIB } from '../../../src/limits/limits.ts';
+import { putObject } from '../../../src/testing/object-store-contract.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { coded } from '../../support/test-store.ts';
+import { S3ObjectStore } from './loaded-store.ts';
+import { impatient } from './s3-fixture.ts';
+
+const BODY: Uint8Array = new Uint8Array(16 * KIB);
+const BUCKET = { bucket: 'bucket', credentials: { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' } };
+
+/** Earlier timeouts have raised its limit for `BODY` as far as it goes. */
+async function patientStore(t: TestContext, attempts: number, listener: RequestListener): Promise<S3ObjectStore> {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const shared = allocateStoreMemory();
+  new StoreMemory(shared).setLimit(BODY.length, 3_600_000);
+  const options = { ...BUCKET, endpoint, attempts, requestTimeout: 300, partBytes: PART_BYTES_MIN };
+  const store = new S3ObjectStore(options, impatient, shared);
+  atEnd(t, () => store.close().then(() => server.close().closeAllConnections()));
+  return store;
+}
+
+test('an upload gets four timeouts from a server that answers nothing, whatever its limit', async (t) => {
+  const store = await patientStore(t, 1, () => undefined);
+  await assert.rejects(putObject(store, 'k', BODY), coded('ERR_MILLRACE_UNAVAILABLE', 'no progress for 1200 ms'));
+});
+
+test('a silent upload keeps its limit while the server answers probes', async (t) => {
+  let upload: ServerResponse | undefined;
+  let probes = 0;
+  const store = await patientStore(t, 1, (request, response) => {
+    if (request.resume().method === 'PUT') return void (upload = response);
+    probes += 1;
+    response.writeHead(probes < 6 ? 404 : 200, { 'content-length': BODY.length }).end();
+    if (probes === 6) upload?.end();
+  });
+  assert.equal(await putObject(store, 'k', BODY), BODY.length);
+});
+
+test('an abort does not wait for all its attempts', async (t) => {
+  let aborts = 0;
+  const store = await patientStore(t, 6, (request, response) => {
+    const { method, url = '' } = request.resume();
+    if (method === 'HEAD') response.writeHead(url.endsWith('/k') ? 404 : 200).end();
+    else if (method === 'DELETE') aborts += 1;
+    else request.on('end', () => response.setHeader('etag', 'e').end('<Result><UploadId>u</UploadId></Result>'));
+  });
+  const writer = await store.create('k');
+  await writer.write(new Uint8Array(2 * PART_BYTES_MIN + 1));
+  await writer.abort();
+  assert.ok(aborts < 6);
+});
