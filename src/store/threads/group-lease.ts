@@ -7,8 +7,10 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import { deviceOf } from '../../base/node-file-system.ts';
 import { Semaphore } from '../../base/semaphore.ts';
 import { systemTimers } from '../../base/timers.ts';
+import type { JobAnswer } from '../../flush/job-runner.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
+import { NO_REQUESTS } from '../../object/request-tally.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import type { JobOwner } from './pool-jobs.ts';
 import { WorkerGroup } from './worker-group.ts';
@@ -34,6 +36,8 @@ export class GroupLease {
   readonly #places: Semaphore;
   readonly #jobs = new Set<Promise<unknown>>();
   readonly #ended = new AbortController();
+  /** The last answer that reported one. */
+  #outage: JobAnswer<unknown> | undefined;
 
   constructor(objects: ObjectStoreDescriptor, shape: GroupShape) {
     const { threads, jobsPerThread, isFlush } = shape;
@@ -46,11 +50,24 @@ export class GroupLease {
     this.#places = new Semaphore(threads * jobsPerThread);
   }
 
-  /** As `WorkerGroup.run`. */
+  /**
+   * As `WorkerGroup.run`. An outage that ends a job also answers those that wait for a place: otherwise each would sit
+   * out the same timeouts in turn.
+   */
   run(job: object, needsPreloads: boolean, mayRepeat: boolean): Promise<unknown> {
+    const earlier = this.#outage;
+    const start = async (): Promise<unknown> => {
+      if (this.#outage !== earlier) return this.#outage;
+      const owned = { ...job, owner: this.#owner };
+      const answer = (await this.group.run(owned, needsPreloads, mayRepeat)) as JobAnswer<unknown>;
+      if (!answer.ok && answer.error.code === 'ERR_MILLRACE_UNAVAILABLE') {
+        this.#outage = { ...answer, requests: NO_REQUESTS };
+      }
+      return answer;
+    };
     const running = this.#places
       .enter(this.#ended.signal)
-      .then(() => this.group.run({ ...job, owner: this.#owner }, needsPreloads, mayRepeat).finally(this.#leave))
+      .then(() => start().finally(this.#leave))
       .finally(() => this.#jobs.delete(running));
     this.#jobs.add(running);
     return running;

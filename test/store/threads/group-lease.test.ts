@@ -5,8 +5,10 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Worker } from 'node:worker_threads';
 import type { Store } from '../../../src/index.ts';
+import { NO_REQUESTS } from '../../../src/object/request-tally.ts';
 import { s3 } from '../../../src/s3.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
+import { GroupLease } from '../../../src/store/threads/group-lease.ts';
 import { inMergeRoom } from '../../../src/store/threads/merge-room.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -138,4 +140,16 @@ test('no byte of one store reaches the files of another that uses its ring and i
   );
   assert.ok(files.length > 10);
   assert.deepEqual(marked, []);
+});
+
+test('an outage answers the jobs that wait behind the one that met it, but no later job', async (t) => {
+  const lease = new GroupLease({ module: 'unused', options: {} }, { threads: 1, jobsPerThread: 1, isFlush: true });
+  atEnd(t, () => lease.close());
+  const outage = { ok: false, error: { code: 'ERR_MILLRACE_UNAVAILABLE' }, requests: NO_REQUESTS };
+  const { mock } = t.mock.method(lease.group, 'run', async () => outage);
+  const run = (): Promise<unknown> => lease.run({}, false, false);
+  assert.deepEqual(await Promise.all([run(), run(), run()]), [outage, outage, outage]);
+  assert.equal(mock.callCount(), 1);
+  await run();
+  assert.equal(mock.callCount(), 2);
 });
