@@ -7,6 +7,8 @@ import { runInNewContext } from 'node:vm';
 import { systemTimers, type Timers } from './timers.ts';
 
 const LOOK_INTERVAL = 50;
+/** Bun has another collector, and walks the whole heap to measure it. */
+const IS_V8: boolean = !('Bun' in globalThis);
 
 export interface Heap {
   /** Bytes of buffers and of objects, garbage included. */
@@ -22,9 +24,9 @@ export class GarbageLimit {
 
   /** Looks at intervals from now on, which keep no thread alive. */
   constructor(limitBytes: number, heap: Heap = THIS_HEAP, timers: Timers = systemTimers) {
-    this.#limitBytes = limitBytes;
+    this.#limitBytes = IS_V8 ? limitBytes : Infinity;
     this.#heap = heap;
-    if (limitBytes < Infinity) timers.every(LOOK_INTERVAL, () => this.look());
+    if (this.#limitBytes < Infinity) timers.every(LOOK_INTERVAL, () => this.look());
   }
 
   look(): void {

@@ -1,6 +1,7 @@
 /** The built package in Bun, Deno and newer versions of Node. */
 import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { SMALL_WAL, StoreFolder } from '../support/test-store.ts';
@@ -9,6 +10,7 @@ import { CLI } from './project.ts';
 import { OFFLINE, RUNTIMES } from './runtimes.ts';
 
 const PROGRAM: string = join(import.meta.dirname, 'runtimes-program.js');
+const GARBAGE_LIMIT: string = new URL('../../../dist/src/base/garbage-limit.js', import.meta.url).href;
 
 function assertPrints({ status, stdout, stderr }: SpawnSyncReturns<string>, expected: string): void {
   assert.deepEqual({ status, stdout, stderr }, { status: 0, stdout: expected, stderr: '' });
@@ -24,6 +26,14 @@ for (const { name, command, missing } of RUNTIMES) {
   suite(name, { skip: missing }, () => {
     test('a store appends, follows, compacts, serves HTTP and is backed up', (t) => {
       assertPrints(run(new StoreFolder(t).parent, [PROGRAM, 'useEverything']), 'done\n');
+    });
+
+    test('a limit on garbage measures the heap only where that is cheap', (t) => {
+      const { parent } = new StoreFolder(t);
+      const script = `import { GarbageLimit } from '${GARBAGE_LIMIT}';
+        new GarbageLimit(1, { measure: () => process.exit(3) }).look();`;
+      writeFileSync(join(parent, 'look.mjs'), script);
+      assert.equal(run(parent, ['look.mjs']).status, name === 'Bun' ? 0 : 3);
     });
 
     test('acknowledged records survive a kill', (t) => {
