@@ -80,6 +80,7 @@ export const SUITES = {
     'store/released-streams.',
     'store/shared',
     'store/space/first-step.',
+    'store/threads/thread-limit.',
     'store/threads/worker-death.',
     'store/wal-compression.',
     'store/wal-trims.',

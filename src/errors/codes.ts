@@ -71,7 +71,8 @@ export const ERROR_CODES = {
   ERR_MILLRACE_TOO_MANY_PRODUCERS: { kind: 'limit', retryable: true },
   /**
    * Memory or a thread cannot be allocated, usually under an address-space limit (`ulimit -v`). Raise the limit, or
-   * start Node with `--disable-wasm-trap-handler`. Acknowledged records are kept.
+   * start Node with `--disable-wasm-trap-handler`. If `details.reason` is `thread limit`, the system has refused a
+   * thread: raise `ulimit -u` or the container's pids limit. Acknowledged records are kept.
    */
   ERR_MILLRACE_OUT_OF_MEMORY: { kind: 'limit', retryable: false },
   /** The store, or the producer, was closed. */

@@ -20,6 +20,18 @@ export function outOfMemory(what: string, cause?: unknown): MillraceError {
   return new MillraceError(CODE, message, { details: { ...space }, cause });
 }
 
+/** The coded error for a thread or child process that the system refused; `undefined` for anything else. */
+export function asThreadRefused(cause: unknown): MillraceError | undefined {
+  if (!isError(cause)) return undefined;
+  const { code, syscall } = cause as NodeJS.ErrnoException;
+  const isStart = code === 'ERR_WORKER_INIT_FAILED' || syscall?.startsWith('spawn') === true;
+  if (!isStart || !cause.message.includes('EAGAIN')) return undefined;
+  const message =
+    'cannot start a thread or process (EAGAIN): raise the limit on their number (ulimit -u, TasksMax, or the ' +
+    "container's pids limit), or free memory; open the store again if it rejects appends";
+  return new MillraceError(CODE, message, { details: { reason: 'thread limit' }, cause });
+}
+
 /** The coded error for a failed allocation, including one that ended a worker; `undefined` for anything else. */
 export function asOutOfMemory(error: unknown): MillraceError | undefined {
   if (isMillraceError(error, CODE)) return error;
@@ -27,5 +39,5 @@ export function asOutOfMemory(error: unknown): MillraceError | undefined {
   // An uncaught error leaves its thread with its properties, but without its class.
   const { code, details = {} } = error as Partial<MillraceError>;
   if (code === CODE) return new MillraceError(CODE, error.message, { details, cause: error.cause });
-  return ALLOCATION_FAILED.test(error.message) ? outOfMemory('memory', error) : undefined;
+  return ALLOCATION_FAILED.test(error.message) ? outOfMemory('memory', error) : asThreadRefused(error);
 }

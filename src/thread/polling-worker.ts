@@ -1,5 +1,6 @@
 /** Threads that never return to their event loop, and so take their messages with `receiveMessageOnPort`. */
 import { MessageChannel, type MessagePort, Worker, type WorkerOptions } from 'node:worker_threads';
+import { asThreadRefused } from '../errors/out-of-memory.ts';
 
 /** What such a thread finds in its `workerData`. It has a port of its own, because Deno cannot poll `parentPort`. */
 export interface Inbox {
@@ -19,6 +20,6 @@ export function startPollingWorker(file: string, data: object, options: WorkerOp
     return Object.assign(worker, { send: (message: unknown) => port.postMessage(message) });
   } catch (error) {
     port.close();
-    throw error;
+    throw asThreadRefused(error) ?? error;
   }
 }

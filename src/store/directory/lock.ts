@@ -31,6 +31,7 @@ import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { asThreadRefused } from '../../errors/out-of-memory.ts';
 import { notPlain } from '../../object/object-errors.ts';
 import { lockName, pipeNames } from './lock-names.ts';
 import { isVisiblyFlocked, ping } from './lock-probe.ts';
@@ -122,7 +123,9 @@ export async function lockByFlock(
     }
     closeSync(descriptor);
     // The program may well exist: the fallback would hide this writer from one of the first release.
-    if (error !== undefined && isSystemError(error, 'EMFILE', 'ENFILE', 'EAGAIN', 'ENOMEM')) throw error;
+    if (error !== undefined && isSystemError(error, 'EMFILE', 'ENFILE', 'EAGAIN', 'ENOMEM')) {
+      throw asThreadRefused(error) ?? error;
+    }
     if (status === 1) refuse(directory);
     if (status !== 0) return undefined;
   }

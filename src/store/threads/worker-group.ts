@@ -11,6 +11,7 @@ import { warn } from '../../errors/warnings.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/worker-options.ts';
+import { JobQueue } from './job-queue.ts';
 import { loadPiscina } from './thread-shortage.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
@@ -81,7 +82,7 @@ export class WorkerGroup {
         if (pool.threads.length === 0) checkRoomForThread();
         pool.options.idleTimeout = this.idleTimeout;
         try {
-          return await pool.run(job);
+          return await JobQueue.submit(pool, job);
         } catch (error) {
           this.#suspectPreloads(pool, error);
           if (mayRepeat && pool === this.#preloadFailure?.pool) continue;
@@ -114,7 +115,6 @@ export class WorkerGroup {
   }
 
   #startPool(Pool: typeof Piscina, needsPreloads: boolean): Piscina {
-    // Piscina would keep a job whose thread is refused, and later reject it where nobody listens.
     checkWorkersAllowed();
     this.#runsPreloads = needsPreloads && this.#preloadFailure === undefined && hasPreloadsToHandOn();
     const options = workerOptions(this.#runsPreloads);
@@ -126,7 +126,7 @@ export class WorkerGroup {
       // Only remote object stores need preloads. A thread asleep in `Atomics.wait` would not see their sockets close.
       atomics: needsPreloads ? 'disabled' : 'sync',
       minThreads: 0,
-      maxThreads: threadsThatFit(this.#threads),
+      taskQueue: new JobQueue(threadsThatFit(this.#threads)),
       idleTimeout: IDLE_TIMEOUT,
       concurrentTasksPerWorker: this.#neverQueues ? Number.MAX_SAFE_INTEGER : this.#jobsPerThread,
       loadBalancer: (_, workers) => {
@@ -178,7 +178,7 @@ export class WorkerGroup {
   /** Jobs answer with their errors, so one that ends a thread in the middle of a job comes from a preload. */
   #suspectPreloads(pool: Piscina, cause: unknown): void {
     if (!this.#runsPreloads || pool !== this.#pool || this.#closed) return;
-    if (isShortage(cause) || isSystemError(cause, 'ERR_WORKER_OUT_OF_MEMORY')) return;
+    if (isShortage(cause) || isSystemError(cause, 'ERR_WORKER_OUT_OF_MEMORY', 'ERR_MILLRACE_OUT_OF_MEMORY')) return;
     this.#preloadFailure = { cause, pool, isReported: false };
     this.#pool = undefined;
     void pool.destroy();

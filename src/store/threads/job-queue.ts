@@ -1,0 +1,51 @@
+/**
+ * Hands jobs to a pool whose next thread the system may refuse. Piscina then throws, in its event handlers too, and
+ * keeps the job in its queue with a promise that nobody has. So the queue is ours, and the pool grows only in `submit`.
+ */
+import type { Piscina, TaskQueue } from 'piscina';
+import { assert } from '../../base/assert.ts';
+import { asThreadRefused } from '../../errors/out-of-memory.ts';
+
+type Task = Parameters<TaskQueue['push']>[0];
+
+export class JobQueue implements TaskQueue {
+  readonly #maxThreads: number;
+  #tasks: Task[] = [];
+
+  constructor(maxThreads: number) {
+    this.#maxThreads = maxThreads;
+  }
+
+  /** If the pool gets no further thread, those that it has do the job. */
+  static submit(pool: Piscina, job: object): Promise<unknown> {
+    const queue = pool.options.taskQueue;
+    assert(queue instanceof JobQueue, 'the pool was made with such a queue');
+    const { size } = queue;
+    pool.options.maxThreads = queue.#maxThreads;
+    try {
+      return pool.run(job);
+    } catch (error) {
+      queue.#tasks.length = size;
+      if (pool.threads.length === 0) throw asThreadRefused(error) ?? error;
+    } finally {
+      pool.options.maxThreads = 0;
+    }
+    return pool.run(job);
+  }
+
+  get size(): number {
+    return this.#tasks.length;
+  }
+
+  push(task: Task): void {
+    this.#tasks.push(task);
+  }
+
+  shift(): Task | null {
+    return this.#tasks.shift() ?? null;
+  }
+
+  remove(task: Task): void {
+    this.#tasks = this.#tasks.filter((other) => other !== task);
+  }
+}
