@@ -20,13 +20,10 @@ export class Patience {
   /** So many bytes are progress: fewer are a trickle. */
   readonly stepBytes: number;
   readonly timeout: number;
-  /** Milliseconds. Only an upload gets a longer limit, and may use it only while the server answers probes. */
-  readonly unansweredLimit: number;
   readonly #memory: StoreMemory;
 
   constructor(timeout: number, memory: StoreMemory) {
     this.timeout = timeout;
-    this.unansweredLimit = TIMEOUTS_MAX * timeout;
     this.stepBytes = timeout * BYTES_PER_MILLISECOND_MIN;
     this.#memory = memory;
   }
@@ -39,9 +36,11 @@ export class Patience {
   /** Requests that time out together under one `limit` double it once. */
   timedOut(bytes: number, limit: number): void {
     this.#memory.setLimit(bytes, Math.max(this.limitOf(bytes), this.#firstLimit(bytes), 2 * limit));
+    if (this.limitOf(bytes) > TIMEOUTS_MAX * this.timeout) this.#memory.isSilent = true;
   }
 
   succeeded(bytes: number, longestSilence: number): void {
+    this.#memory.isSilent = false;
     const most = Math.max(this.limitOf(bytes), this.#firstLimit(bytes));
     this.#memory.setLimit(bytes, Math.min(most, Math.max(this.timeout, MARGIN * longestSilence)));
   }
@@ -51,6 +50,6 @@ export class Patience {
   }
 
   #lastLimit(bytes: number): number {
-    return Math.max(this.unansweredLimit, Math.min(LIMIT_MAX, bytes / BYTES_PER_MILLISECOND_MIN));
+    return Math.max(TIMEOUTS_MAX * this.timeout, Math.min(LIMIT_MAX, bytes / BYTES_PER_MILLISECOND_MIN));
   }
 }

@@ -24,6 +24,8 @@ import type { Signer, SigningClient } from './signing-client.ts';
 import type { StoreMemory } from './store-memory.ts';
 import { Watch } from './watch.ts';
 
+const UPLOADS: ReadonlySet<string> = new Set(['PutObject', 'UploadPart']);
+
 /**
  * The SDK notes with every answer how far the clock is from the server's. When that moves by so many milliseconds, a
  * clock has jumped, and the refusal of a signature may be no more than that; servers mind 15 minutes.
@@ -108,8 +110,9 @@ export class S3Requests {
     // Time in which bytes moved is not held against the policy: on a slow link, one attempt would use all of it.
     let usefulTime = 0;
     const wasted = { now: () => clock.now(), monotonic: () => clock.monotonic() - usefulTime };
-    const attemptOnce = (attempt: number): Promise<T> => {
-      const watch = new Watch(this.#options.patience, request.isLengthy, () => this.#probe(request.key));
+    const attemptOnce = async (attempt: number): Promise<T> => {
+      if (this.#options.memory.isSilent && UPLOADS.has(request.operation)) await this.#probe(request);
+      const watch = this.watch(request.isLengthy);
       return this.#attempt(request, attempt, watch).finally(() => (usefulTime += watch.usefulTime));
     };
     const sleep = (milliseconds: number): Promise<void> => this.#pause(milliseconds, request.signal);
@@ -121,19 +124,15 @@ export class S3Requests {
     });
   }
 
-  /** Any status is an answer: it tells a slow link from a server that hangs. */
-  async #probe(key: string = 'probe'): Promise<boolean> {
-    let isAnswered = false;
+  /** Tells a slow link, which deserves a longer limit, from a server that hangs. Any status is an answer. */
+  #probe(upload: S3Request<unknown>): Promise<void> {
     const send = async (client: S3Client, abortSignal: AbortSignal): Promise<void> => {
-      const command = new (sdk().HeadObjectCommand)({ Bucket: this.bucket, Key: this.remoteKey(key) });
+      const command = new (sdk().HeadObjectCommand)({ Bucket: this.bucket, Key: this.remoteKey(upload.key ?? '') });
       await client.send(command, { abortSignal }).catch((error: unknown) => {
-        isAnswered = statusOf(error) !== undefined;
-        throw error;
+        if (statusOf(error) === undefined) throw error;
       });
-      isAnswered = true;
     };
-    await this.once({ operation: 'HeadObject', send }).catch(() => undefined);
-    return isAnswered;
+    return this.once({ ...upload, operation: 'HeadObject', send });
   }
 
   /** If it ends early, the next attempt says why. */

@@ -1,7 +1,8 @@
 /** What all threads of one store know about its bucket. A thread that starts late must not learn it all again. */
 
 const ACCEPTED = 0;
-const FIRST_LIMIT = 1;
+const SILENT = 1;
+const FIRST_LIMIT = 2;
 /** Bodies of 0 to 4 GiB, by their number of bits beyond the small ones. */
 const SIZE_CLASSES = 19;
 /** Bodies below 16 KiB are as good as none. */
@@ -29,6 +30,15 @@ export class StoreMemory {
 
   accepted(): void {
     Atomics.store(this.#cells, ACCEPTED, 1);
+  }
+
+  /** Whether an upload has timed out after a long wait, and no request has succeeded since. */
+  get isSilent(): boolean {
+    return Atomics.load(this.#cells, SILENT) === 1;
+  }
+
+  set isSilent(isSilent: boolean) {
+    Atomics.store(this.#cells, SILENT, isSilent ? 1 : 0);
   }
 
   /** Whether the endpoint has done what only a bucket does. A web site may accept any request. */

@@ -12,14 +12,10 @@ const BUSY_TIMEOUTS = 20;
 /** The SDK passes nothing but the signal on to the transport. */
 const bySignal = new WeakMap<object, Watch>();
 
-/** Sends a small request beside a silent upload. Resolves to whether the server answered, and never rejects. */
-export type Probe = () => Promise<boolean>;
-
 export class Watch {
   /** The request has reached the transport, which obeys the signal. What comes before does not. */
   isSigned = false;
   readonly #patience: Patience;
-  readonly #probe: Probe | undefined;
   readonly #controller = new AbortController();
   readonly #startedAt: number = systemClock.monotonic();
   /** Until then every byte is progress. */
@@ -34,15 +30,12 @@ export class Watch {
   /** When the silence began, not counting the time in which nobody waited. */
   #silentSince: number = this.#startedAt;
   #pausedAt: number = this.#startedAt;
-  /** When a probe was last answered. */
-  #answeredAt: number = this.#startedAt;
   #longestSilence = 0;
   #isExpired = false;
   #hasProgressed = false;
 
-  constructor(patience: Patience, isLengthy: boolean = false, probe?: Probe) {
+  constructor(patience: Patience, isLengthy: boolean = false) {
     this.#patience = patience;
-    this.#probe = probe;
     this.#smallLimit = patience.limitOf(0);
     this.#limit = this.#smallLimit;
     this.#busyUntil = this.#startedAt + (isLengthy ? BUSY_TIMEOUTS * patience.timeout : 0);
@@ -57,9 +50,8 @@ export class Watch {
     return this.#controller.signal;
   }
 
-  /** Milliseconds that the current silence may last. */
   get limit(): number {
-    return Math.min(this.#limit, Math.max(0, this.#answeredAt - this.#silentSince) + this.#patience.unansweredLimit);
+    return this.#limit;
   }
 
   get isExpired(): boolean {
@@ -115,7 +107,7 @@ export class Watch {
 
   /** Call it only if the expiry is what made the attempt fail. */
   timedOut(): void {
-    this.#patience.timedOut(this.#bodyBytes, this.#bodyBytes === 0 ? this.#smallLimit : this.limit);
+    this.#patience.timedOut(this.#bodyBytes, this.#bodyBytes === 0 ? this.#smallLimit : this.#limit);
   }
 
   abort(): void {
@@ -134,20 +126,10 @@ export class Watch {
 
   #arm(): void {
     clearTimeout(this.#timer);
-    const { limit } = this;
-    const { timeout } = this.#patience;
-    const left = Math.max(0, this.#silentSince + limit - systemClock.monotonic());
-    const needsProbe = limit < this.#limit && left > timeout;
-    const wake = (): void => {
-      if (needsProbe) void this.#ask();
-      else if (this.limit <= limit) this.#isExpired = true;
-      if (this.#isExpired) this.abort();
-      else this.#arm();
+    const expire = (): void => {
+      this.#isExpired = true;
+      this.abort();
     };
-    this.#timer = setTimeout(wake, needsProbe ? timeout : left);
-  }
-
-  async #ask(): Promise<void> {
-    if ((await this.#probe?.()) === true) this.#answeredAt = systemClock.monotonic();
+    this.#timer = setTimeout(expire, Math.max(0, this.#silentSince + this.#limit - systemClock.monotonic()));
   }
 }

@@ -1,7 +1,7 @@
 /** A bucket that accepts connections and never answers. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { createServer, type RequestListener, type ServerResponse } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test, type TestContext } from 'node:test';
 import { PART_BYTES_MIN } from '../../../src/backends/s3/options.ts';
@@ -16,32 +16,35 @@ import { impatient } from './s3-fixture.ts';
 const BODY: Uint8Array = new Uint8Array(16 * KIB);
 const BUCKET = { bucket: 'bucket', credentials: { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' } };
 
-/** Earlier timeouts have raised its limit for `BODY` as far as it goes. */
+/** Earlier timeouts have raised its limit for `BODY` to four timeouts. */
 async function patientStore(t: TestContext, attempts: number, listener: RequestListener): Promise<S3ObjectStore> {
   const server = createServer(listener).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const shared = allocateStoreMemory();
-  new StoreMemory(shared).setLimit(BODY.length, 3_600_000);
+  new StoreMemory(shared).setLimit(BODY.length, 1_200);
   const options = { ...BUCKET, endpoint, attempts, requestTimeout: 300, partBytes: PART_BYTES_MIN };
   const store = new S3ObjectStore(options, impatient, shared);
   atEnd(t, () => store.close().then(() => server.close().closeAllConnections()));
   return store;
 }
 
-test('an upload gets four timeouts from a server that answers nothing, whatever its limit', async (t) => {
-  const store = await patientStore(t, 1, () => undefined);
-  await assert.rejects(putObject(store, 'k', BODY), coded('ERR_MILLRACE_UNAVAILABLE', 'no progress for 1200 ms'));
+test('an upload gets no longer limit from a server that answers nothing', async (t) => {
+  const methods: unknown[] = [];
+  const store = await patientStore(t, 2, ({ method }) => void methods.push(method));
+  for (const key of ['k', 'l']) await assert.rejects(putObject(store, key, BODY), coded('ERR_MILLRACE_UNAVAILABLE'));
+  assert.equal(methods.filter((method) => method === 'PUT').length, 1);
 });
 
-test('a silent upload keeps its limit while the server answers probes', async (t) => {
-  let upload: ServerResponse | undefined;
-  let probes = 0;
-  const store = await patientStore(t, 1, (request, response) => {
-    if (request.resume().method === 'PUT') return void (upload = response);
-    probes += 1;
-    response.writeHead(probes < 6 ? 404 : 200, { 'content-length': BODY.length }).end();
-    if (probes === 6) upload?.end();
+test('it gets one from a slow server that answers one request at a time', async (t) => {
+  let isBusy = false;
+  let isStored = false;
+  const store = await patientStore(t, 6, (request, response) => {
+    if (request.resume().method === 'PUT') {
+      isBusy = true;
+      const timer = setTimeout(() => ((isStored = true), response.end()), 2_000);
+      response.on('close', () => (isBusy = false)).on('close', () => clearTimeout(timer));
+    } else if (!isBusy) response.writeHead(isStored ? 200 : 404, { 'content-length': BODY.length }).end();
   });
   assert.equal(await putObject(store, 'k', BODY), BODY.length);
 });
