@@ -81,10 +81,10 @@ const TARGETS: readonly Budget[] = [
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
 ];
 
-/** These hold against 0.4.0, and go when a later release becomes the reference. */
+/** These hold against 0.5.0, and go when a later release becomes the reference. */
 const GAINS: readonly Budget[] = [
-  { workload: 'http-inbox-128', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.8 },
-  { workload: 'http-accounts-128', figure: CPU_TIME, rival: AGAINST, bound: 'at most', limit: 0.4 },
+  { workload: 'text-alone', figure: 'peak memory', rival: AGAINST, bound: 'at most', limit: 0.7 },
+  { workload: 'ingest-1k-4096', figure: 'peak memory', rival: AGAINST, bound: 'at most', limit: 0.8 },
 ];
 
 /** The figures that may be at most a tenth worse than the reference's. */

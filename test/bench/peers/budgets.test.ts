@@ -67,7 +67,7 @@ suite('budgets beside other engines', () => {
 
   test('compare with another build only where they name it', () => {
     assert.equal(judgedRate({ millrace: [510], [AGAINST]: [300], fast: [100] }).best?.peer, 'fast');
-    assert.equal(judgedFigure(NAME, 'peak memory', { millrace: 9, [AGAINST]: 9, lean: 1 }).verdict, 'met');
+    assert.equal(judgedFigure(NAME, 'peak memory', { millrace: 7, [AGAINST]: 9, lean: 1 }).verdict, 'met');
     assert.equal(judgedFigure('reopen', 'time', { millrace: 10, [AGAINST]: 9, slow: 99 }).verdict, 'missed');
     assert.equal(judgedFigure('reopen', 'time', { millrace: 10, slow: 99 }).verdict, 'not measured');
   });
