@@ -29,6 +29,8 @@ export interface LaneOptions {
   readonly start: LaneStart;
   /** Fillings up to this one are free. */
   readonly released: number;
+  /** The fillings before `start` that await their flush. Default none. */
+  readonly recovered?: readonly SealedSlot[];
   readonly doorbell: Pick<Doorbell, 'ring'>;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -62,9 +62,7 @@ export class Lane {
   readonly #heldBack = new HeldFlushes();
   /** Log position one past the last closed block. */
   #closedEnd: number;
-  /** The filling that was sealed to save memory, until it is released. */
-  #shortSlot: number | undefined;
-  /** That filling had reached its size before the flush in front of it committed. */
+  /** The open filling had already reached its size when the last flush committed. */
   #isBehind = false;
   /** User bytes that may still be placed in this turn of the event loop. */
   #slice = Infinity;
@@ -109,9 +107,8 @@ export class Lane {
           });
         },
         sealed: (slot, reason) => {
-          if (reason === 'size' || reason === 'budget') this.#shortSlot = slot.slotSequence;
           observer.sealed(slot, reason);
-          this.sealer.sealed();
+          this.sealer.sealed(slot.slotSequence, reason);
         },
       },
       options.index?.positions,
@@ -370,10 +367,10 @@ export class Lane {
     return this.#bound.isFull(this.#queue.bytes, bytes);
   }
 
-  /** A whole slot, because what is left at the end of a short filling may be too little for a record. */
+  /** Whole slots, because what is left at the end of a short filling may be too little for a record. */
   readonly #withheldBytes = (): number => {
     const { geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
-    return this.#shortSlot === undefined ? 0 : usualSlotBytes;
+    return this.sealer.shortSlots * usualSlotBytes;
   };
 
   #refused(
@@ -450,10 +447,9 @@ export class Lane {
     this.memtable.dropThrough(slotSequence);
     this.producer.release(slotSequence);
     this.holds.release(slotSequence);
-    if (slotSequence === this.#shortSlot) this.#shortSlot = undefined;
     this.#drainQueue();
-    this.sealer.check();
-    this.#isBehind = this.#shortSlot !== undefined;
+    this.sealer.released(slotSequence);
+    this.#isBehind = this.sealer.shortSlots > 0;
   }
 
   /** Fail stop: rejects everything that waits and everything to come. Reads go on. */

@@ -63,9 +63,8 @@ export function sealReason(lane: LaneState): FlushReason | undefined {
   if (lane.isEmpty) return undefined;
   if (lane.asked === 'full' || lane.asked === 'requested') return lane.asked;
   if (isCrowded(lane, lane.streamsAtMost) && isCrowded(lane, lane.streams)) return 'streams';
-  if (lane.pendingSlots === 0) return dueReason(lane);
   // Without a WAL, appends wait for their upload, so uploads overlap.
-  return !lane.hasWal && isOld(lane) ? 'age' : undefined;
+  return lane.pendingSlots === 0 || !lane.hasWal ? dueReason(lane) : undefined;
 }
 
 /** Why the slot is to be sealed as soon as no flush is pending. */

@@ -8,7 +8,7 @@ import { ackDelay, dueReason, flushIntervalFor, type LaneState, type SealPolicy,
 
 const HEAP_BYTES: number = oldSpaceBytes();
 
-type SealerOptions = Pick<LaneOptions, 'policy' | 'role' | 'clock' | 'timers' | 'held'>;
+type SealerOptions = Pick<LaneOptions, 'policy' | 'role' | 'clock' | 'timers' | 'held' | 'recovered'>;
 type SealerObserver = Pick<LaneObserver, 'heldDue' | 'extended'>;
 type StreamCounts = Pick<Memtable, 'streamsIn' | 'streamsAtMostIn'>;
 
@@ -23,6 +23,8 @@ export class Sealer implements LaneState {
   readonly #memtable: StreamCounts;
   readonly #options: SealerOptions;
   readonly #observer: SealerObserver;
+  /** Until they are released. Their number does not follow from the sequences, of which recovery may skip some. */
+  #sealed: { readonly slotSequence: number; readonly reason?: FlushReason }[];
   #sealedAt: number;
   #created = 0;
   #isStopped = false;
@@ -37,6 +39,7 @@ export class Sealer implements LaneState {
     this.#memtable = memtable;
     this.#options = options;
     this.#observer = observer;
+    this.#sealed = [...(options.recovered ?? [])];
     this.#sealedAt = options.clock.monotonic();
   }
 
@@ -45,7 +48,12 @@ export class Sealer implements LaneState {
   }
 
   get pendingSlots(): number {
-    return this.#producer.slotsInUse - (this.bytes > 0 ? 1 : 0) - (this.#isHolding ? 1 : 0);
+    return this.#sealed.length - (this.#isHolding ? 1 : 0);
+  }
+
+  /** How many of them were sealed to save memory. */
+  get shortSlots(): number {
+    return this.#sealed.reduce((count, { reason }) => count + (reason === 'size' || reason === 'budget' ? 1 : 0), 0);
   }
 
   get bytes(): number {
@@ -81,7 +89,7 @@ export class Sealer implements LaneState {
     const reason = sealReason(this);
     if (reason === undefined || this.#producer.sealSlot(reason) !== undefined) return;
     this.#observer.heldDue?.();
-    this.sealed();
+    this.#reset();
   }
 
   /** Asks for a flush of what the lane holds now. The rule decides whether it begins at once. */
@@ -109,24 +117,37 @@ export class Sealer implements LaneState {
     if (delay < 1) return undefined;
     return new Promise((resolve) => {
       const cancel = this.#options.timers.after(delay, resolve);
-      this.#endDelay = (): void => resolve(cancel());
+      this.#endDelay = (): void => {
+        cancel();
+        resolve();
+      };
     });
   }
 
   /** A slot was sealed. If it is held for the next one, that one inherits its age and what was asked. */
-  sealed(): void {
+  sealed(slotSequence: number, reason: FlushReason): void {
+    this.#sealed.push({ slotSequence, reason });
     this.#sealedAt = this.#options.clock.monotonic();
-    this.#endDelay?.();
-    if (this.#isHolding && !this.#isStopped) return;
-    this.#cancelAge?.();
-    this.#cancelAge = this.asked = undefined;
-    this.age = -1;
-    this.#created = 0;
+    if (!this.#isHolding) this.#reset();
+  }
+
+  /** The flushes up to that slot have committed. */
+  released(slotSequence: number): void {
+    this.#sealed = this.#sealed.filter((slot) => slot.slotSequence > slotSequence);
+    this.check();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.sealed();
+    this.#reset();
+  }
+
+  #reset(): void {
+    this.#endDelay?.();
+    this.#cancelAge?.();
+    this.#cancelAge = this.asked = undefined;
+    this.age = -1;
+    this.#created = 0;
   }
 
   /** Streams may join the slot meanwhile, so they are counted at the end of each wait. */
@@ -135,9 +156,9 @@ export class Sealer implements LaneState {
     this.#cancelAge = this.#options.timers.after(isFirst ? age : age - this.age, () => {
       this.age = age;
       const due = dueReason(this);
-      if (due !== undefined) return this.ask(due);
-      this.#waitUntil(flushIntervalFor(this.policy.interval, this.streams));
-      if (isFirst) this.#observer.extended?.();
+      if (due === undefined) this.#waitUntil(flushIntervalFor(this.policy.interval, this.streams));
+      else this.ask(due);
+      if (due === undefined && isFirst) this.#observer.extended?.();
     });
   }
 }

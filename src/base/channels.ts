@@ -14,19 +14,23 @@ export interface AppendMessage {
 }
 
 /** Why a slot was flushed. `docs/reference/streams.md` explains each reason. Later releases may add more. */
-export type FlushReason =
-  | 'full'
-  | 'streams'
-  | 'requested'
-  | 'age'
-  | 'size'
-  | 'budget'
-  | 'newStreams'
-  | 'retention'
-  | 'deadline'
-  | 'offsets'
-  | 'inline'
-  | 'recovery';
+export type FlushReason = (typeof FLUSH_REASONS)[number];
+
+/** A ring stores the index. A new ring is zero, so a slot that no lane has sealed counts as recovered. */
+export const FLUSH_REASONS = [
+  'recovery',
+  'full',
+  'streams',
+  'requested',
+  'age',
+  'size',
+  'budget',
+  'newStreams',
+  'retention',
+  'deadline',
+  'offsets',
+  'inline',
+] as const;
 
 /** `millrace:flush`: a segment was committed. */
 export interface FlushMessage {

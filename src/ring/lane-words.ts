@@ -8,7 +8,7 @@
 
 import { assert } from '../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
-import type { FlushReason } from '../base/channels.ts';
+import { FLUSH_REASONS, type FlushReason } from '../base/channels.ts';
 import { SLOT_BYTES_MAX, SLOTS_MAX } from '../limits/limits.ts';
 
 /** 128 bytes apart: processors fetch cache lines in pairs, and a shared pair would still ping-pong. */
@@ -35,22 +35,6 @@ export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
 const STATES = 4;
 const PARKED = 1;
 const RESUMED = 2;
-
-/** A new ring is zero, so a slot that no lane has sealed was recovered. */
-const REASON_NAMES = [
-  'recovery',
-  'full',
-  'streams',
-  'requested',
-  'age',
-  'size',
-  'budget',
-  'newStreams',
-  'retention',
-  'deadline',
-  'offsets',
-  'inline',
-] as const;
 
 const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
@@ -251,12 +235,12 @@ export class LaneWords {
 
   /** Writer: producer, before the slot's end, which publishes it. */
   setReason(slotIndex: number, reason: FlushReason): void {
-    this.#words[REASONS + slotIndex] = REASON_NAMES.indexOf(reason);
+    this.#words[REASONS + slotIndex] = FLUSH_REASONS.indexOf(reason);
   }
 
   /** Reader: the store's thread, until it releases the slot. */
   reason(slotIndex: number): FlushReason {
-    return REASON_NAMES[this.#words[REASONS + slotIndex] as number] as FlushReason;
+    return FLUSH_REASONS[this.#words[REASONS + slotIndex] as number] as FlushReason;
   }
 
   /** Writer: the store's thread. The size that the slot's file should not outgrow; rounded down to pages. */

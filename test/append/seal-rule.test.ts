@@ -7,7 +7,7 @@ import { Sealer } from '../../src/append/sealer.ts';
 import type { FlushReason } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
-import { RingProducer } from '../../src/ring/producer.ts';
+import { RingProducer, type SealedSlot } from '../../src/ring/producer.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 
 const GEOMETRY = { slots: 4, slotBytes: 32 * MIB };
@@ -23,9 +23,10 @@ class Rig {
   readonly pending: number[] = [];
   streams = 1;
 
-  constructor(policy: SealPolicy, budget = 0) {
+  constructor(policy: SealPolicy, budget = 0, recovered: SealedSlot[] = [], first = 0) {
     const identity = { lane: 0, storeId: new Uint8Array(16) };
-    const start = { slotSequence: 0, blockSequence: 0 };
+    const start = { slotSequence: first, blockSequence: 0 };
+    this.pending.push(...recovered.map(({ slotSequence }) => slotSequence));
     const doorbell = { ring: () => undefined };
     this.producer = new RingProducer(RING, GEOMETRY, identity, start, -1, doorbell, {
       closing: () => undefined,
@@ -33,12 +34,13 @@ class Rig {
       sealed: ({ slotSequence, endPosition }, reason) => {
         this.seals.push({ reason, bytes: endPosition, behind: this.pending.length });
         this.pending.push(slotSequence);
-        this.sealer.sealed();
+        this.sealer.sealed(slotSequence, reason);
       },
     });
     this.producer.words.publishBudgetLimit(budget);
     const counts = { streamsIn: () => this.streams, streamsAtMostIn: () => this.streams };
-    this.sealer = new Sealer(this.producer, counts, { policy, role: 'store', clock: this.time, timers: this.time }, {});
+    const options = { policy, recovered, role: 'store', clock: this.time, timers: this.time } as const;
+    this.sealer = new Sealer(this.producer, counts, options, {});
   }
 
   /** Returns how many of the records found room. */
@@ -52,8 +54,10 @@ class Rig {
   }
 
   commit(): void {
-    if (this.pending.length > 0) this.producer.release(this.pending.shift()!);
-    this.sealer.check();
+    const slotSequence = this.pending.shift();
+    if (slotSequence === undefined) return;
+    this.producer.release(slotSequence);
+    this.sealer.released(slotSequence);
   }
 }
 
@@ -112,7 +116,10 @@ test('while flushes keep pace, no slot outgrows its size or its budget by more t
       (budget, records, streams) => {
         const rig = new Rig(AUTO, budget);
         rig.streams = streams;
-        for (; rig.seals.length < 5; rig.commit()) rig.tick(records);
+        while (rig.seals.length < 5) {
+          rig.tick(records);
+          rig.commit();
+        }
         const size = Math.min(budget || Infinity, Math.max(8 * MIB, streams * 32 * KIB));
         for (const { bytes } of rig.seals) assert.ok(bytes >= size && bytes <= size + records * 64 * KIB);
       },
@@ -155,13 +162,22 @@ test('a slot that grew old behind a flush stays due when more streams join it', 
   );
 });
 
+test('a recovered slot is waited for, but not a torn one that recovery has skipped', () => {
+  const rig = new Rig(AUTO, 0, [{ slotSequence: 0, endPosition: 8 * KIB, lastBlock: 0 }], 2);
+  rig.tick(1);
+  rig.time.advance(10_000);
+  assert.deepEqual(rig.pending, [0]);
+  rig.commit();
+  assert.deepEqual(rig.pending, [2]);
+});
+
 function state({ streams = 1, ...given }: Partial<LaneState>): LaneState {
   const slot = { isEmpty: false, bytes: 8 * KIB, budgetBytes: Infinity, age: -1, sinceSeal: 0, asked: undefined };
   const heap = { streams, streamsAtMost: streams, newStreams: 0, heapBytes: 128 * MIB, spareHeapBytes: 100 * MIB };
   return { policy: AUTO, hasWal: true, pendingSlots: 0, ...slot, ...heap, ...given };
 }
 
-test('behind a flush, only a call, a lack of room in the heap, or the age of a diskless slot seals', () => {
+test('behind a flush, only a call or a lack of room in the heap seals, unless there is no WAL', () => {
   for (const [given, alone, behind] of [
     [{ asked: 'requested' }, 'requested', 'requested'],
     [{ streams: 20_000 }],
@@ -170,6 +186,8 @@ test('behind a flush, only a call, a lack of room in the heap, or the age of a d
     [{ streams: 1_100, spareHeapBytes: 0 }, 'streams', 'streams'],
     [{ streams: 4_096, newStreams: 2_048 }, 'newStreams'],
     [{ streams: 4_097, newStreams: 2_048 }],
+    [{ budgetBytes: KIB }, 'budget'],
+    [{ budgetBytes: KIB, hasWal: false }, 'budget', 'budget'],
     [{ age: 10_000 }, 'age'],
     [{ age: 10_000, hasWal: false }, 'age', 'age'],
   ] as const) {

@@ -228,7 +228,8 @@ export class Producer {
         this.#lane.release(request.slotSequence);
         return undefined;
       case 'due':
-        return this.#lane.sealer.ask(request.reason);
+        this.#lane.sealer.ask(request.reason);
+        return undefined;
       case 'seal':
         return this.#settle();
       case 'closing':

@@ -143,6 +143,7 @@ export class LocalWriter implements WalStoreWriter {
         identity: { lane: LANE, storeId },
         start: recovered.start,
         released: recovered.released,
+        recovered: recovered.fillings,
         doorbell: this.#wal.doorbell,
         waitDurable: this.#wal.waitDurable ?? lookBeforeWaiting(clock, () => this.#hasProcessor),
         index: options.index,

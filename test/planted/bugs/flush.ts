@@ -5,6 +5,17 @@ const SCHEDULER = 'src/flush/scheduler.ts';
 
 export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
+    name: 'short slot sealed behind a pending flush',
+    file: 'src/append/seal-rule.ts',
+    source: `lane.pendingSlots === 0 || !lane.hasWal ? dueReason(lane) : undefined`,
+    replacement: `dueReason(lane)`,
+    breaks: 'an outage of the object store costs the WAL no room',
+    caughtBy: test(
+      'append/seal-rule',
+      'under any load and budget, an outage finds one short slot at most, and nothing that is due is forgotten',
+    ),
+  },
+  {
     name: 'slot released before its commit',
     file: SCHEDULER,
     source: `const answer = await this.#persist(committing);`,
