@@ -281,6 +281,7 @@ export class Lane {
       if (field !== null) releaseKey(field);
     }
     this.#latency.placed(this.#tick);
+    this.sealer.placedSingle();
     return true;
   }
 
@@ -529,6 +530,7 @@ export class Lane {
     },
     placed: ({ stream, tick, resolve, reject }, offset) => {
       this.#latency.placed(tick);
+      this.sealer.placedSingle();
       this.#durability.push(resolve, reject, stream.streamId, offset);
     },
   };

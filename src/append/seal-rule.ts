@@ -20,9 +20,11 @@ const SIZE_BYTES_PER_STREAM: number = 32 * KIB;
 const STREAM_HEAP_BYTES = 2_048;
 /** A slot may always count on this much of the heap. It fits between the limit on handles and that of V8. */
 const HEAP_SHARE_MIN: number = 1 / 64;
-/** Bytes per millisecond by which a slot may outgrow the budget. */
+/** Bytes per millisecond by which single appends may outgrow the budget, and the longest delay of one. */
 const BUDGET_PACE: number = (8 * MIB) / 1_000;
 const DELAY_MAX = 1_000;
+/** Other callers wait for a flush that is younger. Well above what one takes, since a ring never gives memory back. */
+const FLUSH_TIME_MAX = 5_000;
 
 export interface SealPolicy {
   readonly interval: FlushInterval;
@@ -41,6 +43,8 @@ export interface LaneState {
   /** What was asked for, or was found due, since the last flush began. */
   readonly asked: FlushReason | undefined;
   readonly bytes: number;
+  /** Whether the slot holds a single `append`, whose caller has not asked for backpressure. */
+  readonly hasSingle: boolean;
   /** The slot's share of the memory budget, or `Infinity`. */
   readonly budgetBytes: number;
   /** Milliseconds that its first record is known to have waited, or -1. */
@@ -84,6 +88,7 @@ export function dueReason(lane: LaneState): FlushReason | undefined {
  */
 export function ackDelay(lane: LaneState): number {
   if (lane.pendingSlots !== 1 || lane.bytes <= lane.budgetBytes) return 0;
+  if (!lane.hasSingle) return Math.max(0, FLUSH_TIME_MAX - lane.sinceSeal);
   return Math.max(0, Math.min(DELAY_MAX, (lane.bytes - lane.budgetBytes) / BUDGET_PACE - lane.sinceSeal));
 }
 

@@ -17,6 +17,7 @@ export class Sealer implements LaneState {
   readonly hasWal: boolean;
   readonly heapBytes: number = HEAP_BYTES;
   asked: FlushReason | undefined;
+  hasSingle = false;
   age = -1;
   newStreams = 0;
   readonly #producer: RingProducer;
@@ -99,6 +100,11 @@ export class Sealer implements LaneState {
     this.check();
   }
 
+  placedSingle(): void {
+    if (!this.hasSingle) this.#endDelay?.();
+    this.hasSingle = true;
+  }
+
   streamCreated(): void {
     this.newStreams = this.#created += 1;
     const due = dueReason(this);
@@ -146,6 +152,7 @@ export class Sealer implements LaneState {
     this.#endDelay?.();
     this.#cancelAge?.();
     this.#cancelAge = this.asked = undefined;
+    this.hasSingle = false;
     this.age = -1;
     this.#created = 0;
   }

@@ -48,6 +48,7 @@ class Rig {
     let placed = 0;
     for (let at; placed < records && (at = this.producer.reserve(RECORD_BYTES)) >= 0; placed += 1)
       this.producer.advance(at + RECORD_BYTES);
+    this.sealer.placedSingle();
     this.sealer.check();
     this.sealer.startAge();
     return placed;
@@ -174,7 +175,7 @@ test('a recovered slot is waited for, but not a torn one that recovery has skipp
 function state({ streams = 1, ...given }: Partial<LaneState>): LaneState {
   const slot = { isEmpty: false, bytes: 8 * KIB, budgetBytes: Infinity, age: -1, sinceSeal: 0, asked: undefined };
   const heap = { streams, streamsAtMost: streams, newStreams: 0, heapBytes: 128 * MIB, spareHeapBytes: 100 * MIB };
-  return { policy: AUTO, hasWal: true, pendingSlots: 0, ...slot, ...heap, ...given };
+  return { policy: AUTO, hasWal: true, hasSingle: true, pendingSlots: 0, ...slot, ...heap, ...given };
 }
 
 test('behind a flush, only a call or a lack of room in the heap seals, unless there is no WAL', () => {
@@ -198,7 +199,7 @@ test('behind a flush, only a call or a lack of room in the heap seals, unless th
   }
 });
 
-test('beyond the budget, acknowledgements keep to 8 MiB a second, and wait a second at most', () => {
+test('beyond the budget, single appends keep to 8 MiB a second, and wait a second at most', () => {
   const delay = (mib: number, sinceSeal: number): number =>
     ackDelay(state({ pendingSlots: 1, budgetBytes: 4 * MIB, bytes: mib * MIB, sinceSeal }));
   assert.deepEqual([delay(4, 0), delay(8, 0), delay(8, 400), delay(8, 600), delay(30, 0)], [0, 500, 100, 0, 1_000]);

@@ -127,3 +127,17 @@ test('a slot that reached its size behind a flush is flushed in large writes', a
   assert.deepEqual(reasons, ['size', 'size']);
   assert.equal(gentle[1], false);
 });
+
+for (const end of ['it is five seconds old', 'a single append follows'] as const) {
+  test(`beyond the budget, appendMany waits for the flush until ${end}`, async (t) => {
+    const { host, store } = await stalled(t, 16 * MIB);
+    const stream = await store.stream('a');
+    const append = (): Promise<number> => stream.appendMany([Buffer.alloc(MIB)]);
+    await append();
+    const waiting = append();
+    assert.equal(await Promise.race([waiting, host.pass(4_900)]), undefined);
+    await (end === 'a single append follows' ? stream.append('x') : host.pass(100));
+    assert.equal(await waiting, 1);
+    assert.ok((await append()) > 1);
+  });
+}

@@ -4,11 +4,15 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordInput } from '../../index.ts';
 import { exactValueRoom, type GroupSplit, isBareValue, PackedValues } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
+import { memoryPlan } from '../../limits/memory-budget.ts';
 
 /** Enough to keep the WAL worker busy with full writes. */
 const IN_FLIGHT_BYTES_MAX: number = 16 * MIB;
 /** What a record takes beside its value: short lines are mostly this. */
 const RECORD_OVERHEAD_BYTES = 16;
+
+/** In flight in all appenders of this thread. Each slot of a ring can exceed its share of a budget by that much. */
+let togetherBytes = 0;
 
 export interface AppendTarget {
   appendOrThrow(
@@ -69,6 +73,7 @@ export class BoundedAppender {
     if (records.length === 0) return;
     const weight = bytes + keyBytes + records.length * RECORD_OVERHEAD_BYTES;
     this.#inFlightBytes += weight;
+    togetherBytes += weight;
     if (this.#target === undefined) {
       this.#early.push({ records: records instanceof PackedValues ? records.kept() : records, bytes, weight });
       if (this.#early.length === 1) void this.#sendEarly();
@@ -80,7 +85,8 @@ export class BoundedAppender {
 
   /** Resolves when there is room for more; rejects when an append failed. */
   async room(): Promise<void> {
-    await this.#until(this.#inFlightBytesMax);
+    const left = memoryPlan().inputBytes - (togetherBytes - this.#inFlightBytes);
+    await this.#until(Math.max(0, Math.min(this.#inFlightBytesMax, left)));
   }
 
   /** Resolves when everything appended is durable; rejects with the first failure. */
@@ -152,6 +158,7 @@ export class BoundedAppender {
       if (this.#failure !== undefined) return;
       const bytes = exactValueRoom(isBareValue(record) ? record : record.value);
       this.#inFlightBytes += RECORD_OVERHEAD_BYTES;
+      togetherBytes += RECORD_OVERHEAD_BYTES;
       this.#send(target, [record], bytes, RECORD_OVERHEAD_BYTES);
     }
   }
@@ -163,6 +170,7 @@ export class BoundedAppender {
 
   #settle(weight: number): void {
     this.#inFlightBytes -= weight;
+    togetherBytes -= weight;
     this.#settled.notify();
   }
 }
