@@ -110,7 +110,9 @@ describe('under a memory budget', () => {
         await store.close();
         return first;
       };
-      assert.equal(await accepted(16 * MIB), await accepted(Infinity));
+      // The padding of blocks depends on when the WAL worker is idle.
+      const ratio = (await accepted(16 * MIB)) / (await accepted(Infinity));
+      assert.ok(Math.abs(ratio - 1) < 0.1, String(ratio));
     });
   }
 
