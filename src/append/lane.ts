@@ -7,7 +7,7 @@ import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
-import { MIB } from '../limits/limits.ts';
+import { MIB, SLOTS_DEFAULT } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
 import { RingProducer } from '../ring/producer.ts';
@@ -62,8 +62,6 @@ export class Lane {
   readonly #heldBack = new HeldFlushes();
   /** Log position one past the last closed block. */
   #closedEnd: number;
-  /** The open filling had already reached its size when the last flush committed. */
-  #isBehind = false;
   /** User bytes that may still be placed in this turn of the event loop. */
   #slice = Infinity;
   #isInTick = false;
@@ -198,7 +196,7 @@ export class Lane {
   /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
-    if (this.#isBehind) return true;
+    if (this.sealer.isBehind) return true;
     return this.#queue.bytes > 0 || slotsInUse >= this.#options.geometry.slots - 1 || slotUsedBytes >= MIB;
   }
 
@@ -370,8 +368,10 @@ export class Lane {
 
   /** Whole slots, because what is left at the end of a short filling may be too little for a record. */
   readonly #withheldBytes = (): number => {
-    const { geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
-    return this.sealer.shortSlots * usualSlotBytes;
+    const { geometry, policy, usualSlotBytes = geometry.slotBytes } = this.#options;
+    if (this.sealer.budgetBytes === Infinity) return this.sealer.shortSlots * usualSlotBytes;
+    // Programs of 0.5.0 may count on a whole ring here, and with objects on a fifth slot, both here and in the WAL.
+    return (geometry.slots + (policy.hasOutages === true && geometry.slots === SLOTS_DEFAULT ? 2 : 0)) * usualSlotBytes;
   };
 
   #refused(
@@ -450,7 +450,6 @@ export class Lane {
     this.holds.release(slotSequence);
     this.#drainQueue();
     this.sealer.released(slotSequence);
-    this.#isBehind = this.sealer.shortSlots > 0;
   }
 
   /** Fail stop: rejects everything that waits and everything to come. Reads go on. */

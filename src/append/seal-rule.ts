@@ -23,13 +23,15 @@ const HEAP_SHARE_MIN: number = 1 / 64;
 /** Bytes per millisecond by which single appends may outgrow the budget, and the longest delay of one. */
 const BUDGET_PACE: number = (8 * MIB) / 1_000;
 const DELAY_MAX = 1_000;
-/** Other callers wait for a flush that is younger. Well above what one takes, since a ring never gives memory back. */
+/** Callers wait only for a flush that is younger. Well above what one takes, since a ring never gives memory back. */
 const FLUSH_TIME_MAX = 5_000;
 
 export interface SealPolicy {
   readonly interval: FlushInterval;
   /** Whether a slot may be sealed for its size. Options that ask for whole slots turn that off. */
   readonly isSizeAuto: boolean;
+  /** Whether the WAL has to outlast outages of an object store. */
+  readonly hasOutages?: boolean;
 }
 
 /** The rule reads `streams` and `spareHeapBytes` only where they decide, because they take time to find. */
@@ -45,6 +47,8 @@ export interface LaneState {
   readonly bytes: number;
   /** Whether the slot holds a single `append`, whose caller has not asked for backpressure. */
   readonly hasSingle: boolean;
+  /** Whether the last flush found the slot behind it at its size already: flushes work, but appends outrun them. */
+  readonly isBehind: boolean;
   /** The slot's share of the memory budget, or `Infinity`. */
   readonly budgetBytes: number;
   /** Milliseconds that its first record is known to have waited, or -1. */
@@ -88,8 +92,8 @@ export function dueReason(lane: LaneState): FlushReason | undefined {
  */
 export function ackDelay(lane: LaneState): number {
   if (lane.pendingSlots !== 1 || lane.bytes <= lane.budgetBytes) return 0;
-  if (!lane.hasSingle) return Math.max(0, FLUSH_TIME_MAX - lane.sinceSeal);
-  return Math.max(0, Math.min(DELAY_MAX, (lane.bytes - lane.budgetBytes) / BUDGET_PACE - lane.sinceSeal));
+  const until = lane.hasSingle && !lane.isBehind ? (lane.bytes - lane.budgetBytes) / BUDGET_PACE : FLUSH_TIME_MAX;
+  return Math.max(0, Math.min(lane.hasSingle ? DELAY_MAX : Infinity, until - lane.sinceSeal));
 }
 
 /** Milliseconds from the first durable record to the flush, in a slot with records of so many streams. */

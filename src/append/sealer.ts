@@ -18,6 +18,7 @@ export class Sealer implements LaneState {
   readonly heapBytes: number = HEAP_BYTES;
   asked: FlushReason | undefined;
   hasSingle = false;
+  isBehind = false;
   age = -1;
   newStreams = 0;
   readonly #producer: RingProducer;
@@ -141,6 +142,7 @@ export class Sealer implements LaneState {
   released(slotSequence: number): void {
     this.#sealed = this.#sealed.filter((slot) => slot.slotSequence > slotSequence);
     this.check();
+    this.isBehind = this.shortSlots > 0;
   }
 
   stop(): void {

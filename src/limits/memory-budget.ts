@@ -35,8 +35,6 @@ export interface MemoryPlan {
   readonly copyBytes: number;
   /** Of Kafka's requests, of its batches that are not durable yet, and of its fetches, each. */
   readonly kafkaBytes: number;
-  /** Of the lines that HTTP requests and `ingest` have appended and that are not durable yet, together. */
-  readonly inputBytes: number;
   /** What HTTP requests may reserve for long lines. Few use all that they reserve. */
   readonly bodyBytes: number;
 }
@@ -54,7 +52,6 @@ export function planMemory(budgetBytes: number): MemoryPlan {
     compressesWal: workers > 1,
     copyBytes: part(1 / 16),
     kafkaBytes: part(1 / 16),
-    inputBytes: part(1 / 16),
     bodyBytes: budgetBytes,
   };
 }

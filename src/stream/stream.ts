@@ -258,6 +258,12 @@ export class Stream {
     this.#lane();
   }
 
+  /** @internal What bulk input should have in flight, because a slot of a WAL can exceed its budget by that much. */
+  get inputBytes(): number {
+    const { sealer } = this.#context.writer();
+    return sealer.hasWal ? sealer.budgetBytes : Infinity;
+  }
+
   /** @internal Of key, headers and value together. Throws in a store that takes no appends. */
   get maxRecordBytes(): number {
     return this.#writer().maxRecordBytes;

@@ -175,7 +175,7 @@ test('a recovered slot is waited for, but not a torn one that recovery has skipp
 function state({ streams = 1, ...given }: Partial<LaneState>): LaneState {
   const slot = { isEmpty: false, bytes: 8 * KIB, budgetBytes: Infinity, age: -1, sinceSeal: 0, asked: undefined };
   const heap = { streams, streamsAtMost: streams, newStreams: 0, heapBytes: 128 * MIB, spareHeapBytes: 100 * MIB };
-  return { policy: AUTO, hasWal: true, hasSingle: true, pendingSlots: 0, ...slot, ...heap, ...given };
+  return { policy: AUTO, hasWal: true, hasSingle: true, isBehind: false, pendingSlots: 0, ...slot, ...heap, ...given };
 }
 
 test('behind a flush, only a call or a lack of room in the heap seals, unless there is no WAL', () => {
@@ -203,4 +203,18 @@ test('beyond the budget, single appends keep to 8 MiB a second, and wait a secon
   const delay = (mib: number, sinceSeal: number): number =>
     ackDelay(state({ pendingSlots: 1, budgetBytes: 4 * MIB, bytes: mib * MIB, sinceSeal }));
   assert.deepEqual([delay(4, 0), delay(8, 0), delay(8, 400), delay(8, 600), delay(30, 0)], [0, 500, 100, 0, 1_000]);
+});
+
+test('single appends that outrun a slow bucket for an hour do not fill a slot', () => {
+  const rig = new Rig(AUTO, 8 * MIB);
+  const bytesPerMillisecond = (6 * MIB) / 1_000;
+  for (let elapsed = 0; elapsed < 3_600_000;) {
+    rig.tick(8);
+    const flushLeft = (rig.seals.at(-1)?.bytes ?? 0) / bytesPerMillisecond - rig.sealer.sinceSeal;
+    const wait = Math.max(1, Math.ceil(Math.min(ackDelay(rig.sealer), flushLeft)));
+    rig.time.advance(wait);
+    elapsed += wait;
+    if (wait >= flushLeft) rig.commit();
+  }
+  assert.ok(rig.seals.every(({ bytes }, index) => bytes < (index === 1 ? 21 : 11) * MIB));
 });

@@ -1,15 +1,16 @@
 /** When a store seals its slots, and how much of its ring it touches, in simulated time. */
 import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test, type TestContext } from 'node:test';
 import { Signal } from '../../src/base/signal.ts';
-import type { FlushReason, WalOptions } from '../../src/index.ts';
+import type { FlushMessage, FlushReason, WalOptions } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { planMemory } from '../../src/limits/memory-budget.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { atEnd } from '../support/at-end.ts';
 import { SimulatedHost } from '../support/simulated-host.ts';
-import { flushesSettled, numbered } from '../support/test-store.ts';
+import { flushesSettled, numbered, StoreFolder } from '../support/test-store.ts';
 
 /** 24 MiB in appends of 256 KiB, `pause` milliseconds apart. Returns the segments and the MiB of the ring. */
 async function load(t: TestContext, pause: number, wal: WalOptions = {}, idle = 0): Promise<[number, number]> {
@@ -141,3 +142,14 @@ for (const end of ['it is five seconds old', 'a single append follows'] as const
     assert.ok((await append()) > 1);
   });
 }
+
+test('a slot that a killed process has left is flushed for the reason recovery', async (t) => {
+  const killed = new StoreFolder(t);
+  await (await (await killed.open()).stream('a')).append('x');
+  const reasons: unknown[] = [];
+  const note = (message: unknown): void => void reasons.push((message as FlushMessage).reason);
+  subscribe('millrace:flush', note);
+  t.after(() => unsubscribe('millrace:flush', note));
+  await flushesSettled(await new StoreFolder(t).open({ dir: killed.kill() }));
+  assert.deepEqual(reasons, ['recovery']);
+});

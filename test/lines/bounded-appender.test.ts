@@ -4,11 +4,12 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MIB } from '../../src/limits/limits.ts';
 import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
 
-test('under a budget, appenders share the bytes in flight, and a stuck one stops no other', async (t) => {
-  process.env['MILLRACE_MEMORY'] = '128MiB';
-  t.after(() => delete process.env['MILLRACE_MEMORY']);
+test('under a budget, appenders share the bytes in flight, and a stuck one stops no other', async () => {
   const answers: ((offset: number) => void)[] = [];
-  const target = { appendOrThrow: () => new Promise<number>((resolve) => void answers.push(resolve)) };
+  const target = {
+    inputBytes: 8 * MIB,
+    appendOrThrow: () => new Promise<number>((resolve) => void answers.push(resolve)),
+  };
   const [first, second] = [new BoundedAppender(target), new BoundedAppender(target)];
   const hasRoom = (): Promise<boolean> => Promise.race([second.room().then(() => true), nextTurn(false)]);
   first.append(['a'], 9 * MIB);

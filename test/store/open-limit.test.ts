@@ -21,7 +21,7 @@ test('a program that drops its handles is not refused for their unflushed tracki
   const program = fileURLToPath(new URL('dropped-handles-process.js', import.meta.url));
   const flags = ['--max-old-space-size=64'];
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, program, new StoreFolder(t).dir]);
-  assert.equal(stdout, '25000\n');
+  assert.equal(stdout, '25000 true\n');
 });
 
 test('a program that holds ever more streams is refused, and goes on with those that it has', async (t) => {

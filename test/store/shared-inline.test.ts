@@ -66,6 +66,12 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     for (const value of values) await stream.append(value);
   }
 
+  test('the flush names its reason', async () => {
+    const store = await openStore();
+    const [[{ reason }]] = await Promise.all([once(store, 'flush'), appendEach(store, ['a'])]);
+    assert.equal(reason, 'inline');
+  });
+
   test('a table keeps its cold keys, and another process tells a consumer of an expired tombstone', async () => {
     const store = await openPlain();
     const keyCompaction = { tombstoneRetention: 0 };

@@ -84,6 +84,9 @@ function accessOf(stream: Stream): StreamAccess {
     get config() {
       return stream.config;
     },
+    get inputBytes() {
+      return stream.inputBytes;
+    },
     info: () => stream.info(),
     offsets: () => stream.lags(),
     trim: (before, options) => stream.trim(before, options),

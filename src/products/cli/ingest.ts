@@ -129,7 +129,8 @@ async function appendTo(
   const open = async (): Promise<AppendTarget> => {
     const first = (stream ??= await configured());
     const mayEnd = first.config.retention.deleteWhenEmpty === true;
-    return watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
+    const target = watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
+    return { ...target, inputBytes: first.inputBytes };
   };
   // A new one is made for the first line that is good.
   const appender = new BoundedAppender(() => abortingOnFailure(failed, open));

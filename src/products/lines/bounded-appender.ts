@@ -4,7 +4,6 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordInput } from '../../index.ts';
 import { exactValueRoom, type GroupSplit, isBareValue, PackedValues } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
-import { memoryPlan } from '../../limits/memory-budget.ts';
 
 /** Enough to keep the WAL worker busy with full writes. */
 const IN_FLIGHT_BYTES_MAX: number = 16 * MIB;
@@ -15,6 +14,8 @@ const RECORD_OVERHEAD_BYTES = 16;
 let togetherBytes = 0;
 
 export interface AppendTarget {
+  /** What all appenders together should have in flight. Default: no limit. */
+  readonly inputBytes?: number | undefined;
   appendOrThrow(
     records: readonly RecordInput[] | PackedValues,
     splits?: GroupSplit[],
@@ -85,7 +86,7 @@ export class BoundedAppender {
 
   /** Resolves when there is room for more; rejects when an append failed. */
   async room(): Promise<void> {
-    const left = memoryPlan().inputBytes - (togetherBytes - this.#inFlightBytes);
+    const left = (this.#target?.inputBytes ?? Infinity) - (togetherBytes - this.#inFlightBytes);
     await this.#until(Math.max(0, Math.min(this.#inFlightBytesMax, left)));
   }
 

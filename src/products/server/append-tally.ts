@@ -20,6 +20,7 @@ export interface PublisherPosition {
 }
 
 export class AppendTally implements AppendTarget {
+  readonly inputBytes: number;
   readonly #stream: Stream;
   readonly #withdrawal: AbortSignal;
   readonly #publisher: Publisher | undefined;
@@ -34,6 +35,7 @@ export class AppendTally implements AppendTarget {
 
   /** `withdrawal` withdraws the records that still wait for room. */
   constructor(stream: Stream, withdrawal: AbortSignal, position?: PublisherPosition) {
+    this.inputBytes = stream.inputBytes;
     this.#stream = stream;
     this.#withdrawal = withdrawal;
     this.#publisher = position?.publisher;

@@ -151,7 +151,11 @@ export class LocalWriter implements WalStoreWriter {
         timers,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
-        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven },
+        policy: {
+          interval,
+          isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven,
+          hasOutages: settings.objects !== undefined,
+        },
         held: this.#held,
       },
       {

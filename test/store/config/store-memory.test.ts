@@ -50,6 +50,7 @@ describe('under a memory budget', () => {
       const store = await openIn(t, withBudget(32 * MIB), { wal });
       assert.ok((await fill(store, 24 * MIB)) < 8.1);
       assert.equal(store.stats().memory?.budgetBytes, 32 * MIB);
+      assert.equal((await store.stream('bulk')).inputBytes, wal === false ? Infinity : 2 * MIB);
       assert.match(store.metrics(), /^millrace_memory_budget_bytes 33554432$/m);
       assert.match(store.metrics(), /^millrace_memory_bytes\{use="ring"\} 8\d{6}$/m);
       await store.close();
@@ -96,14 +97,14 @@ describe('under a memory budget', () => {
     ['short texts', 'x'.repeat(200)],
     ['large values', Buffer.alloc(1_300 * KIB)],
   ] as const) {
-    test(`a burst of ${kind} is refused where it would be without`, async (t) => {
+    test(`a burst of ${kind} may wait for a whole ring more`, async (t) => {
       const accepted = async (budget: number): Promise<number> => {
         // The size of a slot is the store's own, and not given to the opening that counts.
         const folder = new StoreFolder(t, withBudget(budget));
         await (await folder.open({ wal: { slots: 2, slotBytes: 4 * MIB } })).close();
         const store = await folder.open({ wal: { maxQueuedBytes: 64 * KIB } });
         const stream = await store.stream('a');
-        const count = Math.ceil((14 * MIB) / value.length);
+        const count = Math.ceil((22 * MIB) / value.length);
         const outcomes = await Promise.allSettled(Array.from({ length: count }, () => stream.append(value)));
         const first = outcomes.findIndex(({ status }) => status === 'rejected');
         assert.ok(isMillraceError((outcomes[first] as PromiseRejectedResult).reason, 'ERR_MILLRACE_QUEUE_FULL'));
@@ -112,7 +113,7 @@ describe('under a memory budget', () => {
       };
       // The padding of blocks depends on when the WAL worker is idle.
       const ratio = (await accepted(16 * MIB)) / (await accepted(Infinity));
-      assert.ok(Math.abs(ratio - 1) < 0.1, String(ratio));
+      assert.ok(ratio > 1.8 && ratio < 2.3, String(ratio));
     });
   }
 
@@ -145,6 +146,15 @@ describe('under a memory budget', () => {
       );
       await server.close();
       await store.close();
+    });
+
+    test('and as much may wait behind it as in a store of 0.5.0 with five slots', async (t) => {
+      const { store, stream, burst } = await inOutage(t);
+      await burst(stream);
+      const waiting = Promise.allSettled(numbered(100).map(() => stream.append(Buffer.alloc(MIB))));
+      assert.equal(Math.round(store.stats().ring!.queuedBytes / MIB), 6 * 4 + 63);
+      await store.close();
+      await waiting;
     });
 
     test('also when the store closes', async (t) => {
