@@ -33,6 +33,7 @@ import { groupOf, groupRoom } from './record-group.ts';
 import { PendingAppends } from './pending-appends.ts';
 import { QueueBound } from './queue-bound.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
+import { ackDelay, FLUSH_TIME_MAX } from './seal-rule.ts';
 import { Sealer } from './sealer.ts';
 import { SharedAck } from './shared-ack.ts';
 import { StagingArena } from './staging-arena.ts';
@@ -62,6 +63,8 @@ export class Lane {
   readonly #heldBack = new HeldFlushes();
   /** Log position one past the last closed block. */
   #closedEnd: number;
+  /** The open filling had already reached its size when the last flush committed. */
+  #isBehind = false;
   /** User bytes that may still be placed in this turn of the event loop. */
   #slice = Infinity;
   #isInTick = false;
@@ -196,7 +199,7 @@ export class Lane {
   /** Asked as a flush begins: whether appends wait for room in the ring, soon will, or would outrun a gentle flush. */
   get isPressed(): boolean {
     const { slotsInUse, slotUsedBytes } = this.producer;
-    if (this.sealer.isBehind) return true;
+    if (this.#isBehind) return true;
     return this.#queue.bytes > 0 || slotsInUse >= this.#options.geometry.slots - 1 || slotUsedBytes >= MIB;
   }
 
@@ -368,10 +371,12 @@ export class Lane {
 
   /** Whole slots, because what is left at the end of a short filling may be too little for a record. */
   readonly #withheldBytes = (): number => {
-    const { geometry, policy, usualSlotBytes = geometry.slotBytes } = this.#options;
-    if (this.sealer.budgetBytes === Infinity) return this.sealer.shortSlots * usualSlotBytes;
-    // Programs of 0.5.0 may count on a whole ring here, and with objects on a fifth slot, both here and in the WAL.
-    return (geometry.slots + (policy.hasOutages === true && geometry.slots === SLOTS_DEFAULT ? 2 : 0)) * usualSlotBytes;
+    const { geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
+    const { budgetBytes, shortSlots, hasWal, sinceSeal } = this.sealer;
+    if (budgetBytes === Infinity) return shortSlots * usualSlotBytes;
+    // Programs of 0.5.0 may count on a whole ring here, and in an outage on a fifth slot, both here and in the WAL.
+    const lacksFifth = hasWal && geometry.slots === SLOTS_DEFAULT && sinceSeal >= FLUSH_TIME_MAX;
+    return (geometry.slots + (lacksFifth ? 2 : 0)) * usualSlotBytes;
   };
 
   #refused(
@@ -426,12 +431,12 @@ export class Lane {
 
   /**
    * Resolves when the log up to `logEnd` may be flushed: it is durable, and so is what was appended meanwhile, for a
-   * flush beside a burst takes the disk from the log (docs/internals/decisions/flush.md). While appends wait for room,
-   * the first will do. Rejects when it never becomes durable.
+   * flush beside a burst takes the disk from the log (docs/internals/decisions/flush.md). While appends wait for room
+   * or for this flush, the first will do. Rejects when it never becomes durable.
    */
   async whenFlushable(logEnd: number): Promise<void> {
     await this.whenDurable(logEnd);
-    if (this.#queue.length > 0 || this.durableEnd >= this.#closedEnd) return;
+    if (this.#queue.length > 0 || this.durableEnd >= this.#closedEnd || ackDelay(this.sealer) > 0) return;
     await this.#heldBack.until(this.whenDurable(this.#closedEnd));
   }
 
@@ -450,6 +455,7 @@ export class Lane {
     this.holds.release(slotSequence);
     this.#drainQueue();
     this.sealer.released(slotSequence);
+    this.#isBehind = this.sealer.shortSlots > 0;
   }
 
   /** Fail stop: rejects everything that waits and everything to come. Reads go on. */
@@ -476,7 +482,8 @@ export class Lane {
   /** Throws if `bytes` that wait outside the lane already exceed what an empty ring and queue could take. */
   checkBacklog(stream: WritableStreamState, bytes: number): void {
     const { maxQueuedBytes, geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
-    if (bytes > maxQueuedBytes + geometry.slots * usualSlotBytes)
+    const slots = geometry.slots + (this.sealer.hasWal && this.sealer.budgetBytes < Infinity ? 1 : 0);
+    if (bytes > maxQueuedBytes + slots * usualSlotBytes)
       throw this.#refused([{ stream }], queueFull(bytes, maxQueuedBytes));
   }
 

@@ -1,6 +1,6 @@
 /**
- * How much may wait for room in a ring. The room of a slot that was sealed to save memory may wait on top of
- * `maxQueuedBytes`, so that no append is refused that the whole ring would have taken.
+ * How much may wait for room in a ring. What a memory budget or an early seal withholds of the ring may wait on top of
+ * `maxQueuedBytes`, so that neither refuses an append that the whole ring would have taken.
  */
 
 /** A waiting call counts with an upper bound of its size, which is at most so many times what it takes in the ring. */

@@ -21,17 +21,15 @@ const STREAM_HEAP_BYTES = 2_048;
 /** A slot may always count on this much of the heap. It fits between the limit on handles and that of V8. */
 const HEAP_SHARE_MIN: number = 1 / 64;
 /** Bytes per millisecond by which single appends may outgrow the budget, and the longest delay of one. */
-const BUDGET_PACE: number = (8 * MIB) / 1_000;
+const BUDGET_PACE: number = (4 * MIB) / 1_000;
 const DELAY_MAX = 1_000;
-/** Callers wait only for a flush that is younger. Well above what one takes, since a ring never gives memory back. */
-const FLUSH_TIME_MAX = 5_000;
+/** An older flush counts as stuck. Well above what one takes, since a ring never gives memory back. */
+export const FLUSH_TIME_MAX = 5_000;
 
 export interface SealPolicy {
   readonly interval: FlushInterval;
   /** Whether a slot may be sealed for its size. Options that ask for whole slots turn that off. */
   readonly isSizeAuto: boolean;
-  /** Whether the WAL has to outlast outages of an object store. */
-  readonly hasOutages?: boolean;
 }
 
 /** The rule reads `streams` and `spareHeapBytes` only where they decide, because they take time to find. */
@@ -47,14 +45,14 @@ export interface LaneState {
   readonly bytes: number;
   /** Whether the slot holds a single `append`, whose caller has not asked for backpressure. */
   readonly hasSingle: boolean;
-  /** Whether the last flush found the slot behind it at its size already: flushes work, but appends outrun them. */
-  readonly isBehind: boolean;
   /** The slot's share of the memory budget, or `Infinity`. */
   readonly budgetBytes: number;
   /** Milliseconds that its first record is known to have waited, or -1. */
   readonly age: number;
   /** Milliseconds since the last slot was sealed. */
   readonly sinceSeal: number;
+  /** What that was when the last flush committed. */
+  readonly lastFlushTime: number;
   readonly streams: number;
   readonly streamsAtMost: number;
   /** As a stream is created, how many were since the last flush began. Otherwise 0: only creations gain from it. */
@@ -92,8 +90,9 @@ export function dueReason(lane: LaneState): FlushReason | undefined {
  */
 export function ackDelay(lane: LaneState): number {
   if (lane.pendingSlots !== 1 || lane.bytes <= lane.budgetBytes) return 0;
-  const until = lane.hasSingle && !lane.isBehind ? (lane.bytes - lane.budgetBytes) / BUDGET_PACE : FLUSH_TIME_MAX;
-  return Math.max(0, Math.min(lane.hasSingle ? DELAY_MAX : Infinity, until - lane.sinceSeal));
+  if (!lane.hasSingle) return Math.max(0, FLUSH_TIME_MAX - lane.sinceSeal);
+  const until = Math.min(FLUSH_TIME_MAX, lane.lastFlushTime + (lane.bytes - lane.budgetBytes) / BUDGET_PACE);
+  return Math.max(0, Math.min(DELAY_MAX, until - lane.sinceSeal));
 }
 
 /** Milliseconds from the first durable record to the flush, in a slot with records of so many streams. */

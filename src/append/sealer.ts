@@ -18,7 +18,7 @@ export class Sealer implements LaneState {
   readonly heapBytes: number = HEAP_BYTES;
   asked: FlushReason | undefined;
   hasSingle = false;
-  isBehind = false;
+  lastFlushTime = 0;
   age = -1;
   newStreams = 0;
   readonly #producer: RingProducer;
@@ -141,8 +141,9 @@ export class Sealer implements LaneState {
   /** The flushes up to that slot have committed. */
   released(slotSequence: number): void {
     this.#sealed = this.#sealed.filter((slot) => slot.slotSequence > slotSequence);
+    this.lastFlushTime = this.sinceSeal;
+    this.#endDelay?.();
     this.check();
-    this.isBehind = this.shortSlots > 0;
   }
 
   stop(): void {

@@ -175,7 +175,7 @@ test('a recovered slot is waited for, but not a torn one that recovery has skipp
 function state({ streams = 1, ...given }: Partial<LaneState>): LaneState {
   const slot = { isEmpty: false, bytes: 8 * KIB, budgetBytes: Infinity, age: -1, sinceSeal: 0, asked: undefined };
   const heap = { streams, streamsAtMost: streams, newStreams: 0, heapBytes: 128 * MIB, spareHeapBytes: 100 * MIB };
-  return { policy: AUTO, hasWal: true, hasSingle: true, isBehind: false, pendingSlots: 0, ...slot, ...heap, ...given };
+  return { policy: AUTO, hasWal: true, hasSingle: true, lastFlushTime: 0, pendingSlots: 0, ...slot, ...heap, ...given };
 }
 
 test('behind a flush, only a call or a lack of room in the heap seals, unless there is no WAL', () => {
@@ -199,10 +199,10 @@ test('behind a flush, only a call or a lack of room in the heap seals, unless th
   }
 });
 
-test('beyond the budget, single appends keep to 8 MiB a second, and wait a second at most', () => {
+test('beyond the budget, single appends keep to 4 MiB a second, and wait a second at most', () => {
   const delay = (mib: number, sinceSeal: number): number =>
     ackDelay(state({ pendingSlots: 1, budgetBytes: 4 * MIB, bytes: mib * MIB, sinceSeal }));
-  assert.deepEqual([delay(4, 0), delay(8, 0), delay(8, 400), delay(8, 600), delay(30, 0)], [0, 500, 100, 0, 1_000]);
+  assert.deepEqual([delay(4, 0), delay(6, 0), delay(6, 400), delay(6, 600), delay(30, 0)], [0, 500, 100, 0, 1_000]);
 });
 
 test('single appends that outrun a slow bucket for an hour do not fill a slot', () => {
@@ -216,5 +216,21 @@ test('single appends that outrun a slow bucket for an hour do not fill a slot', 
     elapsed += wait;
     if (wait >= flushLeft) rig.commit();
   }
-  assert.ok(rig.seals.every(({ bytes }, index) => bytes < (index === 1 ? 21 : 11) * MIB));
+  const largest = Math.max(...rig.seals.map(({ bytes }) => bytes / MIB));
+  assert.ok(largest < 16, String(largest));
+});
+
+test('when an outage begins, single appends are held only for as long as the last flush took', () => {
+  const delay = (lastFlushTime: number, sinceSeal: number): number =>
+    ackDelay(state({ pendingSlots: 1, budgetBytes: 4 * MIB, bytes: 4.5 * MIB, lastFlushTime, sinceSeal }));
+  assert.deepEqual([delay(100, 0), delay(100, 225), delay(3_000, 225), delay(60_000, 5_000)], [225, 0, 1_000, 0]);
+});
+
+test('a delay ends with its flush, also if the share has grown meanwhile', async () => {
+  const rig = new Rig(AUTO, MIB);
+  for (let count = 0; count < 2; count += 1) rig.tick(30);
+  const delay = rig.sealer.delay()!;
+  rig.producer.words.publishBudgetLimit(4 * MIB);
+  rig.commit();
+  assert.equal(await Promise.race([delay, Promise.resolve('waits')]), undefined);
 });

@@ -57,8 +57,9 @@ test('a burst behind an early seal is refused no sooner than in whole slots', as
 });
 
 /** A store whose flushes hang until `resume`, and fail if that is given an error. */
-async function stalled(t: TestContext, budget = Infinity) {
+async function stalled(t: TestContext, budget = Infinity, createdWith?: WalOptions) {
   const host = new SimulatedHost(t);
+  if (createdWith) await (await host.open({ wal: createdWith })).close();
   const environment = new SimulatedEnvironment({ fileSystem: host.disk, time: host.time });
   const [pool, signal] = [environment.makePool(), new Signal()];
   const [flush, resumed] = [pool.flush.bind(pool), signal.wait()];
@@ -105,7 +106,7 @@ for (const end of ['its time has passed', 'the flush commits', 'the flush fails'
     const stream = await store.stream('a');
     await stream.append(Buffer.alloc(MIB));
     let isAcknowledged = false;
-    const append = stream.append(Buffer.alloc(3 * MIB)).finally(() => (isAcknowledged = true));
+    const append = stream.append(Buffer.alloc(2 * MIB)).finally(() => (isAcknowledged = true));
     await host.pass(200);
     assert.deepEqual([isAcknowledged, store.stats().ring?.queuedBytes], [false, 0]);
     if (end === 'its time has passed') await host.pass(60);
@@ -152,4 +153,14 @@ test('a slot that a killed process has left is flushed for the reason recovery',
   t.after(() => unsubscribe('millrace:flush', note));
   await flushesSettled(await new StoreFolder(t).open({ dir: killed.kill() }));
   assert.deepEqual(reasons, ['recovery']);
+});
+
+test('in an outage under a budget, four slots and their queue take what five did in 0.5.0', async (t) => {
+  const { host, store } = await stalled(t, 16 * MIB, { slotBytes: 4 * MIB });
+  const stream = await store.stream('a');
+  const burst = (count: number) => Promise.allSettled(numbered(count).map(() => stream.append(Buffer.alloc(MIB))));
+  void burst(13);
+  await host.pass(5_000);
+  void burst(100);
+  assert.equal(Math.round(store.stats().ring!.queuedBytes / MIB), 6 * 4 + 63);
 });

@@ -68,8 +68,9 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
 
   test('the flush names its reason', async () => {
     const store = await openStore();
-    const [[{ reason }]] = await Promise.all([once(store, 'flush'), appendEach(store, ['a'])]);
-    assert.equal(reason, 'inline');
+    const reason = new Promise((resolve) => store.once('flush', (message) => resolve(message.reason)));
+    await appendEach(store, ['a']);
+    assert.equal(await reason, 'inline');
   });
 
   test('a table keeps its cold keys, and another process tells a consumer of an expired tombstone', async () => {

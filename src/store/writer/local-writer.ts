@@ -151,11 +151,7 @@ export class LocalWriter implements WalStoreWriter {
         timers,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
-        policy: {
-          interval,
-          isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven,
-          hasOutages: settings.objects !== undefined,
-        },
+        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven },
         held: this.#held,
       },
       {

@@ -148,15 +148,6 @@ describe('under a memory budget', () => {
       await store.close();
     });
 
-    test('and as much may wait behind it as in a store of 0.5.0 with five slots', async (t) => {
-      const { store, stream, burst } = await inOutage(t);
-      await burst(stream);
-      const waiting = Promise.allSettled(numbered(100).map(() => stream.append(Buffer.alloc(MIB))));
-      assert.equal(Math.round(store.stats().ring!.queuedBytes / MIB), 6 * 4 + 63);
-      await store.close();
-      await waiting;
-    });
-
     test('also when the store closes', async (t) => {
       const { store, stream, burst, reopen } = await inOutage(t);
       const [offsets] = await Promise.all([burst(stream), store.close()]);
