@@ -33,7 +33,7 @@ import { groupOf, groupRoom } from './record-group.ts';
 import { PendingAppends } from './pending-appends.ts';
 import { QueueBound } from './queue-bound.ts';
 import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.ts';
-import { ackDelay, FLUSH_TIME_MAX } from './seal-rule.ts';
+import { ackDelay } from './seal-rule.ts';
 import { Sealer } from './sealer.ts';
 import { SharedAck } from './shared-ack.ts';
 import { StagingArena } from './staging-arena.ts';
@@ -372,10 +372,10 @@ export class Lane {
   /** Whole slots, because what is left at the end of a short filling may be too little for a record. */
   readonly #withheldBytes = (): number => {
     const { geometry, usualSlotBytes = geometry.slotBytes } = this.#options;
-    const { budgetBytes, shortSlots, hasWal, sinceSeal } = this.sealer;
+    const { budgetBytes, shortSlots, hasWal } = this.sealer;
     if (budgetBytes === Infinity) return shortSlots * usualSlotBytes;
     // Programs of 0.5.0 may count on a whole ring here, and in an outage on a fifth slot, both here and in the WAL.
-    const lacksFifth = hasWal && geometry.slots === SLOTS_DEFAULT && sinceSeal >= FLUSH_TIME_MAX;
+    const lacksFifth = hasWal && geometry.slots === SLOTS_DEFAULT && this.sealer.isStuck;
     return (geometry.slots + (lacksFifth ? 2 : 0)) * usualSlotBytes;
   };
 

@@ -4,7 +4,8 @@ import { oldSpaceBytes, spareHeapBytes } from '../limits/heap.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { RingProducer } from '../ring/producer.ts';
 import type { LaneObserver, LaneOptions } from './lane-options.ts';
-import { ackDelay, dueReason, flushIntervalFor, type LaneState, type SealPolicy, sealReason } from './seal-rule.ts';
+import type { LaneState, SealPolicy } from './seal-rule.ts';
+import { ackDelay, dueReason, FLUSH_TIME_MAX, flushIntervalFor, sealReason } from './seal-rule.ts';
 
 const HEAP_BYTES: number = oldSpaceBytes();
 
@@ -26,7 +27,7 @@ export class Sealer implements LaneState {
   readonly #options: SealerOptions;
   readonly #observer: SealerObserver;
   /** Until they are released. Their number does not follow from the sequences, of which recovery may skip some. */
-  #sealed: { readonly slotSequence: number; readonly reason?: FlushReason }[];
+  #sealed: { readonly slotSequence: number; readonly reason?: FlushReason; readonly at?: number }[];
   #sealedAt: number;
   #created = 0;
   #isStopped = false;
@@ -56,6 +57,11 @@ export class Sealer implements LaneState {
   /** How many of them were sealed to save memory. */
   get shortSlots(): number {
     return this.#sealed.reduce((count, { reason }) => count + (reason === 'size' || reason === 'budget' ? 1 : 0), 0);
+  }
+
+  /** Whether the oldest of them is overdue. A recovered one always is. */
+  get isStuck(): boolean {
+    return this.#sealed.some(({ at = -Infinity }) => this.#options.clock.monotonic() - at >= FLUSH_TIME_MAX);
   }
 
   get bytes(): number {
@@ -133,8 +139,8 @@ export class Sealer implements LaneState {
 
   /** A slot was sealed. If it is held for the next one, that one inherits its age and what was asked. */
   sealed(slotSequence: number, reason: FlushReason): void {
-    this.#sealed.push({ slotSequence, reason });
     this.#sealedAt = this.#options.clock.monotonic();
+    this.#sealed.push({ slotSequence, reason, at: this.#sealedAt });
     if (!this.#isHolding) this.#reset();
   }
 

@@ -159,8 +159,8 @@ test('in an outage under a budget, four slots and their queue take what five did
   const { host, store } = await stalled(t, 16 * MIB, { slotBytes: 4 * MIB });
   const stream = await store.stream('a');
   const burst = (count: number) => Promise.allSettled(numbered(count).map(() => stream.append(Buffer.alloc(MIB))));
-  void burst(13);
+  await burst(1);
   await host.pass(5_000);
-  void burst(100);
+  void burst(120);
   assert.equal(Math.round(store.stats().ring!.queuedBytes / MIB), 6 * 4 + 63);
 });
