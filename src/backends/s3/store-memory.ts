@@ -1,13 +1,14 @@
 /** What all threads of one store know about its bucket. A thread that starts late must not learn it all again. */
 
+// The buffer may come from the `s3()` of another release, so cells must not move, and none can be added.
 const ACCEPTED = 0;
-const SILENT = 1;
-const FIRST_LIMIT = 2;
-/** Bodies of 0 to 4 GiB, by their number of bits beyond the small ones. */
-const SIZE_CLASSES = 19;
+const FIRST_LIMIT = 1;
+/** Bodies by their number of bits beyond the small ones. The last class begins at 1 GiB. */
+const SIZE_CLASSES = 18;
 /** Bodies below 16 KiB are as good as none. */
 const SMALL_BITS = 14;
-const FIRST_FACT = FIRST_LIMIT + SIZE_CLASSES;
+const SILENT = FIRST_LIMIT + SIZE_CLASSES;
+const FIRST_FACT = SILENT + 1;
 const FACTS = ['hasListed', 'hasRead', 'hasWritten', 'isDirectoryBucket'] as const;
 
 type Fact = (typeof FACTS)[number];
@@ -66,5 +67,5 @@ export class StoreMemory {
 }
 
 function cellOf(bytes: number): number {
-  return FIRST_LIMIT + 32 - Math.clz32(bytes >>> SMALL_BITS);
+  return FIRST_LIMIT + Math.min(SIZE_CLASSES - 1, 32 - Math.clz32(bytes >>> SMALL_BITS));
 }

@@ -46,3 +46,14 @@ test('only quick requests of the same size take the limit back', () => {
   patience.succeeded(LARGE, 100);
   assert.equal(patience.limitOf(LARGE), TIMEOUT);
 });
+
+test('the shared memory keeps the layout that the descriptors of releases have', () => {
+  const cells = new Int32Array(new SharedArrayBuffer(24 * Int32Array.BYTES_PER_ELEMENT));
+  const memory = new StoreMemory(cells.buffer);
+  memory.accepted();
+  memory.setLimit(0, 500);
+  memory.learn('isDirectoryBucket');
+  memory.isSilent = true;
+  memory.setLimit(2 ** 32 - 1, 700);
+  assert.deepEqual([cells[0], cells[1], cells[23], memory.isSilent, memory.isBucket], [1, 500, 1, true, false]);
+});
