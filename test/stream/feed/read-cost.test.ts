@@ -148,6 +148,13 @@ test('the spill of a store', async (t) => {
       const { mock } = sub.mock.method(process, 'emitWarning', () => undefined);
       replaceSpill(store, () => Infinity, fault);
       await pass(sub, store, 100);
+      if (name === 'corruption') {
+        // It may have hit only blocks, which are fetched again without a warning. A local store spills only rows.
+        const local = await merged(sub, 100, false);
+        mock.resetCalls();
+        replaceSpill(local, () => Infinity, fault);
+        await pass(sub, local, 100);
+      }
       assert.deepEqual(
         mock.calls.map((call) => call.arguments[1]),
         [{ code: 'MILLRACE_FEED_SPILL' }],
