@@ -46,6 +46,8 @@ export interface S3Request<T> {
   readonly signal?: AbortSignal | undefined;
   /** The server may work on it for minutes, and sends blanks meanwhile. Default false. */
   readonly isLengthy?: boolean;
+  /** It succeeds with any status, so it says nothing of the credentials. */
+  readonly isProbe?: true;
   readonly send: (client: S3Client, signal: AbortSignal, attempt: number) => Promise<T>;
 }
 
@@ -132,7 +134,7 @@ export class S3Requests {
         if (statusOf(error) === undefined) throw error;
       });
     };
-    return this.once({ ...upload, operation: 'HeadObject', send });
+    return this.once({ ...upload, operation: 'HeadObject', isProbe: true, send });
   }
 
   /** If it ends early, the next attempt says why. */
@@ -176,7 +178,7 @@ export class S3Requests {
     try {
       const result = await watch.during(() => this.#sendSigned(request, attempt, watch));
       watch.succeeded();
-      this.#options.memory.accepted();
+      if (request.isProbe !== true) this.#options.memory.accepted();
       return result;
     } catch (error) {
       const coded = this.failed(operation, key, signal?.aborted === true ? aborted(signal) : error, watch);

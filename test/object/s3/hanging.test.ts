@@ -17,11 +17,15 @@ const BODY: Uint8Array = new Uint8Array(16 * KIB);
 const BUCKET = { bucket: 'bucket', credentials: { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' } };
 
 /** Earlier timeouts have raised its limit for `BODY` to four timeouts. */
-async function patientStore(t: TestContext, attempts: number, listener: RequestListener): Promise<S3ObjectStore> {
+async function patientStore(
+  t: TestContext,
+  attempts: number,
+  listener: RequestListener,
+  shared = allocateStoreMemory(),
+): Promise<S3ObjectStore> {
   const server = createServer(listener).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const shared = allocateStoreMemory();
   new StoreMemory(shared).setLimit(BODY.length, 1_200);
   const options = { ...BUCKET, endpoint, attempts, requestTimeout: 300, partBytes: PART_BYTES_MIN };
   const store = new S3ObjectStore(options, impatient, shared);
@@ -47,6 +51,15 @@ test('it gets one from a slow server that answers one request at a time', async 
     } else if (!isBusy) response.writeHead(isStored ? 200 : 404, { 'content-length': BODY.length }).end();
   });
   assert.equal(await putObject(store, 'k', BODY), BODY.length);
+});
+
+test('a probe that is refused does not count as accepted credentials', async (t) => {
+  const shared = allocateStoreMemory();
+  const memory = new StoreMemory(shared);
+  memory.isSilent = true;
+  const store = await patientStore(t, 1, (_, response) => response.writeHead(403).end(), shared);
+  await assert.rejects(putObject(store, 'k', BODY), coded('ERR_MILLRACE_REFUSED'));
+  assert.deepEqual([memory.isSilent, memory.wasAccepted], [false, false]);
 });
 
 test('an abort does not wait for all its attempts', async (t) => {
