@@ -52,13 +52,14 @@ export async function attachProducer(handle: ProducerHandle, surplus?: unknown):
   // Messages make plain objects of handles.
   const given = handle as { readonly port?: MessagePort; readonly lane?: LaneHandover } | null | undefined;
   const { port, lane } = given ?? {};
-  if (typeof port?.postMessage === 'function' && lane !== undefined) {
+  // The handles of earlier releases have no policy, and their rings have another layout.
+  if (typeof port?.postMessage === 'function' && lane?.policy !== undefined) {
     claim(lane);
     return new Producer(port, lane);
   }
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'attachProducer expects the handle from `store.producer()`, sent with its `transferList`',
+    'attachProducer expects the handle from `store.producer()` of the same millrace version, sent with its `transferList`',
   );
 }
 
