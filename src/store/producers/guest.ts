@@ -59,7 +59,7 @@ export async function attachProducer(handle: ProducerHandle, surplus?: unknown):
   }
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'attachProducer expects the handle from `store.producer()` of the same millrace version, sent with its `transferList`',
+    'attachProducer expects the handle from `store.producer()` of the same version, sent with its `transferList`',
   );
 }
 

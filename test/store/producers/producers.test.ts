@@ -235,7 +235,7 @@ suite('producers in other threads', () => {
     const store = await openSmall(directory());
     const ofEarlierRelease = await store.producer();
     Reflect.deleteProperty(ofEarlierRelease.lane, 'policy');
-    await assert.rejects(attachProducer(ofEarlierRelease), /same millrace version/);
+    await assert.rejects(attachProducer(ofEarlierRelease), /same version/);
     await assert.rejects(attachProducer(JSON.parse('{}') as ProducerHandle), { code: 'ERR_MILLRACE_INVALID_ARGUMENT' });
     await assert.rejects(store.producer({ slots: 1 }), { code: 'ERR_MILLRACE_INVALID_ARGUMENT' });
     await assert.rejects(store.producer(JSON.parse('{"slot":2}') as ProducerOptions), {
