@@ -24,11 +24,12 @@ const BUDGET_LIMIT = 6 * WORD_STRIDE;
 const SLOT_ENDS = 7 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
 const TOUCHED = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
-const REASONS = TOUCHED + SLOTS_MAX;
 /** A bit for each stream id, modulo 32,768. */
-const BACKLOG_STREAMS = REASONS + SLOTS_MAX;
+const BACKLOG_STREAMS = TOUCHED + SLOTS_MAX;
 const BACKLOG_WORDS = 1_024;
-const WORDS = BACKLOG_STREAMS + BACKLOG_WORDS;
+/** New words go last, because a producer thread may run another release. */
+const REASONS = BACKLOG_STREAMS + BACKLOG_WORDS;
+const WORDS = REASONS + SLOTS_MAX;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
 
 /** `CLOSED_BLOCKS` counts in fours. The remainder is the state of the open block, or 0 if it was never parked. */

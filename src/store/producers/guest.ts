@@ -52,14 +52,13 @@ export async function attachProducer(handle: ProducerHandle, surplus?: unknown):
   // Messages make plain objects of handles.
   const given = handle as { readonly port?: MessagePort; readonly lane?: LaneHandover } | null | undefined;
   const { port, lane } = given ?? {};
-  // The handles of earlier releases have no policy, and their rings have another layout.
-  if (typeof port?.postMessage === 'function' && lane?.policy !== undefined) {
+  if (typeof port?.postMessage === 'function' && lane !== undefined) {
     claim(lane);
     return new Producer(port, lane);
   }
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
-    'attachProducer expects the handle from `store.producer()` of the same version, sent with its `transferList`',
+    'attachProducer expects the handle from `store.producer()`, sent with its `transferList`',
   );
 }
 
@@ -108,7 +107,7 @@ export class Producer {
         timers: systemTimers,
         maxRecordBytes: limits.maxRecordBytes,
         maxQueuedBytes: limits.maxQueuedBytes,
-        policy: limits.policy,
+        policy: { interval: limits.flushInterval, isSizeAuto: limits.sealsEarly },
       },
       {
         sealed: () => {
@@ -228,11 +227,10 @@ export class Producer {
       case 'released':
         this.#lane.release(request.slotSequence);
         return undefined;
-      case 'due':
-        this.#lane.sealer.ask(request.reason);
-        return undefined;
       case 'seal':
-        return this.#settle();
+        if (request.due === undefined) return this.#settle();
+        this.#lane.sealer.ask(request.due);
+        return undefined;
       case 'closing':
         for (const stream of this.#streams.values()) stream.bar();
         this.#closing ??= Promise.resolve();

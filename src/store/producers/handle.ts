@@ -1,6 +1,6 @@
 /** What a producer thread is given, and what it and the store say to each other. Plain data, but for the port. */
 import type { MessagePort } from 'node:worker_threads';
-import type { SealPolicy } from '../../append/seal-rule.ts';
+import type { FlushInterval } from '../../append/seal-rule.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
@@ -49,7 +49,8 @@ export interface LaneHandover {
   readonly doorbell: SharedArrayBuffer;
   readonly maxRecordBytes: number;
   readonly maxQueuedBytes: number;
-  readonly policy: SealPolicy;
+  readonly flushInterval: FlushInterval;
+  readonly sealsEarly: boolean;
   /** One word, 0 until somebody attaches: two writers of one ring would overwrite each other's records. */
   readonly claim: SharedArrayBuffer;
 }
@@ -82,10 +83,8 @@ export type ProducerRequest =
 export type StoreRequest =
   /** A filling is in a segment. Told. */
   | { readonly type: 'released'; readonly slotSequence: number }
-  /** The filling is due for a flush. Told. */
-  | { readonly type: 'due'; readonly reason: FlushReason }
-  /** Ends the filling; answered when everything appended before is durable. */
-  | { readonly type: 'seal' }
+  /** Ends the filling; answered when everything appended before is durable. With `due`, it is only told. */
+  | { readonly type: 'seal'; readonly due?: FlushReason }
   /** The store closes: no appends any more, then as `seal`. */
   | { readonly type: 'closing' }
   /** Answered when the appends that were called on the stream are durable. Fails if one is lost. */

@@ -159,7 +159,7 @@ export class ProducerHost {
 
   /** Asks the producer to end its filling, without waiting for a thread that may be busy. */
   sealSoon(reason: FlushReason): void {
-    if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'due', reason });
+    if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal', due: reason });
   }
 
   /** As `Lane.earlierAppends`. The producer's thread may be busy, so it is asked only if the ring cannot tell. */

@@ -1,5 +1,6 @@
 /** The producers of a store: which lanes there are, who has them, and which streams they hold. */
 import { MessageChannel } from 'node:worker_threads';
+import type { SealPolicy } from '../../append/seal-rule.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -35,7 +36,7 @@ export interface ProducersHost {
   readonly doorbell: SharedArrayBuffer;
   /** Of a new lane, by default. */
   readonly geometry: RingGeometry;
-  readonly limits: Pick<LaneHandover, 'maxQueuedBytes' | 'policy'>;
+  readonly limits: Pick<LaneHandover, 'maxQueuedBytes'> & { readonly policy: SealPolicy };
   readonly isSlotSizeGiven: boolean;
   readonly storeId: Uint8Array;
   readonly maxRecordBytes: (geometry: RingGeometry) => number;
@@ -262,8 +263,9 @@ export class Producers {
       released: lane.released,
       doorbell,
       maxRecordBytes: this.#host.maxRecordBytes(geometry),
-      ...limits,
-      policy: { ...limits.policy, isSizeAuto: limits.policy.isSizeAuto && !isSlotSizeGiven },
+      maxQueuedBytes: limits.maxQueuedBytes,
+      flushInterval: limits.policy.interval,
+      sealsEarly: limits.policy.isSizeAuto && !isSlotSizeGiven,
       claim: new SharedArrayBuffer(CLAIM_BYTES),
     });
   }

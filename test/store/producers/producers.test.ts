@@ -233,9 +233,7 @@ suite('producers in other threads', () => {
 
   test('handles that nobody took over, and what is no handle, do no harm', async () => {
     const store = await openSmall(directory());
-    const ofEarlierRelease = await store.producer();
-    Reflect.deleteProperty(ofEarlierRelease.lane, 'policy');
-    await assert.rejects(attachProducer(ofEarlierRelease), /same version/);
+    await store.producer();
     await assert.rejects(attachProducer(JSON.parse('{}') as ProducerHandle), { code: 'ERR_MILLRACE_INVALID_ARGUMENT' });
     await assert.rejects(store.producer({ slots: 1 }), { code: 'ERR_MILLRACE_INVALID_ARGUMENT' });
     await assert.rejects(store.producer(JSON.parse('{"slot":2}') as ProducerOptions), {
@@ -244,6 +242,13 @@ suite('producers in other threads', () => {
     await store.flush();
     await store.close();
     await assert.rejects(store.producer(), { code: 'ERR_MILLRACE_CLOSED' });
+  });
+
+  test('a handle keeps the fields that a thread of release 0.5.0 reads', async () => {
+    const store = await open({ dir: directory() });
+    const { lane } = await store.producer();
+    await store.close();
+    assert.deepEqual([lane.flushInterval, lane.sealsEarly], ['auto', true]);
   });
 
   test('a handle is taken over once: two writers of one ring would overwrite what was acknowledged', async () => {
