@@ -62,7 +62,7 @@ type WarningCode =
   | 'MILLRACE_ORDER_UNCHECKED'
   /** A [preload](runtime.md) failed in a worker thread, so the workers skip all preloads. */
   | 'MILLRACE_PRELOAD_SKIPPED'
-  /** A [replica](replica.md) cannot be reached and nothing listens to failures, or it lacks changes at `close()`. */
+  /** A [replica](replica.md) is down and nothing listens, lacks changes at `close()`, or is ahead of a restore. */
   | 'MILLRACE_REPLICA_BEHIND'
   /** A directory was behind its [replica](replica.md#an-earlier-disk), and now holds the latest point. */
   | 'MILLRACE_REPLICA_CAUGHT_UP'
@@ -76,6 +76,8 @@ type WarningCode =
   | 'MILLRACE_REPLICA_WAITING'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */
   | 'MILLRACE_RESERVE_GROWN'
+  /** A [foreign key](postgres.md#optional-tables) that hinders restores could not be dropped. */
+  | 'MILLRACE_SCHEMA_UNREPAIRED'
   /** A table stays above its [`retention.maxBytes`](deletion.md#retention) until key compaction runs. */
   | 'MILLRACE_TABLE_OVER_LIMIT'
   /** The last id of a [publisher](diskless.md#sharing-streams), or its answer "duplicate", could not be confirmed. */

@@ -163,6 +163,23 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
   });
 
+  test('a restore creates the optional tables, and a command that writes adds them', async () => {
+    const [place, local, target] = [placeOf('whole'), join(objects.path, 'local'), join(objects.path, 'backups')];
+    const optional = `SELECT FROM pg_tables WHERE schemaname = 'whole' AND tablename IN ('changes', 'consumer_stamps')`;
+    const tablesAfter = async (...args: string[]): Promise<number> => {
+      assert.equal((await host.run([...args, ...place])).code, 0);
+      return (await database.query(optional)).length;
+    };
+    await host.run(['ingest', local, 's'], 'a\n');
+    await host.run(['backup', local, target]);
+    assert.equal(await tablesAfter('restore', target), 2);
+    for (const args of [['ingest', 's'], ['compact']]) {
+      await database.script('DROP TABLE whole.changes, whole.consumer_stamps');
+      assert.deepEqual([await tablesAfter('ls'), await tablesAfter(...args)], [0, 2]);
+    }
+    assert.equal(await versionOf('whole'), SCHEMA_VERSION);
+  });
+
   test('load writes and removes only its own streams, and does not print the URL of the database', async () => {
     const place = placeOf('loaded');
     await host.run(['ingest', 'load-00000', ...place], 'kept\n');

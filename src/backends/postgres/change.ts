@@ -12,6 +12,7 @@ import { dropContents } from './inline-rows.ts';
 import { Journals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
+import { dropStamps } from './offset-stamps.ts';
 import { writePinned } from './pinned-streams.ts';
 import type { Session } from './session.ts';
 import { changesBetween, snapshotOf } from './snapshot.ts';
@@ -76,6 +77,7 @@ async function carryOut<Answer>(
     loader.pins ? { ...changes, streams: { ...changes.streams, updated: [] } } : changes,
   );
   await loader.alsoWrite?.();
+  await dropStamps(session, tables, changes.streams.deleted);
   const forgotten = await dropContents(session, tables, objectNumbers);
   await journals.write(events);
   if (loader.pins) await writePinned(loader, before.streams, changes.streams.updated);

@@ -8,6 +8,7 @@ import { systemClock } from '../../base/clock.ts';
 import { lru } from '../../base/lru.ts';
 import type { OffsetCalls } from '../../coordinator/coordinator.ts';
 import type { NotedIds } from '../../coordinator/runs.ts';
+import type { StreamRecord } from './records.ts';
 import type { Session } from './session.ts';
 import type { Tables } from './tables.ts';
 
@@ -50,6 +51,13 @@ export function mayUseStamps({ consumer_stamps }: Tables): string {
     .join(' AND ');
 }
 
+/** Deletes the rows of deleted streams, because the table has no foreign key. */
+export async function dropStamps(session: Session, tables: Tables, deleted: readonly object[]): Promise<void> {
+  if (deleted.length === 0 || !session.writesStamps) return;
+  const ids = (deleted as readonly StreamRecord[]).map(({ stream_id }) => stream_id);
+  await session.queue(`DELETE FROM ${tables.consumer_stamps} WHERE stream_id = ANY ($1::bigint[])`, [ids]);
+}
+
 export class OffsetStamps {
   /** As last seen. */
   isUsable: boolean = false;
@@ -60,6 +68,11 @@ export class OffsetStamps {
 
   constructor(tables: Tables) {
     this.#table = tables.consumer_stamps;
+  }
+
+  async look(session: Session, tables: Tables): Promise<void> {
+    const [row] = await session.rows<{ usable: boolean | null }>(`SELECT ${mayUseStamps(tables)} AS usable`);
+    this.isUsable = row?.usable === true;
   }
 
   /** By reference, the stamps of those calls that no later call through another process has superseded. */

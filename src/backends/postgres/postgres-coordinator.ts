@@ -62,8 +62,8 @@ import { inlineTotals, listInline, readInline } from './inline-rows.ts';
 import { claim, finish, giveUp, renew } from './job-changes.ts';
 import { listStreams } from './list-streams.ts';
 import { findManyRuns } from './many-runs.ts';
+import { completeSchema } from './additions.ts';
 import { prepareSchema } from './migrate.ts';
-import { ensureNotesTable } from './notes-table.ts';
 import { abort, advance, commit, commitWithBatches, confirm, expireAll, reserve } from './object-changes.ts';
 import {
   classifyKeys,
@@ -79,11 +79,9 @@ import { checkPostgresOptions, type PostgresOptions, type PostgresSettings } fro
 import { PostgresImport } from './postgres-import.ts';
 import { readConfigs } from './read-configs.ts';
 import { keepOffsets, noteRefusedIds, publisherMark, trackedOffsets } from './references.ts';
-import { ensureReplicaIdentity } from './replica-identity.ts';
 import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
-import { ensureStampsTable } from './stamps-table.ts';
 import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
 import { configure, removeEmptied, removeStream, truncate } from './stream-changes.ts';
 import {
@@ -111,7 +109,13 @@ const SYSTEM: PostgresEnvironment = { clock: systemClock, random: systemRandom }
 export function describePostgres(options: PostgresOptions): ImportingComponent {
   const settings = checkPostgresOptions(options);
   return {
-    open: (times, use) => openPostgresCoordinator(settings, times, SYSTEM, use?.readOnly === false),
+    open: (times, use) =>
+      openPostgresCoordinator(
+        { ...settings, completesSchema: use?.completesSchema },
+        times,
+        SYSTEM,
+        use?.readOnly === false,
+      ),
     openImport: () => new PostgresImport(databaseOf(settings, SYSTEM, true), settings),
   };
 }
@@ -135,9 +139,8 @@ export async function openPostgresCoordinator(
   const { tables } = database;
   try {
     await database.read((session) => prepareSchema(session, schema, tables, migrate), LONG_SILENCE);
-    if (migrate) await ensureReplicaIdentity(database);
-    if (migrate) await ensureNotesTable(database);
-    await ensureStampsTable(database, migrate);
+    if (settings.completesSchema ?? migrate) await completeSchema(database);
+    await database.read((session) => database.stamps.look(session, tables));
     if (isWriter) await markUsed(database, schema);
     const storeId = await readStoreId(database);
     const encoding = await limitedEncoding(database);
@@ -194,7 +197,7 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
   }
 
   emptiedStreams(): Promise<number[]> {
-    return emptiedStreams(this.#database, this.#settings.migrate);
+    return emptiedStreams(this.#database, this.#settings.completesSchema ?? this.#settings.migrate);
   }
 
   deleteEmptied(streamIds: readonly number[]): Promise<number[]> {

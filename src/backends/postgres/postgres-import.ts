@@ -6,6 +6,7 @@ import { bytesEqual } from '../../base/bytes.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ImportedStore, StateImport, UnfinishedStore } from '../../coordinator/state-import.ts';
+import { completeSchema } from './additions.ts';
 import type { Database } from './database.ts';
 import { limitedEncoding } from './encoding.ts';
 import { readIdentity } from './identity.ts';
@@ -55,6 +56,7 @@ export class PostgresImport implements StateImport {
       await session.rows(`UPDATE ${tables.store} SET id = $1`, [storeId]);
       await session.rows(`INSERT INTO ${tables.schema_versions} (version) VALUES ($1)`, [RESTORING_VERSION]);
     });
+    await completeSchema(this.#database);
     return { storeId, identity: await readIdentity(this.#database) };
   }
 

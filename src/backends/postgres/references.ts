@@ -82,7 +82,9 @@ function warnOfMissingStamps(database: Database): void {
 }
 
 function withoutStamps({ tables }: Database, result: string): string {
-  const remedy = "open the store once with migrate, as the tables' owner";
+  const remedy =
+    `as the tables' owner, run "millrace compact" on the store once, or open it with migrate; ` +
+    'if the table exists, grant this role SELECT, INSERT, UPDATE and DELETE on it';
   return `the table ${tables.consumer_stamps} is missing or not writable, so ${result}: ${remedy}`;
 }
 

@@ -54,11 +54,16 @@ function noStore({ code, details }: MillraceError): MillraceError {
   return new MillraceError(code, `schema ${String(details.schema)} holds no store: ${advice}`, { details });
 }
 
+/** A command that writes adds the tables that earlier releases ignore, even without `migrate`. */
 export async function coordinatorAt(text: string, migrate: boolean): Promise<CoordinatorComponent> {
   const url = await asUsage(() => parseConnectionString(text, '--coordinator'));
   const schema = url.searchParams.get('schema');
   const { postgres } = await loaded('pg', () => import('../../postgres.ts'));
-  return postgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
+  const component = postgres({ connectionString: text, migrate, ...(schema === null ? {} : { schema }) });
+  return {
+    ...component,
+    open: (times, use) => component.open(times, use && { ...use, completesSchema: !use.readOnly }),
+  };
 }
 
 /** The option of `open`, if the command line has it. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { STATE_TABLES, tablesOf } from '../../../src/backends/postgres/tables.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -141,6 +142,26 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     assert.equal(await count(), 2);
     await one.store.deleteStream('s');
     assert.equal(await count(), 0);
+  });
+
+  test('no optional table keeps an earlier dump from dropping the others, also after release 0.5.0', async (t) => {
+    const { join, admin, stamps } = await twoProcesses(t);
+    const tables = tablesOf(stamps.split('.')[0]!);
+    const dumped = [...STATE_TABLES, 'clock', 'store', 'schema_versions'] as const;
+    const drop = () =>
+      admin
+        .query(`BEGIN; DROP TABLE ${dumped.map((name) => tables[name]).join()}`)
+        .finally(() => admin.query('ROLLBACK'));
+    await drop();
+    await admin.query(`ALTER TABLE ${stamps} ADD FOREIGN KEY (stream_id) REFERENCES ${tables.streams}`);
+    await join(false);
+    await assert.rejects(drop(), /depend on/);
+    await admin.query(`BEGIN; SELECT FROM ${stamps}`);
+    const [[warning]] = await Promise.all([once(process, 'warning') as Promise<Error[]>, join()]);
+    await admin.query('ROLLBACK');
+    assert.match(String(warning), /DROP CONSTRAINT/);
+    await join();
+    await drop();
   });
 
   test('a schema of an earlier release works with a warning, until an open adds the table', async (t) => {
