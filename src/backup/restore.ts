@@ -3,7 +3,7 @@
  * written last: a restore that was cut short is no store, and is not taken for an empty directory either.
  */
 import { join, resolve } from 'node:path';
-import type { BackupPlace } from './target/catalogue.ts';
+import { type BackupPlace, readCatalogue } from './target/catalogue.ts';
 import { copyAll } from './target/copier.ts';
 import { checksumText, type CopyJob } from './target/copy-job.ts';
 import { SEGMENT_PREFIX, TERM_PREFIX } from './target/format.ts';
@@ -65,6 +65,8 @@ export async function restoreChecked(
     const point = await readPoint(place, choice);
     const { head } = point;
     const newStoreId = sameStore ? head.storeId : systemRandom.bytes(STORE_ID_BYTES);
+    const isChosen = sameStore && head.point !== undefined && (choice.at ?? choice.backup) !== undefined;
+    const isRewound = isChosen && (await readCatalogue(place.objects)).numbers.at(-1) !== head.number;
     const storeId =
       typeof home !== 'string'
         ? await restoreShared({
@@ -75,7 +77,7 @@ export async function restoreChecked(
             options: given,
           })
         : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
-            fill({ ...into, ...point, place, options: given, environment: systemEnvironment }),
+            fill({ ...into, ...point, place, isRewound, options: given, environment: systemEnvironment }),
           );
     return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
   });
@@ -170,6 +172,7 @@ interface Filling extends Place, ReadPoint {
   readonly place: BackupPlace;
   /** The location of the objects is that of the store that was lost, and may have outlived it. */
   readonly inherits?: boolean;
+  readonly isRewound?: boolean;
   readonly options: Omit<RestoreOptions, 'dir'>;
 }
 
@@ -186,7 +189,13 @@ async function fill(filling: Filling): Promise<void> {
     const { history } = await readTerms(filling.place);
     new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
     const position = { manifest: String(revised), blocks: 0 };
-    writeSentMark(fileSystem, paths.root, { ...position, history, number, point });
+    writeSentMark(fileSystem, paths.root, {
+      ...position,
+      history,
+      number,
+      point,
+      ...(filling.isRewound && { isRewound: true }),
+    });
   }
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
   if (filling.options.objects === undefined) return;

@@ -30,6 +30,10 @@ export interface SentMark extends Position {
   readonly point: string | undefined;
   /** Identifies the directory that wrote the point; absent in one that was restored from it. */
   readonly writer?: Facts | undefined;
+  /** The user has restored this point although there was a later one. */
+  readonly isRewound?: true;
+  /** The store has seen that another writer went on. */
+  readonly isBehind?: true;
 }
 
 /** `ends`: by lane, one past the last block, where that may be unflushed. */
@@ -62,5 +66,16 @@ export function writeSentMark(fileSystem: FileSystem, root: string, mark: SentMa
     if (mark.writer === undefined) file.syncSync();
   } finally {
     file.closeSync();
+  }
+}
+
+/** Tells the next opening that another writer has gone on. Never throws. */
+export function markBehind(fileSystem: FileSystem, root: string): void {
+  // No directory is at this position, so it says as much as a missing mark.
+  const none: SentMark = { manifest: '', blocks: 0, history: undefined, number: -1, point: undefined, writer: {} };
+  try {
+    writeSentMark(fileSystem, root, { ...(readSentMark(fileSystem, root) ?? none), isBehind: true });
+  } catch {
+    // As on a full disk.
   }
 }

@@ -455,7 +455,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   /** @internal What the servers need of its replica. */
-  get replicaControl(): Pick<Replica, 'isStandby' | 'probe'> | undefined {
+  get replicaControl(): Pick<Replica, 'isStandby' | 'probe' | 'sendEagerly'> | undefined {
     return this.#parts.replica;
   }
 

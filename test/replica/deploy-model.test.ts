@@ -1,12 +1,15 @@
 /** Random series of overlapping, failed and reverted deploys, with idle and busy writers, held against the model. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
-import { type OpenOptions, type ReplicaOptions, type Store, verifyBackup } from '../../src/index.ts';
+import { Signal } from '../../src/base/signal.ts';
+import { type OpenOptions, type ReplicaOptions, restore, type Store, verifyBackup } from '../../src/index.ts';
+import { until } from '../support/child-processes.ts';
 import { SEED } from '../support/seed.ts';
 import { coded, listing } from '../support/test-store.ts';
 import { play, stepsOf } from './model.ts';
-import { fenced, ROOMY, Scene } from './scene.ts';
+import { fenced, outage, ROOMY, Scene, ticks } from './scene.ts';
 
 class Fleet {
   live!: Store;
@@ -102,6 +105,71 @@ const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
     await fleet.work();
     fleet.scene.onPause = () => fleet.work();
     await assert.rejects(fleet.start(fleet.newDisk(), { wait: 500 }), coded('ERR_MILLRACE_LOCKED'));
+  },
+  'succeed, and lose the target for a while': async (fleet) => {
+    await fleet.retire();
+    await fleet.switchTo(fleet.newDisk());
+    assert.doesNotMatch(fleet.live.metrics(), /^millrace_owner 0/m);
+    fleet.scene.steer = outage;
+    await fleet.work(fleet.live, false);
+    fleet.scene.steer = undefined;
+    await fleet.live.replicated();
+  },
+  'fail after a stop, and restart the old disk': async (fleet) => {
+    await fleet.live.close();
+    await (await fleet.start(fleet.newDisk())).close();
+    await fleet.switchTo(fleet.disk, await fleet.start(fleet.disk, { wait: 0 }));
+    assert.doesNotMatch(fleet.live.metrics(), /^millrace_owner 0/m);
+  },
+  'replace a writer that has sent everything': async (fleet) => {
+    await fleet.work();
+    const old = fleet.live;
+    await ticks(fleet.scene, old);
+    fleet.retired.push(fleet.disk);
+    await fleet.switchTo(fleet.newDisk());
+    await fleet.work();
+    await assert.rejects(old.stream('refused'), fenced('replaced', 'Nothing is lost'));
+    await old.close();
+    assert.equal(old.hasLeftReplicaBehind, false);
+  },
+  'replace a writer that is still draining': async (fleet) => {
+    await fleet.work();
+    const old = fleet.live;
+    old.replicaControl?.sendEagerly();
+    await fleet.work(old, false);
+    await until('the point', async () => old.stats().replica?.lag === 0);
+    await fleet.switchTo(fleet.newDisk());
+    await fleet.work();
+    await old.close();
+  },
+  'start an earlier point': async (fleet) => {
+    await fleet.work();
+    const [{ scene, steps }, disk, backup] = [fleet, fleet.newDisk(), fleet.live.stats().replica!.point!];
+    await fleet.work();
+    await restore(scene.target, { dir: scene.path(disk), backup, sameStore: true });
+    for (const from of [steps, steps + 2]) {
+      const rewound = await scene.open(disk, {}, ROOMY);
+      assert.equal(await stepsOf(rewound), from);
+      await play(rewound, from, from + 2);
+      await assert.rejects(rewound.replicated(), coded('ERR_MILLRACE_NOT_OWNER'));
+      await rewound.close();
+    }
+  },
+  'revert with a slow target': async (fleet) => {
+    const [{ scene, disk }, answers] = [fleet, new Signal()];
+    await fleet.live.close();
+    await fleet.switchTo(fleet.newDisk());
+    await fleet.work();
+    await fleet.retire();
+    scene.steer = () => answers.wait();
+    const stale = await fleet.start(disk);
+    const refused = assert.rejects((await stale.stream('cut')).append('forked'), fenced('outdated'));
+    await Promise.race([refused, sleep(200)]);
+    scene.steer = undefined;
+    answers.notify();
+    await refused;
+    await stale.close();
+    await fleet.switchTo(disk);
   },
   revert: async (fleet) => {
     await fleet.retire();

@@ -185,8 +185,7 @@ suite('a newcomer', () => {
   }
 
   test('stops if the target refuses its claim, or is down at close', async (t) => {
-    const [scene, old] = await withWriter(t);
-    await old.close();
+    const [scene] = await withWriter(t);
     for (const code of ['ERR_MILLRACE_REFUSED', 'ERR_MILLRACE_UNAVAILABLE'] as const) {
       scene.steer = undefined;
       const next = await scene.open(code);

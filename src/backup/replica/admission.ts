@@ -8,6 +8,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { rescueAdvice } from './own-changes.ts';
 import type { Progress } from './progress.ts';
 import { editsOf, NO_EDITS, type ReplicaSource } from './source.ts';
+import type { Standby } from './standby.ts';
 import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
@@ -20,8 +21,9 @@ export interface AdmissionParts {
   readonly target: Target;
   readonly tenure: Tenure;
   readonly progress: Progress;
-  /** It has come in the place of another writer, which may be alive, so it takes no edit without the claim. */
+  /** It has come in the place of another writer, which may be alive, so its edits wait for the claim. */
   readonly isNewcomer: boolean;
+  readonly standby: Pick<Standby, 'hasSeenTarget' | 'isSuccessor'>;
   /** Starts an attempt, which opens the gate or calls `failed`. */
   readonly claim: () => void;
   readonly report: (error: unknown) => void;
@@ -48,7 +50,10 @@ export class Admission {
   }
 
   get #needsClaim(): boolean {
-    return this.#parts.isNewcomer && !this.#parts.source.gate.hasOpened;
+    const { isNewcomer, standby, source } = this.#parts;
+    if (source.gate.hasOpened) return false;
+    // A target that is only slow may yet say that this directory is behind.
+    return this.isDown ? isNewcomer && !standby.isSuccessor : isNewcomer || !standby.hasSeenTarget;
   }
 
   /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
@@ -101,11 +106,15 @@ export class Admission {
   #replaced(cause: unknown): void {
     const { source, target, progress } = this.#parts;
     const what = `another writer has taken over ${nameOf(target.descriptor)}: writing has stopped.`;
-    const mayHaveUnsent = progress.hasUnsentEdits || editsOf(source) !== NO_EDITS;
-    const advice = mayHaveUnsent
-      ? `The last changes here may never have got there: ${rescueAdvice(source.paths.root)}`
-      : 'Nothing is lost: close the store and open it again to catch up';
-    this.#stop(`${what} ${advice}`, mayHaveUnsent ? 'replaced' : 'outdated', cause);
+    // Producer threads acknowledge records until they hear of the stop.
+    const mayHaveUnsent = progress.hasUnsentEdits || source.wal?.producers.isEmpty === false;
+    const isOutdated = !progress.hasUnsentEdits && editsOf(source) === NO_EDITS;
+    const advice =
+      mayHaveUnsent && !isOutdated
+        ? `The last changes here may never have got there: ${rescueAdvice(source.paths.root)}`
+        : 'Nothing is lost: close the store and open it again to catch up';
+    if (source.gate.refusal === undefined) progress.fellBehind();
+    this.#stop(`${what} ${advice}`, isOutdated ? 'outdated' : 'replaced', cause);
   }
 
   #stop(message: string, replica: 'replaced' | 'outdated' | 'unclaimed', cause: unknown): void {

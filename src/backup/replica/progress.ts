@@ -1,5 +1,5 @@
 /** How much of a store its replica has. The directory keeps that in `SENT`, for the next opening. */
-import { isAt, readSentMark, type SentMark, writeSentMark } from '../sent-mark.ts';
+import { isAt, markBehind, readSentMark, type SentMark, writeSentMark } from '../sent-mark.ts';
 import { editsOf, identityOf, type ReplicaSource, revisionOf, type Standing, standingOf } from './source.ts';
 import type { PointHead } from './tenure.ts';
 
@@ -42,6 +42,12 @@ export class Progress {
     const mark = { ...position, history, number: head?.number ?? 0, point: head?.point, writer };
     this.#sent = { revision, edits, position, mark };
     this.record();
+  }
+
+  /** Another writer has gone on. */
+  fellBehind(): void {
+    this.#sent &&= { ...this.#sent, mark: { ...this.#sent.mark, isBehind: true } };
+    markBehind(this.#source.environment.fileSystem, this.#source.paths.root);
   }
 
   /** The target has turned out to lack the marked point. */

@@ -86,6 +86,7 @@ export class Replica {
   #failures = 0;
   /** The last pass had nothing to send. */
   #isQuiet = false;
+  #isEager = false;
   #probedAt = -Infinity;
   #cancelRetry: (() => void) | undefined;
   #cancelWatch: (() => void) | undefined;
@@ -117,17 +118,17 @@ export class Replica {
       end: () => this.#end(),
     });
     if (revived === undefined) return;
-    const { sight, wasMissing, restored } = revived;
+    const { sight, wasMissing, restored, isBehind } = revived;
     const origin = originOf(environment, paths.root);
     this.#standby = new Standby({ source, target, tenure, lineage, origin, retain: settings.retain }, sight);
     const hasRival = sight?.latest !== undefined && !isVacant(sight, lineage, origin);
     this.#admission = new Admission({
       ...common,
-      isNewcomer: wasMissing || restored !== undefined || hasRival,
+      isNewcomer: wasMissing || restored !== undefined || hasRival || isBehind === true,
+      standby: this.#standby,
       claim: () => void this.#task.attempt(() => this.#pass('needed')),
       report: this.#task.failed,
     });
-    this.#admission.isDown = sight === undefined;
   }
 
   /** After recovery, and before anything else changes the store. */
@@ -143,13 +144,15 @@ export class Replica {
 
   /** `open` waits for the first attempt only if the store was missing. Else its caller gets time to listen. */
   async start(): Promise<void> {
-    const [{ timers }, { interval, restoreIfMissing }] = [this.#background, this.#settings];
+    const [{ timers }, { interval }] = [this.#background, this.#settings];
+    const restoreIfMissing = this.#revived !== undefined;
     const first = (): Promise<void> => this.#task.attempt(() => this.#pass('needed'));
     this.#task.every(interval, () => this.#pass('any'));
     this.#cancels.push(timers.beforeExit?.(() => void this.departure.exit(), true));
     if (restoreIfMissing) this.#cancels.push(timers.every(LOOK_INTERVAL, () => this.#look()));
     if (restoreIfMissing && interval > CHECK_INTERVAL)
       this.#cancels.push(timers.every(CHECK_INTERVAL, () => this.#checkTerm()));
+    await this.#standby?.adopt();
     if (this.#revived?.wasMissing === true) await first();
     else this.#cancelRetry = timers.after(0, () => void first());
   }
@@ -192,6 +195,12 @@ export class Replica {
     else this.#standby.isProbed = true;
   }
 
+  /** The process may be killed soon, so edits no longer wait for the interval. */
+  sendEagerly(): void {
+    this.#isEager = true;
+    this.#look();
+  }
+
   #end(): void {
     this.#ending.abort();
     for (const cancel of [...this.#cancels.splice(0), this.#cancelWatch, this.#cancelRetry]) cancel?.();
@@ -204,7 +213,8 @@ export class Replica {
   /** A newcomer takes a quiet writer for gone, so it must learn of the next edit before it has one of its own. */
   #look(): void {
     this.#progress.record();
-    if (!this.#isQuiet || !this.#progress.hasUnsentEdits) return;
+    const isEager = this.#isEager && this.#failures === 0 && this.#task.turns.isIdle;
+    if (!(this.#isQuiet || isEager) || !this.#progress.hasUnsentEdits) return;
     this.#isQuiet = false;
     this.#task.wake();
   }
@@ -233,7 +243,11 @@ export class Replica {
       if (isDue) await retryIf(isRace, RACES_MAX, () => this.#ship());
       return isDue;
     };
-    const hasSent = await this.#watch(send()).catch((error: unknown) => this.#fail(error, waiters));
+    // A slow target is no stalled one. Pruning does not count, because `close()` must not wait for all of it.
+    this.#target.onAnswer = () => void Atomics.add(this.#steps, 0, 1);
+    const hasSent = await this.#watch(send())
+      .finally(() => (this.#target.onAnswer = undefined))
+      .catch((error: unknown) => this.#fail(error, waiters));
     this.#currentAt = begunAt;
     this.#failures = 0;
     this.#isQuiet = !hasSent && occasion !== 'needed' && waiters.length === 0;
@@ -261,13 +275,15 @@ export class Replica {
       if (occasion === 'last') return false;
       if (this.#tenure.hasTried || (isAwaited && progress.point === undefined)) return true;
       await this.#target.open(!this.#lineage.isOfTarget);
+      // A successor takes edits in an outage, so its view of the target must be recent.
+      standby.isProbed ||= occasion === 'any' && this.#revived?.restored !== undefined;
       const wants = isAwaited || (occasion === 'any' && (standby.isOld || !progress.isCurrent));
       return standby.shouldClaim(progress.point, wants, () => progress.forget());
     }
     if (this.#point === undefined) return true;
     if (progress.isCurrent && (isAwaited || occasion !== 'any' || (await this.#shipper?.isStale()) !== true))
       return false;
-    if (isAwaited || !this.#settings.restoreIfMissing) return true;
+    if (isAwaited || this.#revived === undefined) return true;
     return !this.#tenure.seesStandby(await this.#tenure.check(this.#target));
   }
 
@@ -295,6 +311,7 @@ export class Replica {
       const error = new MillraceError('ERR_MILLRACE_UNAVAILABLE', message);
       this.#warnOfOutage(error);
       this.#failures += 1;
+      this.#admission?.failed(error);
       this.#task.failed(error);
     });
     return work.finally(this.#cancelWatch);

@@ -11,7 +11,7 @@ import { warn } from '../../errors/warnings.ts';
 import { Lineage } from '../lineage.ts';
 import { readPoint } from '../read-point.ts';
 import { restoreSuccessor } from '../restore.ts';
-import { readSentMark } from '../sent-mark.ts';
+import { markBehind, readSentMark } from '../sent-mark.ts';
 import type { StoreEnvironment } from '../../store/config/environment.ts';
 import type { Settings } from '../../store/config/options.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
@@ -42,9 +42,12 @@ export interface Revived {
   readonly restored?: number | undefined;
   /** Absent if the target did not answer, or is another store's. */
   readonly sight?: Sight | undefined;
+  /** The directory knows that another writer went on, and could not catch up. */
+  readonly isBehind?: true | undefined;
 }
 
-export async function revive(revival: Revival): Promise<Revived> {
+/** `undefined` for a directory that was rewound. It stays as it is, and opens as it would without the option. */
+export async function revive(revival: Revival): Promise<Revived | undefined> {
   const { environment, replica, root, target, tenure } = revival;
   const wasMissing = !hasIdentity(environment.fileSystem, root);
   const lineage = new Lineage(environment.fileSystem, root, target.descriptor);
@@ -53,7 +56,14 @@ export async function revive(revival: Revival): Promise<Revived> {
   const sight = wasMissing
     ? await lookAgain(await target.open(isBeside), tenure, undefined)
     : await glance(revival, lineage);
-  if (sight === undefined) return { wasMissing };
+  const mark = wasMissing ? undefined : readSentMark(environment.fileSystem, root);
+  const mayLack = sight ? sight.latest !== undefined && !lineage.has(sight.latest.point) : lineage.isOfTarget;
+  if (mark?.isRewound && mayLack) {
+    const what = `${root} was restored to the earlier point ${mark.number}, and is not replicated`;
+    warn('MILLRACE_REPLICA_BEHIND', `${what}: give it a new, empty target in place of ${nameOf(target.descriptor)}`);
+    return undefined;
+  }
+  if (sight === undefined) return { wasMissing, isBehind: mark?.isBehind };
   return catchUp(revival, lineage, wasMissing, sight).catch((error: unknown) => {
     // An outage keeps out only a store that is missing, or known to be behind.
     const isCurrent =
@@ -71,7 +81,10 @@ async function catchUp(revival: Revival, lineage: Lineage, wasMissing: boolean, 
   const lacks = ({ point }: PointHead): boolean => (wasMissing && restored === undefined) || !lineage.has(point);
   if (sight.latest !== undefined && lacks(sight.latest)) {
     refuseOtherKind(sight.latest, revival.settings);
-    if (!wasMissing) await refuseOwnChanges(revival, target, sight.latest);
+    if (!wasMissing) {
+      await refuseOwnChanges(revival, target, sight.latest);
+      markBehind(environment.fileSystem, root);
+    }
     await tenure.standBy(target);
   }
   let isSuspect = !wasMissing && (await mayLackObjects(revival, sight));
@@ -103,7 +116,9 @@ async function glance({ environment, root, target, tenure }: Revival, lineage: L
   const within = async <T>(work: Promise<T>, time: number): Promise<T | undefined> =>
     (await finishesWithin(work, time, timers, { keepAlive: true }).catch(() => false)) ? work : undefined;
   const [storeId, mark] = [readIdentity(fileSystem, root), readSentMark(fileSystem, root)];
-  const terms = await within(target.open(!lineage.isOfTarget).then(readTerms), ANSWER_PATIENCE);
+  // With a target that is always slow, a store that is behind would otherwise never catch up.
+  const patience = mark?.isBehind ? LISTING_PATIENCE : ANSWER_PATIENCE;
+  const terms = await within(target.open(!lineage.isOfTarget).then(readTerms), patience);
   const sight = terms && (await within(sightOf(target, tenure, terms, mark?.number), LISTING_PATIENCE));
   const isForeign = storeId && sight?.latest && !bytesEqual(sight.latest.storeId, storeId);
   return isForeign === true && mark?.number !== 0 ? undefined : sight;

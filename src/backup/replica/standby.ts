@@ -53,6 +53,21 @@ export class Standby {
     return sight !== undefined && isVacant(sight, lineage, origin) && !tenure.seesStandby(sight.terms);
   }
 
+  get hasSeenTarget(): boolean {
+    return this.#sight !== undefined;
+  }
+
+  /** Whether the last writer has closed its store, and no other standby is open. */
+  get isSuccessor(): boolean {
+    return this.#sight?.terms.isClosed === true && this.isAlone;
+  }
+
+  /** Owns the objects of a writer that has closed its store. Never rejects: the next look tries again. */
+  async adopt(): Promise<void> {
+    if (this.#sight?.terms.isClosed === true)
+      await this.#parts.source.inheritance?.guard.adopt().catch(() => undefined);
+  }
+
   /**
    * Whether the store should claim the target without an edit: because that `lacks` its `point`, or because it
    * `wants` to and is alone. Throws `ERR_MILLRACE_NOT_OWNER` if another writer has gone on.
@@ -74,6 +89,7 @@ export class Standby {
     if (point !== undefined && latest?.point !== point) lacks();
     if (terms.last === undefined || latest?.point !== point || (wants && this.isAlone)) return true;
     await tenure.standBy(target);
+    await this.adopt();
     if (sight !== before && (!this.isOld || terms.isClosed !== before?.terms.isClosed)) await this.#replaceMissing();
     return false;
   }

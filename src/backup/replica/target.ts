@@ -37,6 +37,8 @@ export function isWithin(path: string, directory: string): boolean {
 export class Target implements BackupPlace {
   /** Only it touches a directory. */
   readonly pool: Copiers;
+  /** Called when a request on this thread has been answered. */
+  onAnswer: (() => void) | undefined;
   readonly #settings: ReplicaSettings;
   #place: BackupPlace | undefined;
   #opening: Promise<void> | undefined;
@@ -73,6 +75,7 @@ export class Target implements BackupPlace {
   async writeNote(key: string): Promise<void> {
     try {
       await writeObject(this.objects, key, [Buffer.from('millrace\n')]);
+      this.onAnswer?.();
     } catch (error) {
       // An earlier attempt has lost its answer.
       if (isMillraceError(error, 'ERR_MILLRACE_OBJECT_EXISTS')) return;
@@ -97,7 +100,7 @@ export class Target implements BackupPlace {
       throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
     }
     const former = this.#place;
-    this.#place = place;
+    this.#place = { ...place, objects: observed(place.objects, () => this.onAnswer?.()) };
     await former?.objects.close();
   }
 }
@@ -120,6 +123,27 @@ async function openTarget(
         'directory inside it',
     );
   return { objects: objectsBehind(call), descriptor };
+}
+
+function observed(objects: ObjectStore, answered: () => void): ObjectStore {
+  const noted = <T>(answer: T): T => {
+    answered();
+    return answer;
+  };
+  return {
+    writerMemory: objects.writerMemory,
+    stream: objects.stream?.bind(objects),
+    create: (...args) => objects.create(...args),
+    read: async (...args) => noted(await objects.read(...args)),
+    size: async (...args) => noted(await objects.size(...args)),
+    async *list(...args) {
+      for await (const entry of objects.list(...args)) yield noted(entry);
+      answered();
+    },
+    delete: async (...args) => noted(await objects.delete(...args)),
+    removeUnfinished: (...args) => objects.removeUnfinished(...args),
+    close: () => objects.close(),
+  };
 }
 
 /** It holds an object in memory until its commit. Large segments do not come this way. */

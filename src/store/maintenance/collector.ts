@@ -26,6 +26,8 @@ export interface CollectorCounters {
 export interface Restriction {
   /** `undefined` for the owner. */
   readonly doubt: MillraceError | undefined;
+  /** Also true for an owner whose deletions only wait. */
+  readonly isOwner: boolean;
   keeps(key: string): boolean;
   /** Brings both up to date. */
   review(): Promise<void>;
@@ -85,8 +87,8 @@ export class Collector {
   }
 
   get ownership(): OwnershipStats {
-    const isOwner = this.#restriction?.doubt === undefined;
-    const { bytes, overdue } = isOwner ? NOTHING_KEPT : this.#kept;
+    const isOwner = this.#restriction?.isOwner ?? true;
+    const { bytes, overdue } = this.#restriction?.doubt === undefined ? NOTHING_KEPT : this.#kept;
     return { isOwner, keptBytes: bytes, deadlineOverdue: overdue };
   }
 

@@ -146,6 +146,7 @@ export class OwnerGuard implements DeletionRights {
   #earlyKeys: Set<string> | undefined;
   /** The doubt of an heir, which neither checks, claims nor deletes. */
   #deferral: MillraceError | undefined;
+  #hasAdopted = false;
 
   constructor(
     ownership: Ownership,
@@ -167,6 +168,11 @@ export class OwnerGuard implements DeletionRights {
   /** Why the store does not count as the owner; `undefined` if it does, or has not found out yet. */
   get doubt(): MillraceError | undefined {
     return this.#deferral ?? this.#ownership.doubt;
+  }
+
+  /** An heir that has adopted the claim counts, although its deletions wait for its claim on the replica. */
+  get isOwner(): boolean {
+    return (this.#hasAdopted ? this.#ownership.doubt : this.doubt) === undefined;
   }
 
   get isShared(): boolean {
@@ -228,6 +234,13 @@ export class OwnerGuard implements DeletionRights {
     // Only a directory renews a claim that is complete.
     else if (this.#atOpen === 'held' && this.#directory === undefined) this.#claiming = Promise.resolve();
     if (this.#mustOwn) this.#ownership.refuseInDoubt();
+  }
+
+  /** For an heir whose predecessor has closed its store. */
+  async adopt(): Promise<void> {
+    if (this.#deferral === undefined || this.#hasAdopted) return;
+    await this.#briefly(this.#turns.take(() => this.#ownership.adopt()));
+    this.#hasAdopted = true;
   }
 
   /** Ends an heir's wait. Unless it `takesOver`, it needs proof from now on, as any other store does. */

@@ -152,6 +152,17 @@ export class Ownership {
     this.#recordOnly(owner);
   }
 
+  /**
+   * Records the location's latest claim as this directory's own, and changes nothing there. Its former holder keeps the
+   * same right until either of them renews it. Without a stamp it is incomplete, and so is renewed before any deletion.
+   */
+  async adopt(): Promise<void> {
+    const { objects, owner, location } = this.#parts;
+    const listing = await listClaims(objects, this.#prefix).catch((error: unknown) => this.#unlessHidden(error));
+    const key = listing?.claims.at(-1)?.key;
+    if (key !== undefined) this.#record({ key, owner: await owner(), location: location(0) });
+  }
+
   /** Gives a founder's directory an `OWNER`, which is its proof until the location has a claim. */
   async record(): Promise<void> {
     const owner = await this.#parts.owner();

@@ -1,0 +1,139 @@
+/** A store that follows a clean close, one that was restored on purpose, and one whose target answers late. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Signal } from '../../src/base/signal.ts';
+import { type OpenOptions, restore, type Store } from '../../src/index.ts';
+import { until } from '../support/child-processes.ts';
+import { stateOf } from '../support/state-of.ts';
+import { coded } from '../support/test-store.ts';
+import { append, fenced, HOUR, outage, Scene, ticks, valuesOf } from './scene.ts';
+
+async function write(scene: Scene, disk: string, value: string, options: OpenOptions = {}): Promise<void> {
+  const store = await scene.open(disk, {}, options);
+  await append(store, value);
+  await store.close();
+}
+
+async function closedWithObjects(t: TestContext): Promise<[Scene, OpenOptions]> {
+  const scene = new Scene(t);
+  const options = { objects: scene.path('objects'), requireOwner: true };
+  await write(scene, 'old', 'a', options);
+  return [scene, options];
+}
+
+function isOwner(store: Store): boolean {
+  return /^millrace_owner 1/m.test(store.metrics());
+}
+
+test('a successor owns its objects at once, and a later start neither waits for it nor replaces it', async (t) => {
+  const [scene, options] = await closedWithObjects(t);
+  const next = await scene.open('next', {}, options);
+  await (await scene.open('failed', { wait: 0 }, options)).close();
+  assert.ok(isOwner(next));
+  await append(next, 'b');
+  await next.close();
+  assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
+  await scene.folder.open({ dir: scene.path('next'), ...options });
+});
+
+test('a standby takes the objects over once the writer beside it has closed', async (t) => {
+  const [scene, options] = await closedWithObjects(t);
+  const old = await scene.open('old', {}, options);
+  await append(old, 'b').then(() => old.replicated());
+  const next = await scene.open('next', {}, options);
+  assert.equal(isOwner(next), false);
+  await old.close();
+  await ticks(scene, next);
+  assert.ok(isOwner(next));
+});
+
+test('after a start without a change, the first of the two disks to use the objects is their only owner', async (t) => {
+  for (const [first, second] of [
+    ['old', 'next'],
+    ['next', 'old'],
+  ] as const) {
+    const [scene, options] = await closedWithObjects(t);
+    await (await scene.open('next', {}, options)).close();
+    const store = await scene.open(first, { restoreIfMissing: false }, options);
+    await append(store, 'b').then(() => store.close());
+    assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
+    await assert.rejects(scene.folder.open({ dir: scene.path(second), ...options }), coded('ERR_MILLRACE_NOT_OWNER'));
+  }
+});
+
+test('an idle successor notices another writer at its next tick', async (t) => {
+  const scene = new Scene(t);
+  await write(scene, 'old', 'a');
+  const idle = await scene.open('idle');
+  await write(scene, 'next', 'b');
+  scene.fire(HOUR);
+  await until('the stop', async () => idle.failure !== undefined);
+  scene.steer = outage;
+  await assert.rejects(append(idle, 'x'), fenced('outdated'));
+});
+
+test('a target that answers slowly never counts as down', async (t) => {
+  const scene = new Scene(t);
+  await write(scene, 'old', 'a');
+  const idle = await scene.open('idle');
+  await write(scene, 'next', 'b');
+  scene.steer = () => {
+    scene.skew += 40_000;
+    scene.fire(10_000);
+  };
+  await assert.rejects(append(idle, 'x'), fenced('outdated'));
+});
+
+test('a restore of the latest point catches up, and one of an earlier point begins a new replica', async (t) => {
+  const scene = new Scene(t);
+  await write(scene, 'old', 'a');
+  const { backup } = await restore(scene.target, { dir: scene.path('latest'), at: Date.now(), sameStore: true });
+  await write(scene, 'old', 'mistake');
+  assert.deepEqual(await valuesOf(await scene.open('latest')), ['a', 'mistake']);
+  await restore(scene.target, { dir: scene.path('earlier'), backup, sameStore: true });
+  scene.steer = outage;
+  const earlier = await scene.open('earlier');
+  scene.steer = undefined;
+  await append(earlier, 'b').then(() => earlier.close());
+  const target = scene.path('new-target');
+  await (await scene.open('earlier', { target })).close();
+  assert.deepEqual(await valuesOf(await scene.open('next', { target })), ['a', 'b']);
+});
+
+test('a disk that was told it is behind takes no edit in an outage, and waits for a slow target', async (t) => {
+  const scene = new Scene(t);
+  await write(scene, 'old', 'a');
+  const old = await scene.open('old');
+  await write(scene, 'next', 'b');
+  await assert.rejects(append(old, 'x'), fenced('outdated'));
+  await old.close();
+  scene.steer = outage;
+  scene.failures.length = 0;
+  const back = await scene.open('old');
+  const refused = assert.rejects(append(back, 'x'), fenced('outdated'));
+  await until('three attempts', async () => scene.failures.length > 2);
+  scene.steer = undefined;
+  await refused;
+  await back.close();
+  const answers = sleep(3_500);
+  scene.steer = () => answers;
+  assert.deepEqual(await valuesOf(await scene.open('old')), ['a', 'b']);
+});
+
+test('a store that has opened without an answer takes edits once the target counts as down', async (t) => {
+  const [scene, answers] = [new Scene(t), new Signal()];
+  await write(scene, 'old', 'a');
+  scene.steer = () => answers.wait();
+  const back = await scene.open('old');
+  const appended = append(back, 'b');
+  await sleep(200);
+  const before = await stateOf(appended);
+  scene.skew += 61_000;
+  scene.fire(10_000);
+  await appended;
+  scene.steer = undefined;
+  answers.notify();
+  await back.replicated();
+  assert.deepEqual([before, await valuesOf(await scene.restored())], ['pending', ['a', 'b']]);
+});
