@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
+import { request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, test, type TestContext } from 'node:test';
@@ -16,13 +17,18 @@ const host = new CliHost();
 after(() => host.end());
 
 /** Starts a server, and appends a record through it. */
-async function serveAndAppend(t: TestContext, value: string, ...args: readonly string[]): Promise<CliProcess> {
+async function serveAndAppend(
+  t: TestContext,
+  value: string,
+  ...args: readonly string[]
+): Promise<CliProcess & { url: string }> {
   const server = startCli('serve', ...args, '--host', '127.0.0.1', '--port', '0', '--json');
   atEnd(t, () => server.kill('SIGKILL'));
   const [line = ''] = await nextLines(server, 1);
-  const { code, stderr } = await host.run(['ingest', (JSON.parse(line) as { url: string }).url, 'orders'], value);
+  const { url } = JSON.parse(line) as { url: string };
+  const { code, stderr } = await host.run(['ingest', url, 'orders'], value);
   assert.equal(code, 0, stderr);
-  return server;
+  return Object.assign(server, { url });
 }
 
 test('a server that has lost its disk goes on from its replica, and a restore goes back in time', async (t) => {
@@ -64,6 +70,37 @@ test('a server whose last point does not arrive exits with 1', async (t) => {
   const { code, stderr } = await finished(server);
   assert.equal(code, 1);
   assert.match(stderr, /changes that its replica lacks/);
+});
+
+test('a server that is replaced without a loss fails its health check, and exits with 0', async (t) => {
+  const folder = new StoreFolder(t);
+  const target = join(folder.parent, 'replica');
+  const server = await serveAndAppend(t, 'sent', folder.dir, '--replica', target, '--replica-interval', '100ms');
+  const get = (path: string): Promise<Response> => fetch(new URL(path, server.url));
+  await until('the record is replicated', async () => /"lag":0,"point"/.test(await (await get('/v1/stats')).text()));
+  const next = await folder.open({ dir: join(folder.parent, 'next'), replica: { target, restoreIfMissing: true } });
+  await next.stream('new');
+  await until('the server is not ready', async () => (await get('/readyz')).status === 503);
+  assert.equal((await get('/healthz')).status, 503);
+  server.kill('SIGTERM');
+  const { code, stderr } = await finished(server);
+  assert.equal(code, 0);
+  assert.match(stderr, /Nothing is lost/);
+});
+
+test('a server sends points from a signal on, while a request is still open', async (t) => {
+  const { dir, parent } = new StoreFolder(t);
+  const target = join(parent, 'replica');
+  const server = await serveAndAppend(t, 'before', dir, '--replica', target, '--replica-interval', '1h');
+  const headers = { 'content-type': 'application/x-ndjson', expect: '100-continue' };
+  const upload = request(new URL('/v1/streams/orders/records', server.url), { method: 'POST', headers });
+  await once(upload, 'continue');
+  server.kill('SIGTERM');
+  await until('the first point', async () => (await backups(target)).at(-1)?.records === 1);
+  upload.write('{"value":"during"}\n');
+  await until('the second point', async () => (await backups(target)).at(-1)?.records === 2);
+  upload.end();
+  assert.equal((await finished(server)).code, 0);
 });
 
 test('a server waits for its predecessor, takes nothing over if it fails, and catches up by itself', async (t) => {

@@ -58,9 +58,9 @@ export async function replicaOptionsOf(
   return asUsage(async () => replicaSettings({ target, ...times, restoreIfMissing: true, signal }));
 }
 
-/** Whether a store has stopped because another writer went on before its own first change. Opening it catches up. */
-export function isOutdated(error: unknown): boolean {
-  return isMillraceError(error) && error.details['replica'] === 'outdated';
+/** Why the replica has stopped a store: `'outdated'`, `'replaced'` or `'unclaimed'`. */
+export function replicaStop(error: unknown): unknown {
+  return isMillraceError(error) ? error.details['replica'] : undefined;
 }
 
 /** As `openOrMake`, where a missing store may come back from its replica, with a WAL or without. */

@@ -19,7 +19,7 @@ import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
 import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
-import { isOutdated, openReplicated, type ReplicaFlags, replicaOptionsOf, withReplicaFlags } from './serve-replica.ts';
+import { openReplicated, type ReplicaFlags, replicaOptionsOf, replicaStop, withReplicaFlags } from './serve-replica.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
 interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags {
@@ -95,13 +95,14 @@ async function serveStore(
   const outdated = new AbortController();
   let hasStopped = false;
   const stopped = (error: unknown): void => {
-    if (isOutdated(error)) outdated.abort();
+    if (replicaStop(error) === 'outdated') outdated.abort();
     if (hasStopped || outdated.signal.aborted) return;
     hasStopped = true;
     const reason = error instanceof Error ? error.message : String(error);
     const rejected = options.readOnly === true ? 'reads' : 'appends';
     note(`the store has stopped, and rejects ${rejected} until this process is restarted: ${reason}`, json);
-    process.exitCode = 1;
+    // Closing tells whether the replica lacks anything of a writer that was replaced.
+    if (replicaStop(error) !== 'replaced') process.exitCode = 1;
   };
   store.on('failed', stopped);
   // Lost commits emit no event unless a write meets them.
@@ -130,6 +131,7 @@ async function serveStore(
           ...(options.kafka === 0 && kafkaPort),
         };
       }
+      store.replicaControl?.sendEagerly();
       note(`${String(signal.reason)}: finishing active requests`, json);
       return undefined;
     } finally {

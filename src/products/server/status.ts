@@ -4,9 +4,11 @@ import type { Exchange } from './exchange.ts';
 
 const METRICS_MEDIA_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
-/** The process answers. */
+/** Fails once the store has stopped, so that a supervisor restarts the server. That would not cure a full disk. */
 export function getHealth(exchange: Exchange): void {
-  exchange.json({ status: 'ok' });
+  const code = exchange.context.store.failure?.code;
+  if (code === undefined || code === 'ERR_MILLRACE_DISK_FULL') exchange.json({ status: 'ok' });
+  else exchange.json({ status: 'failed', code }, 503);
 }
 
 /** Whether requests should come here: not while the server stops, and not once the store refuses appends. */
