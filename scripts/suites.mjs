@@ -40,6 +40,7 @@ export const SUITES = {
     'kafka/clients/',
     'kafka/commits/log.',
     'kafka/commits/mirrors.',
+    'kafka/long-lists.',
     'kill/',
     'object/s3/certificates.',
     'object/s3/connections.',

@@ -1,4 +1,5 @@
 /** The parts of a broker and the table of its APIs. On a shared store, each term of the lease has its own parts. */
+import { Turns } from '../../base/turns.ts';
 import type { Api, BrokerContext } from './api.ts';
 import { Commits } from './commits/commits.ts';
 import { OFFSET_COMMIT } from './commits/offset-commit.ts';
@@ -24,6 +25,7 @@ export interface Broker {
   readonly fetcher: Fetcher;
   readonly groups: GroupCoordinator;
   readonly commits: Commits;
+  readonly longRequests: Turns;
   /** Called when no request runs any more, or the grace period has passed. The store may be closed already. */
   close(): Promise<void>;
 }
@@ -53,6 +55,7 @@ export async function openBroker(context: BrokerContext): Promise<Broker> {
     fetcher: new Fetcher(context, topics),
     groups,
     commits,
+    longRequests: new Turns(),
     close: async () => {
       await commits.close();
       groups.close();

@@ -157,3 +157,14 @@ test('after any changes, a kept connection knows what a new one is told', async 
     assert.deepEqual([view, listed], [expected, expected], `step ${step}`);
   }
 });
+
+test('a fetch of many unknown partitions answers all, serves the known one and gets no session', async (t) => {
+  const world = await openWorld(t);
+  await world.filled('a', 1, 1);
+  const partitions = Array.from({ length: 2_000 }, (_, partition) => ({ partition, partitionMaxBytes: 1_000 }));
+  const topics = ['a', 'missing'].map((topic) => ({ topic, partitions }));
+  const { sessionId, responses } = await world.client.call(FETCH, 12, { ...LONG, sessionEpoch: 0, topics });
+  const [known, ...others] = responses.flatMap((topic: Fields) => topic.partitions);
+  assert.deepEqual([sessionId, (await recordsIn(known.records)).length, others.length], [0, 1, 3_999]);
+  assert.ok(others.every(({ errorCode }: Fields) => errorCode === CODES.UNKNOWN_TOPIC_OR_PARTITION));
+});

@@ -1,19 +1,22 @@
 /** Runs the fetches of all connections. */
 import { messageOf } from '../../../base/any-error.ts';
 import { lru } from '../../../base/lru.ts';
+import { Semaphore } from '../../../base/semaphore.ts';
 import type { BrokerContext, Call, Peer } from '../api.ts';
 import { CODES, failureOf } from '../errors.ts';
+import { ITEMS_AT_ONCE } from '../lists.ts';
 import type { KafkaSettings } from '../options.ts';
 import { BATCH_HEADER_BYTES } from '../records/batch-format.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { totalBytes } from '../wire/writer.ts';
-import { type Interest, type Listed, listOf } from './interests.ts';
+import { type Interest, listOf } from './interests.ts';
 import { LongPoll } from './long-poll.ts';
 import { FetchMemory } from './memory.ts';
 import { type FetchRequest, type FetchResponse, NO_RECORDS, TOPIC_IDS_FROM } from './messages.ts';
-import type { PartitionOutcome } from './partition-fetch.ts';
+import { type PartitionOutcome, STALLED_AFTER } from './partition-fetch.ts';
 import { ResponseBuffer } from './response-buffer.ts';
 import { Session } from './session.ts';
+import { type Answers, withoutUnknown } from './unknown-partitions.ts';
 import { WatchedPartitions } from './watched-partitions.ts';
 
 /** Milliseconds for which the same error does not go to `onError` again: clients retry many times a second. */
@@ -27,6 +30,7 @@ const READ_COMMITTED = 1;
 export class Fetcher {
   readonly memory: FetchMemory;
   readonly #context: BrokerContext;
+  readonly #topics: TopicLookup;
   readonly #partitions: WatchedPartitions;
   readonly #sessions = new WeakMap<Peer, Session>();
   readonly #reportedAt = lru<string, number>(REPORTS_REMEMBERED);
@@ -35,6 +39,7 @@ export class Fetcher {
   constructor(context: BrokerContext, topics: TopicLookup) {
     this.#partitions = new WatchedPartitions(topics, context.clock);
     this.#context = context;
+    this.#topics = topics;
     this.memory = new FetchMemory(context.settings.maxBufferedFetchBytes, context.timers);
     this.#reporting = { ...context.settings, onError: (error) => this.#report(error) };
   }
@@ -45,10 +50,18 @@ export class Fetcher {
     const session = this.#sessionOf(peer);
     const byId = version >= TOPIC_IDS_FROM;
     const isReadCommitted = request.isolationLevel === READ_COMMITTED;
+    const refused: Answers = new Map();
+    if (session.interests.hasMoreNew(request, byId, ITEMS_AT_ONCE)) {
+      const patience = new AbortController();
+      const cancel = timers.after(STALLED_AFTER, () => patience.abort());
+      const codeOf = (error: unknown): number => this.#codeIn(version, error);
+      const sifting = { byId, lookup: this.#topics, interests: session.interests, signal: patience.signal, codeOf };
+      request = await withoutUnknown(request, sifting, refused).finally(cancel);
+    }
     const refusal = session.refusalOf(request, byId);
     if (refusal !== undefined) return { errorCode: CODES[refusal], sessionId: 0, isReadCommitted, topics: new Map() };
     const all = session.begin(request, byId);
-    const topics: Listed = all ?? new Map<string, Interest[]>();
+    const topics: Answers = all ?? new Map<string, Interest[]>();
     const { id, interests, cursors } = session;
     // Clients expect an incremental response to keep the id. If the session ends, their next request learns that.
     const keepsId = all === undefined && interests.size > 0;
@@ -59,6 +72,7 @@ export class Fetcher {
       response,
       memory: this.memory,
       cursors,
+      lookups: new Semaphore(ITEMS_AT_ONCE),
       ending: peer.ending,
     });
     try {
@@ -71,12 +85,13 @@ export class Fetcher {
       }
     } finally {
       for (const partition of poll.partitions.values()) partition.close();
-      session.end();
+      session.end(refused.size === 0);
       call.whenSent(() => {
         for (const interest of poll.partitions.keys()) interest.records = NO_RECORDS;
         response.release();
       });
     }
+    for (const [topic, partitions] of refused) topics.set(topic, topics.get(topic)?.concat(partitions) ?? partitions);
     return { errorCode: CODES.NONE, sessionId: keepsId ? id : session.id, isReadCommitted, topics };
   }
 
@@ -85,12 +100,15 @@ export class Fetcher {
     return failureOf(error, { settings: this.#reporting }).errorCode;
   }
 
+  #codeIn(version: number, error: unknown): number {
+    const code = this.codeOf(error);
+    return code === CODES.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_FROM ? CODES.NOT_LEADER_OR_FOLLOWER : code;
+  }
+
   /** Returns whether an incremental response must list the partition. */
   #answer(interest: Interest, outcome: PartitionOutcome, version: number): boolean {
     if ('error' in outcome) {
-      const code = this.codeOf(outcome.error);
-      const isTooNew = code === CODES.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_FROM;
-      interest.errorCode = isTooNew ? CODES.NOT_LEADER_OR_FOLLOWER : code;
+      interest.errorCode = this.#codeIn(version, outcome.error);
       interest.highWatermark = interest.logStartOffset = -1;
       return true;
     }

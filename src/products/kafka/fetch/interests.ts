@@ -71,6 +71,21 @@ export class Interests {
     this.#partitions = partitions;
   }
 
+  has(topic: string, index: number): boolean {
+    return this.#topics.get(topic)?.has(index) === true;
+  }
+
+  /** Whether more than `limit` of the partitions that a request names are new, counting those kept with an error. */
+  hasMoreNew({ topics }: FetchRequest, byId: boolean, limit: number): boolean {
+    let count = 0;
+    for (const { topic, topicId, partitions } of topics) {
+      const kept = this.#topics.get(byId ? topicId : topic);
+      for (const { partition } of partitions) if (kept?.has(partition) !== true) count += 1;
+    }
+    if (count > 0) for (const { errorCode } of this.active) if (errorCode !== 0) count += 1;
+    return count > limit;
+  }
+
   /** Applies a full request, and returns its partitions. */
   replace(request: FetchRequest, byId: boolean): Listed {
     if (byId !== this.byId) this.clear();
@@ -172,7 +187,7 @@ export class Interests {
   }
 }
 
-export function listOf(listed: Listed, topic: string): Interest[] {
+export function listOf<T>(listed: Map<string, T[]>, topic: string): T[] {
   let interests = listed.get(topic);
   if (interests === undefined) listed.set(topic, (interests = []));
   return interests;

@@ -1,6 +1,7 @@
 /** What every request to a partition's leader checks first. */
 import type { Stream } from '../../../index.ts';
 import { KafkaError } from '../errors.ts';
+import { answerAll } from '../lists.ts';
 import type { Topic, TopicLookup } from '../topics/topic.ts';
 
 /** Leadership never changes. */
@@ -29,4 +30,19 @@ export function partitionsOf(topics: TopicLookup, nameOrId: string, isId: boolea
     checkLeaderEpoch(epoch);
     return { topic, stream };
   };
+}
+
+/** Answers the partitions of all topics under one bound, and returns the answers by topic. */
+export async function answerPartitions<Asked, Answer>(
+  topics: TopicLookup,
+  asked: readonly (readonly [name: string, partitions: readonly Asked[]])[],
+  answer: (open: OpenPartition, partition: Asked) => Promise<Answer>,
+): Promise<[name: string, partitions: Answer[]][]> {
+  const items = asked.flatMap(([name, partitions]) => {
+    const open = partitionsOf(topics, name);
+    return partitions.map((partition) => ({ open, partition }));
+  });
+  const answers = await answerAll(items, ({ open, partition }) => answer(open, partition));
+  let end = 0;
+  return asked.map(([name, { length }]) => [name, answers.slice(end, (end += length))]);
 }

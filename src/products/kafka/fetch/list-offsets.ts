@@ -8,7 +8,7 @@ import { CODES } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { array, type Draft, int8, int16, int32, int64, since, string, struct, type ValueOf } from '../wire/schema.ts';
 import type { Fetcher } from './fetcher.ts';
-import { LEADER_EPOCH, NO_EPOCH, type OpenPartition, partitionsOf } from './leader.ts';
+import { answerPartitions, LEADER_EPOCH, NO_EPOCH, type OpenPartition } from './leader.ts';
 import { firstSince, firstWithMaxTimestamp, type TimedOffset } from './time-search.ts';
 
 const LATEST = -1;
@@ -79,11 +79,11 @@ export const LIST_OFFSETS: Api<{
         return { partitionIndex, errorCode: signal.aborted ? CODES.KAFKA_STORAGE_ERROR : fetcher.codeOf(error) };
       }
     };
-    const answers = [...askedOf(request)].map(async ([name, partitions]) => {
-      const open = partitionsOf(topics, name);
-      return { name, partitions: await Promise.all([...partitions].map((entry) => answer(open, ...entry))) };
-    });
-    return { topics: await Promise.all(answers).finally(cancel).finally(forget) };
+    const asked = Array.from(askedOf(request), ([name, partitions]) => [name, [...partitions]] as const);
+    const answers = await answerPartitions(topics, asked, (open, entry) => answer(open, ...entry))
+      .finally(cancel)
+      .finally(forget);
+    return { topics: answers.map(([name, partitions]) => ({ name, partitions })) };
   },
 });
 

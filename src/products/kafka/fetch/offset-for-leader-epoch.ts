@@ -4,7 +4,7 @@ import { type Api, defineApi } from '../api.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { array, int16, int32, int64, since, string, struct } from '../wire/schema.ts';
 import type { Fetcher } from './fetcher.ts';
-import { LEADER_EPOCH, NO_EPOCH, partitionsOf } from './leader.ts';
+import { answerPartitions, LEADER_EPOCH, NO_EPOCH } from './leader.ts';
 
 const ASKED = struct({ partition: int32, currentLeaderEpoch: since(2, int32, NO_EPOCH), leaderEpoch: int32 });
 const FOUND = struct({ errorCode: int16, partition: int32, leaderEpoch: since(1, int32, NO_EPOCH), endOffset: int64 });
@@ -23,9 +23,11 @@ export const OFFSET_FOR_LEADER_EPOCH: Api<{ readonly topics: TopicLookup; readon
     topics: array(struct({ topic: string, partitions: array(FOUND) })),
   }),
   async handle(request, _call, { topics, fetcher }) {
-    const answers = request.topics.map(async ({ topic, partitions }) => {
-      const open = partitionsOf(topics, topic);
-      const ends = partitions.map(async ({ partition, currentLeaderEpoch, leaderEpoch }) => {
+    const asked = request.topics.map(({ topic, partitions }) => [topic, partitions] as const);
+    const answers = await answerPartitions(
+      topics,
+      asked,
+      async (open, { partition, currentLeaderEpoch, leaderEpoch }) => {
         try {
           const { stream } = await open(partition, currentLeaderEpoch);
           if (leaderEpoch !== LEADER_EPOCH) return { partition, endOffset: -1 };
@@ -33,9 +35,8 @@ export const OFFSET_FOR_LEADER_EPOCH: Api<{ readonly topics: TopicLookup; readon
         } catch (error) {
           return { partition, errorCode: fetcher.codeOf(error), endOffset: -1 };
         }
-      });
-      return { topic, partitions: await Promise.all(ends) };
-    });
-    return { topics: await Promise.all(answers) };
+      },
+    );
+    return { topics: answers.map(([topic, partitions]) => ({ topic, partitions })) };
   },
 });

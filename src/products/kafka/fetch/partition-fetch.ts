@@ -1,6 +1,7 @@
 /** One partition of one fetch. No method waits: it starts work, and tells the fetch when that has ended. */
 import { required } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
+import type { Semaphore } from '../../../base/semaphore.ts';
 import { isMillraceError, MillraceError } from '../../../errors/millrace-error.ts';
 import type { RecordBatch } from '../../../index.ts';
 import { KafkaError } from '../errors.ts';
@@ -27,6 +28,7 @@ export interface FetchParts {
   readonly memory: FetchMemory;
   readonly cursors: KeptCursors;
   readonly response: ResponseBuffer;
+  readonly lookups: Semaphore;
 }
 
 export class PartitionFetch {
@@ -145,8 +147,8 @@ export class PartitionFetch {
         this.#gapEnd = finalGap.found.range.durableOffset;
       } else {
         this.wanted.finalGap = undefined;
-        const found = await watched.find(Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0);
-        if (this.#isClosed) return;
+        const found = await this.#find();
+        if (found === undefined || this.#isClosed) return;
         this.#adopt(found);
       }
     } catch (error) {
@@ -155,6 +157,17 @@ export class PartitionFetch {
     }
     this.#lookingSince = undefined;
     this.#progressed();
+  }
+
+  /** `undefined` if the fetch has ended before its turn. */
+  async #find(): Promise<FoundPartition | undefined> {
+    await this.#parts.lookups.acquire(1);
+    try {
+      const position = Number.isSafeInteger(this.#offset) ? Math.max(0, this.#offset) : 0;
+      return this.#isClosed ? undefined : await this.wanted.watched.find(position);
+    } finally {
+      this.#parts.lookups.release();
+    }
   }
 
   #adopt(found: FoundPartition): void {

@@ -65,13 +65,13 @@ export class Session {
     return undefined;
   }
 
-  /** Keeps the partitions for the next fetch, if there is room for them. */
-  end(): void {
+  /** Keeps the partitions for the next fetch, if it has all that the client named, and there is room for them. */
+  end(hasAll: boolean): void {
     const { size, hasLongName } = this.interests;
     this.#isFetching = false;
     this.#usedAt = this.#context.clock.monotonic();
     this.#charge(size);
-    if (size === 0 || hasLongName || this.#memory.interestRoom < 0 || this.#ending.aborted) this.#clear();
+    if (!hasAll || size === 0 || hasLongName || this.#memory.interestRoom < 0 || this.#ending.aborted) this.#clear();
     else if (this.#cancelExpiry === undefined) this.#expire();
   }
 

@@ -2,6 +2,7 @@
 import { type Api, type BrokerContext, defineApi } from '../api.ts';
 import type { Commits } from '../commits/commits.ts';
 import { CODES, failureOf } from '../errors.ts';
+import { answerAll } from '../lists.ts';
 import { array, bool, bytes, int16, int32, since, string, struct } from '../wire/schema.ts';
 import type { GroupCoordinator } from './coordinator.ts';
 import type { GroupOverview } from './messages.ts';
@@ -99,11 +100,11 @@ export const DELETE_GROUPS: Api<GroupParts> = defineApi({
   response: struct({ throttleTimeMs: int32, results: array(struct({ groupId: string, errorCode: int16 })) }),
   handle: async ({ groupsNames }, _call, parts) => {
     const errorCode = availability(parts);
-    const results = [...new Set(groupsNames)].map(async (groupId) => ({
+    const results = await answerAll([...new Set(groupsNames)], async (groupId) => ({
       groupId,
       errorCode: errorCode === CODES.NONE ? await deleteGroup(groupId, parts) : errorCode,
     }));
-    return { results: await Promise.all(results) };
+    return { results };
   },
 });
 

@@ -23,6 +23,8 @@ export const LOGIN_TIMEOUT = 10_000;
 const BODY_TIMEOUT = 60_000;
 /** How long a client may take to read its last responses and close its side. */
 const LINGER = 1_000;
+/** Requests with more take turns, because their answers need many times their own size. */
+const LONG_REQUEST_ELEMENTS = 25_000;
 const TLS_HANDSHAKE = 0x1603;
 
 export class Connection {
@@ -181,7 +183,11 @@ export class Connection {
   /** What to send; `undefined` if the handler failed. */
   async #handle(request: Request, call: Call, charged: number): Promise<Uint8Array[] | undefined> {
     try {
-      const response: unknown = await request.api.handle(request.body, call, this.#parts);
+      const { api, body, elements = 0 } = request;
+      const handle = (): unknown => api.handle(body, call, this.#parts);
+      // A fetch waits for records, so it must not hold a turn.
+      const isLong = elements > LONG_REQUEST_ELEMENTS && api.name !== 'Fetch';
+      const response: unknown = await (isLong ? this.#parts.longRequests.take(async () => handle()) : handle());
       return response === undefined ? [] : writeResponse(request, response);
     } catch (error) {
       if (!this.#stopping.signal.aborted) this.#report(error);

@@ -15,6 +15,8 @@ export interface Request {
   readonly correlationId: number;
   readonly clientId: string;
   readonly body: unknown;
+  /** Of all its arrays together. */
+  readonly elements?: number;
 }
 
 const HEADER = struct({ key: int16, version: int16, correlationId: int32, clientId: string.orNull });
@@ -65,7 +67,7 @@ export function readRequest(frame: Buffer, isAuthenticated: boolean): Request {
   reader.version = version;
   reader.flexible = version >= api.flexibleFrom;
   reader.skipTags();
-  return { api, version, correlationId, clientId, body: api.request.read(reader) };
+  return { api, version, correlationId, clientId, body: api.request.read(reader), elements: reader.elements };
 }
 
 export function writeResponse({ api, version, correlationId }: Request, response: unknown): Uint8Array[] {

@@ -1,7 +1,7 @@
 /** What the handlers of administrative requests share. */
-import { setImmediate } from 'node:timers/promises';
 import { type BrokerContext, NODE_ID } from '../api.ts';
 import { type Failure, failureOf, KafkaError } from '../errors.ts';
+import { answerAll } from '../lists.ts';
 import { checkTopicName, PARTITIONS_MAX } from './layout.ts';
 import type { Topics } from './topics.ts';
 
@@ -14,21 +14,17 @@ const STEP_ITEMS = 32;
 const RESOURCE_TYPES = { topic: 2, broker: 4 } as const;
 
 /** Answers each item of a request, a few at a time. An item that fails does so alone. */
-export async function answerEach<Item, Answer, Refusal>(
+export function answerEach<Item, Answer, Refusal>(
   context: BrokerContext,
   items: readonly Item[],
   answer: (item: Item) => Promise<Answer>,
   refusal: (item: Item) => Refusal,
 ): Promise<(Answer | (Refusal & Failure))[]> {
-  const answers: (Answer | (Refusal & Failure))[] = [];
-  for (let from = 0; from < items.length; from += STEP_ITEMS) {
-    if (from > 0) await setImmediate();
-    const step = items
-      .slice(from, from + STEP_ITEMS)
-      .map((item) => answer(item).catch((error: unknown) => ({ ...refusal(item), ...failureOf(error, context) })));
-    answers.push(...(await Promise.all(step)));
-  }
-  return answers;
+  return answerAll(
+    items,
+    (item) => answer(item).catch((error: unknown) => ({ ...refusal(item), ...failureOf(error, context) })),
+    STEP_ITEMS,
+  );
 }
 
 /** As `answerEach`. Items with the same subject are refused, in one answer. */

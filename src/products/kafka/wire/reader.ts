@@ -22,6 +22,10 @@ export class WireReader {
     this.#numbers = viewOf(bytes);
   }
 
+  get elements(): number {
+    return this.#elements;
+  }
+
   /** Skips `count` bytes, and returns the position of the first. */
   take(count: number): number {
     const at = this.#at;
