@@ -14,6 +14,11 @@ export class ByteCollector {
     return this.#length;
   }
 
+  /** A view of all bytes so far. */
+  get bytes(): Buffer {
+    return this.#memory.subarray(0, this.#length);
+  }
+
   push(part: Uint8Array): void {
     const length = this.#length + part.length;
     if (length > this.#memory.length) {
@@ -28,7 +33,7 @@ export class ByteCollector {
 
   /** All bytes so far, which are the caller's from now on; begins anew. */
   take(): Buffer {
-    const bytes = this.#memory.subarray(0, this.#length);
+    const { bytes } = this;
     this.#memory = EMPTY;
     this.#length = 0;
     return bytes;

@@ -10,6 +10,7 @@ import { LineCutter } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
 import type { LineReader } from './line-reader.ts';
 import type { LineRecord } from './record-line.ts';
+import type { LineMeter } from './record-meter.ts';
 
 /** Headers and column names, which every record gets, can make a chunk of short lines thousands of times its size. */
 const BYTES_AT_ONCE: number = MIB;
@@ -37,6 +38,7 @@ export interface LineOptions {
   readonly maxLineBytes: number;
   /** How far a line that is too long is read to report its size. Default: not at all. */
   readonly measuredBytes?: number;
+  readonly meter?: LineMeter | undefined;
   /** Of `\r\n` at the end of a line neither is part of it. Default: the carriage return is. */
   readonly trim?: boolean;
   /** Makes the records of lines. Default lines as they are, which takes a small part of the time. */
@@ -64,7 +66,7 @@ export class LineAppender {
   constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
     const { maxLineBytes, measuredBytes, trim, reader, watch } = options;
     this.#appender = appender;
-    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes);
+    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, options.meter);
     this.#reader = reader;
     this.#watch = watch;
     this.#jsonWatch = options.jsonWatch;

@@ -5,6 +5,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { PackedValues } from '../../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { beginsLikeArray, JSON_ARRAY } from './input-forms.ts';
+import type { LineMeter } from './record-meter.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
@@ -15,6 +16,7 @@ export class LineCutter {
   readonly #maxLineBytes: number;
   readonly #measuredBytes: number;
   readonly #trim: boolean;
+  readonly #meter: LineMeter | undefined;
   /** The beginning of a line whose end has not arrived. */
   readonly #pending: ByteCollector = new ByteCollector();
   #lines = 0;
@@ -23,7 +25,14 @@ export class LineCutter {
    * `trim`: of `\r\n` at the end of a line neither is part of it. `measuredBytes`: where lines are values, one that is
    * too long is read this far, so that its error has the details of a record that is too large.
    */
-  constructor(memory: LineMemory, maxLineBytes: number, trim: boolean, measuredBytes: number = maxLineBytes) {
+  constructor(
+    memory: LineMemory,
+    maxLineBytes: number,
+    trim: boolean,
+    measuredBytes: number = maxLineBytes,
+    meter?: LineMeter,
+  ) {
+    this.#meter = meter;
     this.#memory = memory;
     this.#maxLineBytes = maxLineBytes;
     this.#measuredBytes = measuredBytes;
@@ -110,6 +119,7 @@ export class LineCutter {
     const trimmed = this.#trim && part.at(-1) === CARRIAGE_RETURN ? 1 : 0;
     // Before the end arrives: input without any newline must not fill the memory.
     if (this.#pending.length - trimmed > this.#measuredBytes) throw this.#lineTooLong(this.#pending.take());
+    this.#meter?.(this.#pending.bytes, this.#lines + 1);
   }
 
   /** `beginning` is the whole line, or more than is measured. */

@@ -8,6 +8,7 @@ import { FormWatch } from './input-forms.ts';
 import { JsonLinesWatch } from './json-doubts.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { lineReader, parsesLines, type ReaderOptions } from './line-reader.ts';
+import { recordMeter } from './record-meter.ts';
 
 export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledger' | 'table'> {
   /** Decode nothing, and end lines at LF only. */
@@ -44,6 +45,8 @@ export async function appendLines(
   const lines = new LineAppender(memory, appender, {
     maxLineBytes,
     measuredBytes: Math.min(options.maxLineBytes, Math.max(LARGE_BODY_BYTES, maxLineBytes)),
+    // A ledger may skip such a line, or set it aside whole.
+    meter: format === 'records' && ledger === undefined ? recordMeter(options.maxRecordBytes) : undefined,
     trim: crlf && table === undefined,
     reader: lineReader(options, isParsed),
     ledger,
