@@ -145,7 +145,10 @@ suite('installed into an empty project', () => {
        export const opened: Promise<Store> = open('./data');
        // @ts-expect-error: an option that there is none of
        void open({ dir: './data', wall: false });
-       import { load, type LoadMetric } from 'millrace/load';
+       import { load, type LoadMetric, type Percentiles } from 'millrace/load';
+       export const cell = (times: Percentiles, at: keyof Percentiles): string => times[at].toFixed(1);
+       export const zeros: Percentiles = { count: 0, mean: 0, p50: 0, p90: 0, p99: 0, p999: 0, p9999: 0, max: 0 };
+       export const p95: number | undefined = zeros.p95;
        type Released = 'rate' | 'errors' | \`\${'' | 'follower.'}\${'p50' | 'p99' | 'p999' | 'max'}\`;
        export const released = (metric: LoadMetric): Released => metric;
        export const inferred = (result: Awaited<ReturnType<typeof load>>): Released => result.thresholds[0].metric;

@@ -129,7 +129,7 @@ function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
 }
 
 export function timeText(times: Percentiles, at: keyof Percentiles): string {
-  const time = times[at];
+  const time = times[at] as number | undefined;
   return times.count === 0 || time === undefined ? '-' : significant(time);
 }
 

@@ -78,7 +78,10 @@ function searchPlots(result: LoadResult): string[] {
   const times = (name: string): Line => {
     const at = name.replace('follower.', '') as keyof Percentiles;
     const of = at === name ? 'latency' : 'endToEnd';
-    return { name, values: trials.map((trial) => (trial[of].count === 0 ? undefined : trial[of][at])) };
+    return {
+      name,
+      values: trials.map((trial) => (trial[of].count === 0 ? undefined : (trial[of][at] as number | undefined))),
+    };
   };
   const bound = thresholds.find(({ unit, limit }) => unit === 'ms' && limit > 0);
   const metrics = new Set(['p50', 'p99', 'p999', 'max']);

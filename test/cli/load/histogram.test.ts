@@ -12,11 +12,11 @@ suite('histograms of times', () => {
         for (const time of samples) histogram.record(time);
         const sorted = samples.toSorted((left, right) => left - right);
         const exact = (share: number): number => sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)]!;
-        const { p50, p95, p99, max, count } = histogram.percentiles();
+        const { p50, p99, max, count } = histogram.percentiles();
         const near = (found: number, wanted: number): boolean => Math.abs(found - wanted) <= wanted * 0.002 + 0.001;
         assert.equal(count, samples.length);
         assert.ok(near(p50, exact(0.5)), `${p50} for ${exact(0.5)}`);
-        assert.ok(near(p95!, exact(0.95)));
+        assert.ok(near(histogram.percentiles().p95 as number, exact(0.95)));
         assert.ok(near(p99, exact(0.99)));
         assert.ok(p99 <= max);
         assert.ok(near(max, exact(1)));
