@@ -3,6 +3,12 @@ import { suite, test } from 'node:test';
 import { bytes, count, counted, duration, pairs, ratio, table, time } from '../../src/products/command/text.ts';
 
 suite('text', () => {
+  test('a name can neither steer the terminal nor add a row', () => {
+    const [name, shown] = ['a\u001b[2J\nb', String.raw`a\u001b[2J\u000ab`];
+    assert.equal(table(['name'], [[name]]), `name\n${shown}\n`);
+    assert.equal(pairs([['name', name]]), `name  ${shown}\n`);
+  });
+
   test('bytes have a unit and no more digits than mean something', () => {
     assert.deepEqual([0, 999, 1_000, 1_550, 99_949, 123_456, 5e9, 2e18].map(bytes), [
       '0 B',

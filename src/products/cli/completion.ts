@@ -2,7 +2,7 @@
 import { Argument, Command } from 'commander';
 import { assert } from '../../base/assert.ts';
 import { examples } from './help.ts';
-import { print } from './output.ts';
+import { printRaw } from './output.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof SHELLS)[number];
@@ -27,7 +27,7 @@ export function completionCommand(commandsOf: () => readonly Command[]): Command
         'millrace completion fish > ~/.config/fish/completions/millrace.fish',
       ),
     )
-    .action((shell: Shell) => print(SCRIPTS[shell](commandsOf().map(completed))));
+    .action((shell: Shell) => printRaw(SCRIPTS[shell](commandsOf().map(completed))));
 }
 
 function completed(command: Command): Completed {

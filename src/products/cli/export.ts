@@ -11,7 +11,7 @@ import { NdjsonEncoder } from './export/ndjson.ts';
 import { type Write, writeOutput } from './export/output-file.ts';
 import { parquetEncoder } from './export/parquet.ts';
 import { examples } from './help.ts';
-import { print, printJson, warn } from './output.ts';
+import { print, printJson, printRaw, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import type { StoreOptions } from './store-command.ts';
@@ -83,7 +83,7 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   try {
     const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
     const directories = [location ?? '', options.objects ?? ''].filter((path) => existsSync(path));
-    const { warnings, ...exported } = await (output === '-' ? copy(print) : writeOutput(output, directories, copy));
+    const { warnings, ...exported } = await (output === '-' ? copy(printRaw) : writeOutput(output, directories, copy));
     for (const warning of warnings) warn(warning, json);
     if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
     if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));

@@ -1,7 +1,6 @@
 /** `millrace ls`: what streams a store holds. Prints as it goes, so that it holds only a part of a long list. */
 import type { Command } from 'commander';
 import { bytes, type Cell, ratio, table } from '../command/text.ts';
-import { printable } from '../../errors/quote.ts';
 import type { ListStreamsOptions, StreamInfo } from '../../index.ts';
 import { parsePositive } from './arguments.ts';
 import { examples } from './help.ts';
@@ -77,7 +76,7 @@ function jsonPrinter(dir: StoreLocation, unflushed: ReadonlyMap<string, number>)
     add: async (streams) => {
       if (streams.length === 0) return;
       const complete = streams.map((stream) => ({ ...stream, unflushedRecords: unflushed.get(stream.name) ?? 0 }));
-      await print((isOpen ? ',' : opening) + printable(JSON.stringify(complete)).slice(1, -1));
+      await print((isOpen ? ',' : opening) + JSON.stringify(complete).slice(1, -1));
       isOpen = true;
     },
     end: (next) => {

@@ -13,8 +13,13 @@ export function watchOutput(): void {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 }
 
+/** Lines for people. Names and paths in them may hold characters that steer a terminal. */
+export function print(text: string): Promise<void> {
+  return printRaw(text.split('\n').map(printable).join('\n'));
+}
+
 /** Resolves when the text was handed to the reader; rejects with `BrokenPipe` when there is none any more. */
-export function print(text: string | Uint8Array): Promise<void> {
+export function printRaw(text: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     process.stdout.write(text, (error) => {
       if (error === null || error === undefined) resolve();
@@ -36,9 +41,9 @@ function outputFailure(cause: Error): MillraceError {
   return new MillraceError('ERR_MILLRACE_WRITE_FAILED', message, { cause });
 }
 
-/** One JSON object on a line of its own. `JSON.stringify` leaves some characters that steer a terminal. */
+/** One JSON object on a line of its own. */
 export function printJson(value: object): Promise<void> {
-  return print(`${printable(JSON.stringify(value))}\n`);
+  return print(`${JSON.stringify(value)}\n`);
 }
 
 /** A remark beside the output, which stays what it would be without it. */

@@ -3,7 +3,7 @@ import { systemClock } from '../../base/clock.ts';
 import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { End, Place } from '../../units/place.ts';
-import { print, warn } from './output.ts';
+import { printRaw, warn } from './output.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { existingFeed } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
@@ -41,7 +41,7 @@ export async function readFeed(
   try {
     const feed = await existingFeed(store, name, until);
     for await (const { text } of feed.lines({ from, to, limit, json, skipped, ...(until && { followUntil: until }) })) {
-      await print(text);
+      await printRaw(text);
     }
   } catch (error) {
     // Ctrl-C is how following ends.

@@ -6,7 +6,7 @@ import type { End, Place } from '../../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { print, warn } from './output.ts';
+import { printRaw, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { readFeed } from './read-feed.ts';
@@ -112,7 +112,7 @@ async function read(
     };
     let printed = 0;
     for await (const { text, records } of stream.lines(request)) {
-      await print(text);
+      await printRaw(text);
       printed += records;
     }
     if (late !== undefined && printed !== harmless) warn(late, json);

@@ -2,7 +2,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Cell, duration, size } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
-import { printable } from '../../errors/quote.ts';
 import type {
   Cleanup,
   Compression,
@@ -112,7 +111,7 @@ export function describeConfig(config: StreamConfig): readonly (readonly [string
     }),
     ['retention', limits.length === 0 ? 'unlimited' : limits.join(', ')],
     ['deletion deadline', config.deletionDeadline === undefined ? 'off' : duration(config.deletionDeadline)],
-    ...(config.metadata === undefined ? [] : [['metadata', printable(JSON.stringify(config.metadata))] as const]),
+    ...(config.metadata === undefined ? [] : [['metadata', JSON.stringify(config.metadata)] as const]),
   ];
 }
 

@@ -1,4 +1,5 @@
 /** Numbers, times and tables for people. */
+import { printable } from '../../errors/quote.ts';
 import { BYTE_UNITS, DURATION_UNITS } from '../../units/quantities.ts';
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'] as const;
@@ -60,7 +61,7 @@ export type Cell = string | number;
 
 /** Rows under a heading, in columns as wide as they need to be. */
 export function table(heading: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const texts = rows.map((row) => row.map((cell) => (typeof cell === 'number' ? count(cell) : cell)));
+  const texts = rows.map((row) => row.map(cellText));
   const widths = heading.map((title, column) =>
     texts.reduce((widest, row) => Math.max(widest, row[column]?.length ?? 0), title.length),
   );
@@ -79,9 +80,12 @@ export function table(heading: readonly string[], rows: readonly (readonly Cell[
 /** Names and values, one pair a line. */
 export function pairs(entries: readonly (readonly [string, Cell])[]): string {
   const width = entries.reduce((widest, [name]) => Math.max(widest, name.length), 0);
-  return entries
-    .map(([name, value]) => `${name.padEnd(width)}${GAP}${typeof value === 'number' ? count(value) : value}\n`)
-    .join('');
+  return entries.map(([name, value]) => `${name.padEnd(width)}${GAP}${cellText(value)}\n`).join('');
+}
+
+/** A line break in a name must not pass for another row. */
+function cellText(cell: Cell): string {
+  return typeof cell === 'number' ? count(cell) : printable(cell);
 }
 
 /** Also texts that begin with a number, such as sizes. */
