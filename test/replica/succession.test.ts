@@ -62,6 +62,40 @@ test('after a start without a change, the first of the two disks to use the obje
   }
 });
 
+test('the disk of a failed start is no owner once the old one has written or deleted without the replica', async (t) => {
+  for (const isBefore of [true, false]) {
+    const [scene, options] = await closedWithObjects(t);
+    const plain = (disk: string) =>
+      scene.folder.open({ dir: scene.path(disk), ...options, compaction: { deleteGrace: 0 } });
+    const old = await plain('old');
+    if (isBefore)
+      await sleep(1_000)
+        .then(() => append(old, 'b'))
+        .then(() => old.flush());
+    await (await scene.open('failed', {}, options)).close();
+    if (!isBefore) await old.deleteStream('s').then(() => old.compact());
+    await assert.rejects(plain('failed'), coded('ERR_MILLRACE_NOT_OWNER'));
+  }
+});
+
+test('an upload that hangs is reported although listings are answered', async (t) => {
+  const [scene, answers] = [new Scene(t), new Signal()];
+  const store = await scene.open('old');
+  await append(store, 'a');
+  scene.steer = (call) => (call === 'create' ? answers.wait() : undefined);
+  const sent = store.replicated();
+  await until('the report', async () => {
+    scene.skew += 10_000;
+    scene.fire(10_000);
+    await sleep(50);
+    return scene.failures.length > 0;
+  });
+  scene.steer = undefined;
+  answers.notify();
+  await sent;
+  assert.match(String(scene.failures[0]), /has taken nothing/);
+});
+
 test('an idle successor notices another writer at its next tick', async (t) => {
   const scene = new Scene(t);
   await write(scene, 'old', 'a');

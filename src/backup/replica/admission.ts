@@ -60,7 +60,7 @@ export class Admission {
   check(): Promise<void> {
     const { source, tenure, target, report } = this.#parts;
     const look = async (): Promise<void> => {
-      if (source.gate.refusal === undefined) await tenure.check(target);
+      if (source.gate.refusal === undefined) await tenure.check(target.unobserved);
     };
     return (this.#checking ??= look()
       .catch((error: unknown) => {

@@ -107,6 +107,10 @@ export class Replica {
     this.#task = background.task('replica', 'replica');
     this.#time = new SteadyTime(background.clock);
     this.#currentAt = background.clock.monotonic();
+    // A slow target is no stalled one, but `close()` does not wait for pruning alone.
+    target.onAnswer = () => {
+      if (!this.#task.signal.aborted || this.#progress.hasUnsentEdits) Atomics.add(this.#steps, 0, 1);
+    };
     const common = { source, target, tenure, progress: this.#progress };
     this.departure = new Departure({
       ...common,
@@ -243,11 +247,7 @@ export class Replica {
       if (isDue) await retryIf(isRace, RACES_MAX, () => this.#ship());
       return isDue;
     };
-    // A slow target is no stalled one. Pruning does not count, because `close()` must not wait for all of it.
-    this.#target.onAnswer = () => void Atomics.add(this.#steps, 0, 1);
-    const hasSent = await this.#watch(send())
-      .finally(() => (this.#target.onAnswer = undefined))
-      .catch((error: unknown) => this.#fail(error, waiters));
+    const hasSent = await this.#watch(send()).catch((error: unknown) => this.#fail(error, waiters));
     this.#currentAt = begunAt;
     this.#failures = 0;
     this.#isQuiet = !hasSent && occasion !== 'needed' && waiters.length === 0;

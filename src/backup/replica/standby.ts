@@ -6,7 +6,7 @@ import { copyAll } from '../target/copier.ts';
 import type { CopyJob } from '../target/copy-job.ts';
 import { SEGMENT_PREFIX, termNumber } from '../target/format.ts';
 import { loadPoint, pieceKey } from '../target/point-format.ts';
-import { standbyTime, writerOf } from '../target/terms.ts';
+import { closedKey, standbyTime, writerOf } from '../target/terms.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import type { Lineage } from '../lineage.ts';
 import { ANCHOR_NAME, claimPrefix } from '../../store/ownership/claim-format.ts';
@@ -64,8 +64,10 @@ export class Standby {
 
   /** Owns the objects of a writer that has closed its store. Never rejects: the next look tries again. */
   async adopt(): Promise<void> {
-    if (this.#sight?.terms.isClosed === true)
-      await this.#parts.source.inheritance?.guard.adopt().catch(() => undefined);
+    const { last, notes = [] } = this.#sight?.terms ?? {};
+    const closed = last && notes.find(({ key }) => key === closedKey(last.key));
+    if (closed !== undefined)
+      await this.#parts.source.inheritance?.guard.adopt(closed.modifiedAt).catch(() => undefined);
   }
 
   /**

@@ -41,6 +41,7 @@ export class Target implements BackupPlace {
   onAnswer: (() => void) | undefined;
   readonly #settings: ReplicaSettings;
   #place: BackupPlace | undefined;
+  #observed: ObjectStore | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
 
@@ -51,7 +52,12 @@ export class Target implements BackupPlace {
   }
 
   get objects(): ObjectStore {
-    return required(this.#place, 'the target is open').objects;
+    return required(this.#observed, 'the target is open');
+  }
+
+  /** For requests beside an upload, whose answers must not hide that it hangs. */
+  get unobserved(): BackupPlace {
+    return required(this.#place, 'the target is open');
   }
 
   get descriptor(): ObjectStoreDescriptor {
@@ -100,7 +106,8 @@ export class Target implements BackupPlace {
       throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
     }
     const former = this.#place;
-    this.#place = { ...place, objects: observed(place.objects, () => this.onAnswer?.()) };
+    this.#place = place;
+    this.#observed = observed(place.objects, () => this.onAnswer?.());
     await former?.objects.close();
   }
 }

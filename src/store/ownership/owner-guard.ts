@@ -237,10 +237,9 @@ export class OwnerGuard implements DeletionRights {
   }
 
   /** For an heir whose predecessor has closed its store. */
-  async adopt(): Promise<void> {
+  async adopt(closedAt: number): Promise<void> {
     if (this.#deferral === undefined || this.#hasAdopted) return;
-    await this.#briefly(this.#turns.take(() => this.#ownership.adopt()));
-    this.#hasAdopted = true;
+    this.#hasAdopted = await this.#briefly(this.#turns.take(() => this.#ownership.adopt(closedAt)));
   }
 
   /** Ends an heir's wait. Unless it `takesOver`, it needs proof from now on, as any other store does. */
@@ -307,7 +306,10 @@ export class OwnerGuard implements DeletionRights {
       if (this.#atOpen === undefined) throw unanswered();
       return;
     }
-    if ((await this.#check()) !== 'free' || !deletes) return;
+    const standing = await this.#check();
+    // A successor may have adopted the claim of an earlier process.
+    const isUnrenewed = standing === 'held' && this.#directory !== undefined && this.#claiming === undefined;
+    if (!(standing === 'free' || isUnrenewed) || !deletes) return;
     // An earlier attempt may have failed, and a founder's next process has no other proof.
     this.#directory?.lock?.fence?.check();
     this.#claiming = undefined;

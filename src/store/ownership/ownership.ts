@@ -154,13 +154,18 @@ export class Ownership {
 
   /**
    * Records the location's latest claim as this directory's own, and changes nothing there. Its former holder keeps the
-   * same right until either of them renews it. Without a stamp it is incomplete, and so is renewed before any deletion.
+   * same right until either of them renews it. Without a stamp it is incomplete, so opening renews it.
+   * Returns false if it was made after `closedAt`, since its holder is then at work again.
    */
-  async adopt(): Promise<void> {
+  async adopt(closedAt: number): Promise<boolean> {
     const { objects, owner, location } = this.#parts;
     const listing = await listClaims(objects, this.#prefix).catch((error: unknown) => this.#unlessHidden(error));
-    const key = listing?.claims.at(-1)?.key;
-    if (key !== undefined) this.#record({ key, owner: await owner(), location: location(0) });
+    const latest = listing?.claims.at(-1);
+    if (latest === undefined || latest.key === this.#recorded?.key) return true;
+    // A bucket gives whole seconds.
+    if (latest.modifiedAt > closedAt + (closedAt % 1_000 === 0 ? 999 : 0)) return false;
+    this.#record({ key: latest.key, owner: await owner(), location: location(0) });
+    return true;
   }
 
   /** Gives a founder's directory an `OWNER`, which is its proof until the location has a claim. */
