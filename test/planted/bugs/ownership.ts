@@ -62,8 +62,8 @@ export const OWNERSHIP_BUGS: readonly PlantedBug[] = [
   {
     name: 'ownership checked only at open',
     file: GUARD,
-    source: `(await this.#check()) !== 'free' || !deletes`,
-    replacement: `this.#atOpen !== 'free' || !deletes`,
+    source: `standing = await this.#check();`,
+    replacement: `standing = this.#atOpen;`,
     breaks: UNHARMED,
     caughtBy: test(OWNER, 'stops a former owner that still runs'),
   },
