@@ -33,7 +33,10 @@ export async function claim(
 /** Objects that somebody else is changing or claiming just now cannot be claimed: nobody waits for them. */
 async function loadForClaim(loader: Loader, { inputKeys, range }: JobPlan, token: string): Promise<void> {
   const { session, tables, excerpt } = loader;
-  await loader.lockObjects(numbersOf(inputKeys), true);
+  // The lowest decides between rivals, which could otherwise each lock a part and all give up.
+  const inputs = numbersOf(inputKeys).toSorted((left, right) => left - right);
+  await loader.lockObjects(inputs.slice(0, 1), true);
+  if (excerpt.lockedObjects.size > 0) await loader.lockObjects(inputs.slice(1), true);
   const numbers = [...excerpt.lockedObjects];
   // The reply to an earlier attempt of this call may have been lost: its job would hold the inputs against this one.
   const own = await session.rows(`DELETE FROM ${tables.jobs} WHERE token = $1 RETURNING job_id`, [token]);

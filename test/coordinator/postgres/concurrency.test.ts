@@ -152,6 +152,19 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     assert.equal(jobs.filter((job) => job !== undefined).length, 1);
   });
 
+  test('a claim that has lost the first input to a rival locks no other', async () => {
+    const streamId = await makeStream(first(), 'a');
+    const inputKeys: string[] = [];
+    for (const offset of [0, 1]) inputKeys.push(await commitRuns(first(), [sampleRun(streamId, offset, 1)]));
+    // A lock leaves its transaction's id in the row.
+    const locker = () => server.query(`SELECT xmax::text FROM ${schema}.objects WHERE key = '${inputKeys[1]}'`);
+    const [rival, earlier] = [await server.connect(), await locker()];
+    await rival.query(`BEGIN; SELECT FROM ${schema}.objects WHERE key = '${inputKeys[0]}' FOR UPDATE`);
+    const job = await first().claimJob('w', { kind: 'merge', inputKeys, hints: {} }, LEASE);
+    await rival.end();
+    assert.deepEqual([job, await locker()], [undefined, earlier]);
+  });
+
   test('an object that another transaction is changing is not waited for by a claim', async () => {
     const streamId = await makeStream(first(), 'a');
     const key = await commitRuns(first(), [sampleRun(streamId, 0, 1)]);
