@@ -1,7 +1,9 @@
 /** Entry of the WAL worker and of its compressor: binds `runWal` or `runCompressor` to this thread's port. */
 import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { systemClock } from '../src/base/clock.ts';
+import { collectGarbage } from '../src/base/garbage-limit.ts';
 import { NodeFileSystem } from '../src/base/node-file-system.ts';
+import { systemPlatform, unsyncedPlatform } from '../src/base/platform.ts';
 import { loadChecksum } from '../src/codec/checksum.ts';
 import { Doorbell } from '../src/ring/doorbell.ts';
 import type { Inbox } from '../src/thread/polling-worker.ts';
@@ -25,11 +27,19 @@ if ('role' in data) {
   runCompressor(data, () => receiveMessageOnPort(inbox)?.message as CompressedLane | undefined, systemClock);
 } else {
   await loadChecksum();
-  await runWal(firstMessage(inbox, new Doorbell(data.doorbell)), messages, new NodeFileSystem(), systemClock);
+  // Only a collection lets go of a store's rings.
+  while ((await serveStore(new Doorbell(data.doorbell))) && collectGarbage()) messages.send({ type: 'idle' });
 }
 inbox.close();
 // Deno's has no such method.
 (port as Partial<MessagePort>).close?.();
+
+/** Resolves with whether the store was stopped without a failure. */
+function serveStore(doorbell: Doorbell): Promise<boolean> {
+  const store = firstMessage(inbox, doorbell);
+  const platform = store.lanes[0]?.isTemporary === true ? unsyncedPlatform : systemPlatform;
+  return runWal(store, messages, new NodeFileSystem(platform), systemClock);
+}
 
 /** The worker loads while the store recovers, and gets its lanes afterwards. */
 function firstMessage(from: MessagePort, doorbell: Doorbell): WalWorkerData {

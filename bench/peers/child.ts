@@ -34,6 +34,8 @@ export interface PeerJob {
   readonly seconds: number;
   /** Of a judged ingest, in place of both, or of a judged scan. */
   readonly timed: RunLength | undefined;
+  /** The warm-up of an ingest is repeated until the WAL has stopped growing. */
+  readonly awaitsGrowth?: boolean;
   readonly reads: number;
   /** Records a second, of an open loop. */
   readonly rate?: number | undefined;
@@ -96,11 +98,12 @@ async function ingestPool<Value>(
   const producer = new Producer(pool);
   const log = await open({ ...job, ...producer.answers });
   const limits = { ...job, groups };
-  await producer.run(log, {
-    ...limits,
-    records: Math.ceil(job.records * WARM_UP_SHARE),
-    seconds: job.seconds * WARM_UP_SHARE,
-  });
+  const warmUp = { ...limits, records: Math.ceil(job.records * WARM_UP_SHARE), seconds: job.seconds * WARM_UP_SHARE };
+  let walBytes: number | undefined;
+  do {
+    walBytes = log.walBytes?.();
+    await producer.run(log, warmUp);
+  } while (job.awaitsGrowth === true && log.walBytes?.() !== walBytes);
   const processorBefore = processorSeconds(log);
   const { records, seconds, p50, p99 } = await producer.run(log, { ...limits, ...job.timed });
   const processor = processorSeconds(log) - processorBefore;

@@ -69,6 +69,8 @@ export interface PeerWriter<Value> {
   readonly server?: PeerServer;
   /** Appends a group: `values[i]` goes to the stream `(firstStream + i) % streams`. */
   append(values: readonly Value[], firstStream: number): void;
+  /** The disk space of a WAL that grows until it is reused. */
+  walBytes?(): number;
   /** Everything acknowledged stays; what was not may be lost. */
   close(): Promise<void>;
 }

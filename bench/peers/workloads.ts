@@ -268,6 +268,7 @@ export function jobFor(
     records: Math.floor((bytes * share) / recordBytes),
     seconds: secondsFor(peer, workload, options),
     timed: judgedLength(peer, workload, options),
+    awaitsGrowth: window < WIDE && !options.quick,
     reads: Math.floor(READS * share),
   };
 }

@@ -180,6 +180,7 @@ async function fill(filling: Filling): Promise<void> {
   const { fileSystem, paths, head, state, storeId } = filling;
   forgetSessions(filling);
   makeFolders(fileSystem, paths);
+  fileSystem.syncDirectorySync(paths.root);
   const checksums = await copyObjects(filling);
   const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);

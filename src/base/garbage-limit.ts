@@ -2,8 +2,8 @@
  * Bounds the buffers that wait for a garbage collection in a thread that is millrace's own. V8 starts one for their
  * sake only after 32 to 64 MiB, in each thread, and the allocator keeps most of what is freed then.
  */
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { v8 } from './built-ins.ts';
 import { systemTimers, type Timers } from './timers.ts';
 
 const LOOK_INTERVAL = 50;
@@ -44,18 +44,25 @@ let collector: (() => unknown) | undefined = globalThis.gc;
 
 const THIS_HEAP: Heap = {
   measure: () => {
-    const { external_memory: bufferBytes, used_heap_size: objectBytes } = getHeapStatistics();
+    const { external_memory: bufferBytes, used_heap_size: objectBytes } = v8().getHeapStatistics();
     return { bufferBytes, objectBytes };
   },
-  collect: () => void (collector ??= exposedCollector())?.(),
+  collect: collectGarbage,
 };
+
+/** Runs a full collection in this thread. Returns false where the runtime offers none. */
+export function collectGarbage(): boolean {
+  if (!IS_V8) return false;
+  (collector ??= exposedCollector())?.();
+  return collector !== undefined;
+}
 
 /** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */
 function exposedCollector(): (() => void) | undefined {
   try {
-    setFlagsFromString('--expose-gc');
+    v8().setFlagsFromString('--expose-gc');
     const exposed = runInNewContext('globalThis.gc') as (() => void) | undefined;
-    setFlagsFromString('--no-expose-gc');
+    v8().setFlagsFromString('--no-expose-gc');
     return exposed;
   } catch {
     return undefined;

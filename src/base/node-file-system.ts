@@ -70,8 +70,10 @@ class NodeFileHandle implements FileHandle {
   readonly #descriptor: number;
   /** Asking the journal changes the file's ctime, and fails on a read-only mount. */
   readonly #asksJournal: boolean;
+  readonly #skipsSyncs: boolean;
 
-  constructor(path: string, descriptor: number, { access }: OpenMode) {
+  constructor(path: string, descriptor: number, { access }: OpenMode, { skipsSyncs = false }: Platform) {
+    this.#skipsSyncs = skipsSyncs;
     this.#asksJournal = access !== 'read';
     this.path = path;
     this.#descriptor = descriptor;
@@ -91,6 +93,7 @@ class NodeFileHandle implements FileHandle {
   }
 
   syncSync(): void {
+    if (this.#skipsSyncs) return;
     fdatasyncSync(this.#descriptor);
     if (this.#asksJournal) askJournalSync(this.#descriptor);
   }
@@ -118,6 +121,7 @@ class NodeFileHandle implements FileHandle {
   }
 
   async sync(): Promise<void> {
+    if (this.#skipsSyncs) return;
     await fdatasyncPromise(this.#descriptor);
     if (this.#asksJournal) await askJournal(this.#descriptor);
   }
@@ -139,7 +143,7 @@ export class NodeFileSystem implements FileSystem {
     const flags = flagsOf(mode, this.#platform);
     try {
       const descriptor = withDescriptorSync(() => openSync(path, flags, permissionsOf(mode)));
-      return new NodeFileHandle(path, descriptor, mode);
+      return new NodeFileHandle(path, descriptor, mode, this.#platform);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }
@@ -148,7 +152,8 @@ export class NodeFileSystem implements FileSystem {
   async open(path: string, mode: OpenMode): Promise<NodeFileHandle> {
     const flags = flagsOf(mode, this.#platform);
     try {
-      return new NodeFileHandle(path, await withDescriptor(() => openPromise(path, flags, permissionsOf(mode))), mode);
+      const descriptor = await withDescriptor(() => openPromise(path, flags, permissionsOf(mode)));
+      return new NodeFileHandle(path, descriptor, mode, this.#platform);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }

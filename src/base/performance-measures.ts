@@ -1,6 +1,6 @@
 /** The work of all stores of this thread as entries of `node:perf_hooks`, for those who observe them. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import { performance } from 'node:perf_hooks';
+import { perfHooks } from './built-ins.ts';
 import type { CompactionMessage, FlushMessage } from './channels.ts';
 import { systemClock } from './clock.ts';
 
@@ -23,6 +23,7 @@ export function measurePerformance(): () => void {
 function measure(message: unknown, name: string | symbol): void {
   const { duration } = message as FlushMessage | CompactionMessage;
   const end = systemClock.monotonic();
+  const { performance } = perfHooks();
   performance.measure(String(name), { start: end - duration, end, detail: message });
   performance.clearMeasures(String(name));
 }

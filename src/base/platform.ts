@@ -8,6 +8,8 @@ export interface Platform {
   readonly dataSyncFlag: number | undefined;
   /** Whether a directory can be synced. */
   readonly syncsDirectories: boolean;
+  /** Files are not synced. Only `unsyncedPlatform` sets it. */
+  readonly skipsSyncs?: boolean;
   /** Whether an open file cannot be replaced, and keeps its name after deletion until it is closed. */
   readonly pinsOpenFiles: boolean;
   /** Whether a local server listens on a named pipe, which is no file, instead of a Unix socket. */
@@ -45,3 +47,10 @@ export function openFlagsOf(deno: string | undefined): OpenFlags {
 }
 
 export const systemPlatform: Platform = platformOf(process.platform, openFlagsOf(process.versions['deno']));
+
+/** For the files of a temporary store, which need not leave the page cache. */
+export const unsyncedPlatform: Platform = {
+  ...platformOf(process.platform, {}),
+  syncsDirectories: false,
+  skipsSyncs: true,
+};

@@ -1,4 +1,4 @@
-import { randomFillSync } from 'node:crypto';
+import { crypto } from './built-ins.ts';
 
 /** Randomness as an interface, so that one seed replays a whole run. */
 export interface Random {
@@ -14,7 +14,7 @@ export interface Random {
 export const systemRandom: Random = {
   uint32: () => new DataView(systemRandom.bytes(4).buffer).getUint32(0, true),
   below: (bound) => Math.floor((systemRandom.uint32() / 2 ** 32) * bound),
-  bytes: (length) => randomFillSync(new Uint8Array(length)),
+  bytes: (length) => crypto().randomFillSync(new Uint8Array(length)),
 };
 
 /** A repeatable generator (splitmix32): the same seed gives the same sequence on every machine. */

@@ -54,6 +54,8 @@ type WarningCode =
   | 'MILLRACE_NEWER_FORMAT'
   /** An append may not fit in a slot with its [feed](feeds.md) entries, so a crash may keep only a part of it. */
   | 'MILLRACE_NOT_ATOMIC'
+  /** `':memory:'` is the name of an ordinary directory. For tests, use a [temporary store](../guides/testing.md). */
+  | 'MILLRACE_NOT_IN_MEMORY'
   /** A table of the [database](postgres.md) is missing, so a buffered offset can replace a later one. */
   | 'MILLRACE_OFFSETS_UNORDERED'
   /** [Consumer offsets](offset-tracking.md) were not written at an exit without `close()`. */

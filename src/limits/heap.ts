@@ -1,5 +1,5 @@
 /** How much this thread may keep on the JavaScript heap. */
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { v8 } from '../base/built-ins.ts';
 import { MIB } from './limits.ts';
 
 /** V8's heap limit includes the young generation, which keeps nothing: this much in Node 20, more in later versions. */
@@ -10,7 +10,7 @@ const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=([1-9][0-9]*)/g;
 
 /** The size of the old generation, from V8's heap limit and Node's flags, of which the last one counts. */
 export function oldSpaceBytes(
-  heapLimitBytes: number = getHeapStatistics().heap_size_limit,
+  heapLimitBytes: number = v8().getHeapStatistics().heap_size_limit,
   flags: string = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
 ): number {
   const given = [...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1];
@@ -20,7 +20,7 @@ export function oldSpaceBytes(
 
 /** Garbage included. */
 export function usedOldBytes(): number {
-  const spaces = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'));
+  const spaces = v8().getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'));
   return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
 }
 

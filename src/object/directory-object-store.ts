@@ -12,6 +12,7 @@ import { isInPages } from '../base/page-memory.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { FileHandle, FileStat, FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem, type SyncDirectory, syncDirectory } from '../base/node-file-system.ts';
+import { unsyncedPlatform } from '../base/platform.ts';
 import { Slicer } from '../base/slices.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { type Random, systemRandom } from '../base/random.ts';
@@ -340,7 +341,7 @@ export function describeDirectoryStore(
 
 /** Builds the store a descriptor of this module describes. */
 export async function openObjectStore(options: ObjectStoreDescriptor['options']): Promise<DirectoryObjectStore> {
-  const { root, maxOpenFiles, direct, fence, nonBlocking, onMount } = options;
+  const { root, maxOpenFiles, direct, fence, nonBlocking, onMount, isTemporary } = options;
   const valid =
     typeof root === 'string' &&
     (maxOpenFiles === undefined || (Number.isInteger(maxOpenFiles) && Number(maxOpenFiles) > 0)) &&
@@ -360,5 +361,6 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
     ...(direct === undefined ? {} : { direct }),
     ...(onMount === true ? { fileSystem: new MountFileSystem(root) } : {}),
     ...(nonBlocking === true ? { syncDirectory } : {}),
+    ...(isTemporary === true ? { fileSystem: new NodeFileSystem(unsyncedPlatform), syncDirectory: undefined } : {}),
   });
 }

@@ -3,7 +3,8 @@
  * temporary file. Its key exists only in memory, so the file holds no record that a deletion deadline would have to
  * erase. Callers check what they read.
  */
-import { createCipheriv, createSecretKey, type KeyObject } from 'node:crypto';
+import type { Cipher, KeyObject } from 'node:crypto';
+import { crypto } from '../base/built-ins.ts';
 import type { Clock } from '../base/clock.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { createNameless, type SpillPlace } from '../base/nameless-file.ts';
@@ -103,9 +104,9 @@ export class SpillFile {
   }
 
   /** It starts at the cipher block that holds `position`, and also decrypts. */
-  #cipherAt(position: number): ReturnType<typeof createCipheriv> {
-    this.#key ??= createSecretKey(this.#place.random.bytes(CIPHER_BLOCK_BYTES));
+  #cipherAt(position: number): Cipher {
+    this.#key ??= crypto().createSecretKey(this.#place.random.bytes(CIPHER_BLOCK_BYTES));
     this.#counter.writeUInt32BE(Math.floor(position / CIPHER_BLOCK_BYTES), CIPHER_BLOCK_BYTES - 4);
-    return createCipheriv('aes-128-ctr', this.#key, this.#counter);
+    return crypto().createCipheriv('aes-128-ctr', this.#key, this.#counter);
   }
 }

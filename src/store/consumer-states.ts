@@ -1,5 +1,5 @@
 /** Ties the streams of `millrace/consume` to their sources, whether or not the consumer runs. */
-import { createHash } from 'node:crypto';
+import { crypto } from '../base/built-ins.ts';
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
@@ -220,5 +220,5 @@ export class ConsumerStates implements ConsumerTies {
 
 /** A reference may be as long as a whole stream name. */
 function prefixOf(sourceId: number, reference: string): string {
-  return `${consumerPrefixOf(sourceId)}${createHash('sha256').update(reference).digest('hex').slice(0, 32)}/`;
+  return `${consumerPrefixOf(sourceId)}${crypto().createHash('sha256').update(reference).digest('hex').slice(0, 32)}/`;
 }

@@ -42,4 +42,6 @@ export type WalReply =
   /** A write, a sync or the accounting failed: nothing more becomes durable. */
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */
-  | { readonly type: 'stopped' };
+  | { readonly type: 'stopped' }
+  /** Follows `stopped`: the worker holds nothing of its store, and waits for the `WalWorkerData` of another. */
+  | { readonly type: 'idle' };

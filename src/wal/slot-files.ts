@@ -4,6 +4,7 @@ import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { allocatePages } from '../base/page-memory.ts';
+import { sideBySide } from '../base/side-by-side.ts';
 import { readFileAtSync, replaceFile, writeWhole } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { isDiskFull, shortWrite, writeFailure } from '../errors/write-failure.ts';
@@ -20,6 +21,8 @@ import {
 
 const NAME = /^lane-(\d{3})-slot-(\d{3})\.wal$/;
 const BIRTH_WRITE_BYTES: number = 4 * MIB;
+/** Files that are synced together share a commit of the file system's journal. libuv has four threads. */
+const FILES_AT_ONCE = 4;
 /** What a file starts with: 63 commits of one page. */
 export const FIRST_FILE_BYTES: number = 256 * KIB;
 
@@ -116,18 +119,18 @@ export async function createSlotFiles(
 ): Promise<void> {
   const fileBytes = Math.min(bytes, slotBytes);
   const present = new Set(fileSystem.listSync(directory));
-  let created = false;
-  let memory: Uint8Array | undefined;
-  for (let slotIndex = 0; slotIndex < slots; slotIndex += 1) {
-    const name = slotFileName(lane, slotIndex);
-    if (present.has(name)) continue;
-    memory ??= allocatePages(PAGE_BYTES + Math.min(BIRTH_WRITE_BYTES, fileBytes - PAGE_BYTES));
-    const [head, zeros] = [memory.subarray(0, PAGE_BYTES), memory.subarray(PAGE_BYTES)];
+  const missing = [...Array(slots).keys()].filter((slotIndex) => !present.has(slotFileName(lane, slotIndex)));
+  if (missing.length === 0) return;
+  const memory = allocatePages(slots * PAGE_BYTES + Math.min(BIRTH_WRITE_BYTES, fileBytes - PAGE_BYTES));
+  const zeros = memory.subarray(slots * PAGE_BYTES);
+  const create = (slotIndex: number): Promise<void> => {
+    const head = memory.subarray(slotIndex * PAGE_BYTES, (slotIndex + 1) * PAGE_BYTES);
     writeSlotHeader(viewOf(head), { lane, slotIndex, slots, slotBytes, storeId, fileBytes }, xxh64);
-    await writeSlotFile(fileSystem, join(directory, name), fileBytes, (at) => (at === 0 ? head : zeros));
-    created = true;
-  }
-  if (created) fileSystem.syncDirectorySync(directory);
+    const path = join(directory, slotFileName(lane, slotIndex));
+    return writeSlotFile(fileSystem, path, fileBytes, (at) => (at === 0 ? head : zeros));
+  };
+  await sideBySide(missing, create, FILES_AT_ONCE);
+  fileSystem.syncDirectorySync(directory);
 }
 
 /** As `createSlotFiles`, for a lane whose mark says that it holds nothing. A full disk leaves it without files. */

@@ -136,9 +136,11 @@ export async function runWal(
   port: WalPort,
   fileSystem: FileSystem = new NodeFileSystem(),
   clock?: Clock,
-): Promise<void> {
+): Promise<boolean> {
   await loadChecksum();
+  let isStopped = false;
   const send = (reply: WalReply): void => {
+    isStopped = reply.type === 'stopped';
     port.send(reply);
   };
   const lock = data.lanes[0]?.fence;
@@ -174,4 +176,5 @@ export async function runWal(
     else if (request.type === 'erase') service.erase(request.lanes);
     else service.stop();
   }
+  return isStopped;
 }

@@ -51,6 +51,8 @@ export interface LaneAssignment {
   readonly nextOffsets: Float64Array;
   /** The store's lock; of all lanes, with the first one. */
   readonly fence?: FenceData | undefined;
+  /** The store is temporary, so its writes are not synced. The first lane says it for all. */
+  readonly isTemporary?: boolean;
 }
 
 /** Where and how the lanes' files are written. */

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../../src/index.ts';
 import { QUEUED_BYTES_DEFAULT } from '../../../src/limits/limits.ts';
+import { diskBytes } from '../disk.ts';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { AGAINST, type Peer, type PeerLog, type PeerOptions, type PeerWriter } from '../peer.ts';
 import { millraceService } from '../services/millrace.ts';
@@ -94,6 +95,7 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
   const first = streams[0]!;
   return {
     append: (options.conditional === true ? appendExpected : append)(streams, options),
+    walBytes: () => diskBytes(join(options.dir, 'wal')),
     count: async () => (await first.info()).nextOffset,
     get: async (index) => (await first.get(index))?.value ?? undefined,
     scan: async (visit) => {

@@ -4,7 +4,7 @@
  * and so never had the values that they deleted: on a stream, after those up to its offset; on the index of a feed,
  * after those up to its time. Both are kept like date markers.
  */
-import { createHash } from 'node:crypto';
+import { crypto } from '../../base/built-ins.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { DATE_MARKER_PREFIX } from '../../record/tracking-eviction.ts';
 import { type Coordinator, ONE_RUN } from '../coordinator.ts';
@@ -120,5 +120,5 @@ async function store(
 
 /** A consumer's own reference may take all the length that one can have. */
 function startOf(consumer: string): string {
-  return START + createHash('sha256').update(consumer).digest('base64url').slice(0, 22);
+  return START + crypto().createHash('sha256').update(consumer).digest('base64url').slice(0, 22);
 }

@@ -73,9 +73,14 @@ export interface WalOptions<Interval extends number | 'auto' = number> {
 export interface OpenOptions<Interval extends number | 'auto' = number> {
   /**
    * Directory of the store; made when it does not exist. Not needed where both `objects` and `coordinator` say where
-   * the store is.
+   * the store is, or with `temporary`.
    */
   readonly dir?: string;
+  /**
+   * Makes a store for a test or a benchmark, in a new directory below `os.tmpdir()`. It skips syncs and the lock, and is
+   * removed at `close()` or when the process exits. Not with `dir`, `readOnly` or `coordinator`. Default false.
+   */
+  readonly temporary?: boolean;
   /**
    * Open for reading beside a running writer: no lock is taken, and acknowledged records are seen within 250 ms.
    * Default false.
@@ -135,8 +140,9 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
 
 /** The options with every default filled in, but for those whose default is what an existing store has. */
 export interface Settings {
-  /** `undefined` only where both `objects` and `coordinator` are given. */
+  /** `undefined` only where both `objects` and `coordinator` are given, or until a temporary one is made. */
   readonly dir: string | undefined;
+  readonly isTemporary: boolean;
   readonly readOnly: boolean;
   readonly salvage: boolean;
   readonly takeOver: boolean;
@@ -177,6 +183,7 @@ export interface Settings {
 
 export const OPTION_NAMES: ReadonlySet<string> = new Set([
   'dir',
+  'temporary',
   'readOnly',
   'salvage',
   'takeOver',
@@ -226,11 +233,13 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>, memory: M
   const readOnly = flag('readOnly', options.readOnly);
   const takeOver = flag('takeOver', options.takeOver);
   if (takeOver && readOnly) throw invalid('option takeOver must not be combined with readOnly');
+  const isTemporary = temporaryGiven(options, readOnly);
   warnOfIdle(options, readOnly);
   const cacheBytes = Math.min(CACHE_BYTES_DEFAULT, memory.cacheBytes);
   const compaction = options.compaction === false ? {} : options.compaction;
   return {
-    dir: directoryGiven(options),
+    dir: isTemporary ? undefined : directoryGiven(options),
+    isTemporary,
     readOnly,
     salvage: flag('salvage', options.salvage),
     takeOver,
@@ -283,6 +292,12 @@ function replicaGiven({ replica, coordinator }: OpenOptions<FlushInterval>, read
     'ERR_MILLRACE_UNSUPPORTED',
     'option replica must not be combined with option coordinator: back up the database, then the objects',
   );
+}
+
+function temporaryGiven({ temporary, dir, coordinator }: OpenOptions<FlushInterval>, readOnly: boolean): boolean {
+  if (!flag('temporary', temporary)) return false;
+  if (dir === undefined && coordinator === undefined && !readOnly) return true;
+  throw invalid('option temporary must not be combined with dir, readOnly or coordinator: it makes a new directory');
 }
 
 function directoryGiven({ dir, objects, coordinator }: OpenOptions<FlushInterval>): string | undefined {

@@ -8,7 +8,7 @@ import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { CURRENT_NAME } from '../../coordinator/manifest/format.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { readIdentity, STORE_FILE } from './identity.ts';
-import { RESTORE_MARK, STORE_NAMES, type StorePaths, storePaths } from './paths.ts';
+import { RESTORE_MARK, SESSIONS_FILE, STORE_NAMES, type StorePaths, storePaths } from './paths.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
 
 /** Where a store is or will be, and which directories had to be made for it, outermost first. */
@@ -17,12 +17,15 @@ export interface PreparedDirectory {
   readonly made: readonly string[];
 }
 
-/** Makes the directory and its parents where they are missing. Throws `ERR_MILLRACE_DIRECTORY_UNUSABLE`. */
-export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedDirectory {
+/**
+ * Makes the directory and its parents where they are missing. Throws `ERR_MILLRACE_DIRECTORY_UNUSABLE`. `syncs` is
+ * false where `makeFolders` follows, which syncs all parents.
+ */
+export function prepareDirectory(fileSystem: FileSystem, dir: string, syncs: boolean = true): PreparedDirectory {
   const root = resolve(dir);
   const made: string[] = [];
   try {
-    makeParents(fileSystem, root, made);
+    makeParents(fileSystem, root, made, syncs);
   } catch (error) {
     removeMade(fileSystem, made);
     throw openFailure(root, error);
@@ -31,17 +34,17 @@ export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedD
 }
 
 /** Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. */
-export function makeParents(fileSystem: FileSystem, path: string, made: string[]): void {
+export function makeParents(fileSystem: FileSystem, path: string, made: string[], syncs: boolean = true): void {
   const stat = fileSystem.statSync(path);
   if (stat?.kind === 'file') throw unusable(path, 'it is a file: choose a directory');
   // The dot makes a link tell of what it leads to.
   if (stat?.kind === 'directory' || (stat && fileSystem.statSync(path + sep + '.'))) return;
   if (stat === undefined) {
-    makeParents(fileSystem, dirname(path), made);
+    makeParents(fileSystem, dirname(path), made, syncs);
     made.push(path);
   }
   fileSystem.makeDirectorySync(path);
-  fileSystem.syncDirectorySync(dirname(path));
+  if (syncs) fileSystem.syncDirectorySync(dirname(path));
 }
 
 /** Takes back a birth that failed, under the lock: what was there before is all that is left. Never throws. */
@@ -52,7 +55,7 @@ export function undoBirth(fileSystem: FileSystem, paths: StorePaths): void {
       clearFolder(fileSystem, folder);
       fileSystem.removeDirectorySync(folder);
     }
-    fileSystem.removeSync(join(paths.root, STORE_FILE + TEMPORARY_SUFFIX));
+    for (const name of [SESSIONS_FILE, STORE_FILE + TEMPORARY_SUFFIX]) fileSystem.removeSync(join(paths.root, name));
   } catch {
     // What stays is an unfinished birth, which the next `open` clears.
   }
@@ -106,15 +109,19 @@ export function checkManifest(fileSystem: FileSystem, paths: StorePaths): void {
   });
 }
 
-/** Makes the folders of a new store, empty: a birth that was cut short may have left files in them. */
+/**
+ * Makes the folders of a new store, empty: a birth that was cut short may have left files in them. Their names are
+ * durable once the caller has synced the root.
+ */
 export function makeFolders(fileSystem: FileSystem, paths: StorePaths): void {
   const folders = [paths.manifest, paths.wal, paths.objects];
+  const used = folders.filter((folder) => fileSystem.statSync(folder) !== undefined);
   for (const folder of folders) {
     fileSystem.makeDirectorySync(folder);
     clearFolder(fileSystem, folder);
   }
   // After all changes, so that they share one commit of the file system's journal.
-  for (const folder of [...folders, paths.root]) fileSystem.syncDirectorySync(folder);
+  for (const folder of used) fileSystem.syncDirectorySync(folder);
   syncParents(fileSystem, paths.root);
 }
 
@@ -171,7 +178,7 @@ function remedyOf(error: NodeJS.ErrnoException): string {
   if (isSystemError(error, 'EACCES', 'EPERM', 'EROFS')) return 'check its permissions';
   if (isSystemError(error, 'ENOTDIR')) return 'a part of the path is a file, choose a directory';
   // A parent that cannot be made, as under /proc: nothing of a store was ever there to be restored.
-  if (isSystemError(error, 'ENOENT') && error.syscall === 'mkdir') return 'check the path';
+  if (isSystemError(error, 'ENOENT') && (error.syscall === 'mkdir' || error.syscall === 'mkdtemp')) return 'check the path';
   if (isSystemError(error, 'ENOENT')) return 'a part of the store is missing, restore it from a backup';
   return 'check the path and the disk';
 }

@@ -1,6 +1,6 @@
 /** The names of a store's lock that lie outside its directory. Every release must derive the same ones. */
-import { createHash } from 'node:crypto';
 import { realpathSync } from 'node:fs';
+import { crypto } from '../../base/built-ins.ts';
 import { attempt } from './reserve-file.ts';
 
 /**
@@ -19,5 +19,5 @@ export function pipeNames(directory: string): string[] {
 }
 
 export function lockName(root: string): string {
-  return `millrace-${createHash('sha256').update(root).digest('hex').slice(0, 32)}`;
+  return `millrace-${crypto().createHash('sha256').update(root).digest('hex').slice(0, 32)}`;
 }

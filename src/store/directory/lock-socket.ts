@@ -1,7 +1,7 @@
 /** A listening socket as a lock. Its file outlives a killed process, but refuses connections from then on. */
 import { mkdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
 import { basename, dirname, join, sep } from 'node:path';
+import { net } from '../../base/built-ins.ts';
 import { atExit } from '../../base/at-exit.ts';
 import { identityAt } from '../../base/fence.ts';
 import type { Platform } from '../../base/platform.ts';
@@ -22,7 +22,7 @@ export type Release = () => void;
 /** `undefined` when the name is taken. */
 export function listen(path: string, platform: Platform): Promise<Release | undefined> {
   return new Promise((resolve, reject) => {
-    const server = createServer((socket) => socket.destroy()).unref();
+    const server = net().createServer((socket) => socket.destroy()).unref();
     server.on('error', (error) => {
       if (isSystemError(error, 'EADDRINUSE')) resolve(undefined);
       else reject(error);
@@ -94,7 +94,7 @@ export async function isAnswered(path: string, platform: Platform): Promise<bool
   if (!identityAt(path).startsWith('inode')) return false;
   const probe = (address: string): Promise<boolean> =>
     new Promise((resolve, reject) => {
-      const socket = connect(address, () => {
+      const socket = net().connect(address, () => {
         socket.destroy();
         resolve(true);
       });

@@ -9,7 +9,6 @@
  *
  * Locks can fail, so each holder also fences its predecessor: by a token in the marker, or by replacing the socket.
  */
-import { spawnSync } from 'node:child_process';
 import {
   closeSync,
   constants,
@@ -23,6 +22,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { childProcess } from '../../base/built-ins.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt, TOKEN } from '../../base/fence.ts';
 import { type Platform, systemPlatform } from '../../base/platform.ts';
@@ -104,7 +104,7 @@ export async function lockByFlock(
   for (;;) {
     if (!hasDescriptors(1 + LOOP_DESCRIPTORS)) throw shortageError(`${directory} cannot be locked`);
     const descriptor = openLockFile(path);
-    const { status, error } = spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
+    const { status, error } = childProcess().spawnSync('flock', ['-n', String(FLOCK_DESCRIPTOR)], {
       stdio: ['ignore', 'ignore', 'ignore', descriptor],
       env,
     });

@@ -56,12 +56,14 @@ export function forgetSessions({ fileSystem, paths }: SessionPlace): void {
 
 /**
  * Call it after recovery, which found `blocks` in all, and before the first append. `earlier` was read before recovery.
+ * A new store calls it before it makes its slot files and `STORE`, whose directory syncs then serve these files too.
  * Returns the function that ends the session.
  */
 export function beginSession(
   place: SessionPlace & { readonly random: Random },
   earlier: Sessions | undefined,
   { blocks, hasRecovered }: { readonly blocks: number; readonly hasRecovered: boolean },
+  isNew: boolean = false,
 ): (blocks: number) => void {
   const { fileSystem, paths, random } = place;
   const id = Buffer.from(random.bytes(ID_BYTES)).toString('hex');
@@ -70,20 +72,19 @@ export function beginSession(
   const past = sessions.filter(({ start }) => start < blocks).slice(-SESSIONS_MAX);
   const last = hasRecovered ? past.pop() : undefined;
   if (last !== undefined) past.push({ ...last, isRecovered: true });
-  const write = (...latest: Session[]): void => {
-    const json = JSON.stringify({ history, sessions: [...past, ...latest] });
-    writeText(fileSystem, join(paths.root, SESSIONS_FILE), withChecksum(json));
-  };
+  const path = join(paths.root, SESSIONS_FILE);
+  const text = (...latest: Session[]): string => withChecksum(JSON.stringify({ history, sessions: [...past, ...latest] }));
   const token = join(paths.wal, SESSION_TOKEN);
   // If it came back after a power loss, the previous session would pass for the writer of this one's blocks.
   if (fileSystem.statSync(token) !== undefined) {
     fileSystem.removeSync(token);
     fileSystem.syncDirectorySync(paths.wal);
   }
-  write({ id, start: blocks });
-  writeText(fileSystem, token, id);
+  const kind = isNew ? 'new' : 'replaced';
+  writeText(fileSystem, path, text({ id, start: blocks }), kind);
+  writeText(fileSystem, token, id, kind);
   return (end) => {
-    if (end > blocks) write({ id, start: blocks }, { start: end });
+    if (end > blocks) writeText(fileSystem, path, text({ id, start: blocks }, { start: end }), 'extended');
   };
 }
 
@@ -100,17 +101,18 @@ function readText(fileSystem: FileSystem, path: string): string {
   }
 }
 
-function writeText(fileSystem: FileSystem, path: string, text: string): void {
+function writeText(fileSystem: FileSystem, path: string, text: string, kind: 'new' | 'replaced' | 'extended'): void {
   try {
-    fileSystem.removeSync(path);
-    const file = fileSystem.openSync(path, { access: 'create' });
+    const isInPlace = kind === 'extended' && fileSystem.statSync(path) !== undefined;
+    if (!isInPlace) fileSystem.removeSync(path);
+    const file = fileSystem.openSync(path, { access: isInPlace ? 'write' : 'create' });
     try {
       writeWholeSync(file, Buffer.from(text), 0);
       file.syncSync();
     } finally {
       file.closeSync();
     }
-    fileSystem.syncDirectorySync(dirname(path));
+    if (kind !== 'new' && !isInPlace) fileSystem.syncDirectorySync(dirname(path));
   } catch {
     // A store must open and close on a full disk.
   }

@@ -78,7 +78,7 @@ export async function withLockedDirectory<T>(
   use: UseDirectory<T>,
 ): Promise<T> {
   const { fileSystem } = environment;
-  const prepared = prepareDirectory(fileSystem, dir);
+  const prepared = prepareDirectory(fileSystem, dir, false);
   const { paths } = prepared;
   let lock: StoreLock | undefined;
   let mayClear = false;
@@ -125,6 +125,7 @@ async function takeLock(environment: StoreEnvironment, paths: StorePaths): Promi
   }
 }
 
+/** The creation of the manifest syncs the root. */
 function createFolders(fileSystem: FileSystem, paths: StorePaths, hasWal: boolean): void {
   makeFolders(fileSystem, paths);
   if (!hasWal) fileSystem.removeDirectorySync(paths.wal);

@@ -28,7 +28,7 @@ export interface OpenedObjects {
 
 /** A directory is cached by the system; a remote store gets a block cache, which shares `cacheBytes` with chunks. */
 export async function openObjects(parts: GuardParts, paths: StorePaths | undefined): Promise<OpenedObjects> {
-  const { objects: component, cacheBytes } = parts.settings;
+  const { objects: component, cacheBytes, isTemporary } = parts.settings;
   if (component !== undefined) {
     const { descriptor } = component;
     const inner = await component.open();
@@ -45,7 +45,8 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   assert(paths !== undefined, 'a store without a directory says where its objects are');
   const { fileSystem, random, clock } = parts.environment;
   const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
-  const descriptor = describeDirectoryStore({ root: paths.objects });
+  const durable = describeDirectoryStore({ root: paths.objects });
+  const descriptor = isTemporary ? { ...durable, options: { ...durable.options, isTemporary } } : durable;
   const guard = ownerGuard(parts, directory, descriptor);
   // Its file system is fenced already.
   const objects = withInline(new GuardedObjectStore(directory, { rights: guard }), parts);

@@ -61,8 +61,9 @@ async function openLocalWriter(
   const base = { ...jobs, paths, coordinator, keepsFirstFormat, segments: new SegmentAccess(objects, storeId, 0) };
   const place = { fileSystem: jobs.environment.fileSystem, random: jobs.environment.random, paths };
   // A salvage may skip blocks.
-  if (isNew || jobs.settings.salvage) forgetSessions(place);
+  if (jobs.settings.salvage) forgetSessions(place);
   const sessions = readSessions(place);
+  const endFirst = isNew ? beginSession(place, undefined, { blocks: 0, hasRecovered: false }, true) : undefined;
   // Producers' lanes come first: the store's own lane is validated against the streams as they leave them.
   const lanes = isNew ? NO_LANES : await recoverLanes(base);
   const { stranded } = lanes;
@@ -79,7 +80,7 @@ async function openLocalWriter(
   const others = (await coordinator.flushedSlots()).filter(({ lane }) => lane !== LANE);
   const found = { blocks: blocksOf(others) + recovered.start.blockSequence, hasRecovered: recovery.blocks > 0 };
   // The blocks of stranded lanes are not among those counted.
-  const end = beginSession(place, stranded ? undefined : sessions, found);
+  const end = endFirst ?? beginSession(place, stranded ? undefined : sessions, found);
   const endSession = (): Promise<void> =>
     coordinator.flushedSlots().then(
       (slots) => end(blocksOf(slots)),

@@ -45,6 +45,7 @@ import {
 import { type OpenedManifest, openManifest } from './open-manifest.ts';
 import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
 import type { PreparedReplica } from './open-replica.ts';
+import { inTemporaryDirectory } from './open-temporary.ts';
 import { noWriter, openWriter } from './open-writer.ts';
 import { openWithBoth } from './second-argument.ts';
 
@@ -123,7 +124,10 @@ async function openPatiently(environment: StoreEnvironment, settings: Settings):
   const { clock, timers } = environment;
   // By the clock, unlike `withDescriptor`: an attempt may itself wait for descriptors.
   const deadline = clock.monotonic() + SHORTAGE_PATIENCE;
-  const attempt = (): Promise<Store> => openBesideWal(environment, settings);
+  const attempt = (): Promise<Store> =>
+    settings.isTemporary
+      ? inTemporaryDirectory(environment, (unsynced, dir) => openBesideWal(unsynced, { ...settings, dir }))
+      : openBesideWal(environment, settings);
   return retryIf(isShortage, Infinity, attempt, (failures, error) => {
     if (clock.monotonic() >= deadline) throw shortageError(`${settings.dir ?? 'the store'} cannot be opened`, error);
     closeIdleFiles();

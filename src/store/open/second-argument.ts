@@ -31,6 +31,10 @@ export async function openWithBoth(
   const memory = memoryPlan?.();
   const alone = settingsOf(first, memory);
   warnOfHiddenStore(fileSystem, alone);
+  if (alone.dir === ':memory:') {
+    const advice = 'for a store that is removed at close, use open({ temporary: true })';
+    warn('MILLRACE_NOT_IN_MEMORY', `':memory:' names the directory ${resolve(alone.dir)}, which stays: ${advice}`);
+  }
   const options = typeof first === 'string' ? { dir: first } : first;
   const known = knownOptions(second);
   const requireOwner = flag('requireOwner', known.requireOwner) || alone.requireOwner;
@@ -118,7 +122,7 @@ function knownOptions(second: unknown): OpenOptions<number | 'auto'> {
   const known: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(second)) {
     if (value === undefined) continue;
-    if (name !== 'dir' && OPTION_NAMES.has(name)) known[name] = value;
+    if (name !== 'dir' && name !== 'temporary' && OPTION_NAMES.has(name)) known[name] = value;
     else warnIgnored(`option ${name} of open()`, 'its second argument has no such option');
   }
   return known;

@@ -1,6 +1,6 @@
 /** How owners and locations are compared. In doubt a location is the same one: what is not deleted is not lost. */
-import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
+import { crypto } from '../../base/built-ins.ts';
 import { agree, type Facts } from '../../base/facts.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
@@ -16,7 +16,7 @@ export function locationOf(
 ): Location {
   const at = (facts: Facts, ...name: unknown[]): Location => {
     const text = inspect([module, ...name], { sorted: true, depth: Infinity });
-    return { facts, address: createHash('sha256').update(text).digest('hex').slice(0, ADDRESS_DIGITS), stamp };
+    return { facts, address: crypto().createHash('sha256').update(text).digest('hex').slice(0, ADDRESS_DIGITS), stamp };
   };
   const { root, endpoint, bucket, prefix = '' } = options;
   if (module === DIRECTORY_MODULE) return at(identify(String(root)), root);

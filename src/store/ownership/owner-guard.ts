@@ -2,8 +2,8 @@
  * When a writer checks and claims its ownership: at open, before its first job, and before deletions. One without proof
  * runs, but deletes only objects that it has written itself.
  */
-import { createHash } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
+import { crypto } from '../../base/built-ins.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { Announcer } from '../../base/channels.ts';
 import { setImmediate } from '../../base/event-loop.ts';
@@ -108,7 +108,7 @@ function besideOf(
 ): Pick<Location, 'beside'> {
   const root = directory?.paths.root;
   if (root === undefined || module !== DIRECTORY_MODULE || !isOnOneVolume(root, String(options['root']))) return {};
-  return { beside: createHash('sha256').update(realPath(root)).digest('hex') };
+  return { beside: crypto().createHash('sha256').update(realPath(root)).digest('hex') };
 }
 
 function residentOf(

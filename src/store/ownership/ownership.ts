@@ -2,7 +2,7 @@
  * Finds out whether this copy of a store's metadata owns an object location, and claims it. Copies share the store id
  * and the keys of their objects, and each would delete what the other still needs.
  */
-import { createHash } from 'node:crypto';
+import { crypto } from '../../base/built-ins.ts';
 import { messageOf } from '../../base/any-error.ts';
 import { agree, type Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
@@ -219,7 +219,7 @@ export class Ownership {
     const details = directory === undefined ? {} : { directory };
     this.#doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', message, { details });
     const era = JSON.stringify([directory, owner, claims.at(-1)?.key]);
-    await own.enter(createHash('sha256').update(era).digest('hex').slice(0, ERA_DIGITS), notes);
+    await own.enter(crypto().createHash('sha256').update(era).digest('hex').slice(0, ERA_DIGITS), notes);
     return 'unproven';
   }
 

@@ -6,16 +6,15 @@ import { queueMicrotask } from '../../base/event-loop.ts';
 import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
-import { workerOptions } from '../../thread/worker-options.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
-import { type PollingWorker, startPollingWorker } from '../../thread/polling-worker.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { CompressorThread } from './compressor-thread.ts';
 import { hasThreadDescriptors } from './thread-shortage.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
+import { WalWorker } from './wal-workers.ts';
 
 /** For the lock, the manifest and the slot files, which are opened while the worker loads. */
 const RECOVERY_DESCRIPTORS = 12;
@@ -30,13 +29,14 @@ interface Waiting {
 export class WalThread implements WalRunner {
   readonly bell: SharedArrayBuffer;
   readonly doorbell: Doorbell;
-  #worker: PollingWorker | undefined;
+  #worker: WalWorker | undefined;
   #compressor: CompressorThread | undefined;
   #observer: WalObserver | undefined;
   #ended = false;
   #failure: MillraceError | undefined;
   /** Whether an append waits. */
   #waiting = false;
+  #stopping: Promise<void> | undefined;
   #onEnd: (() => void) | undefined;
   /** Lanes of the start that are not open yet: their replies come first. */
   #starting = 0;
@@ -52,7 +52,7 @@ export class WalThread implements WalRunner {
   preload(): void {
     if (limitedAddressSpace() !== undefined || !hasThreadDescriptors(RECOVERY_DESCRIPTORS)) return;
     try {
-      this.#worker = this.#spawn();
+      this.#worker = this.#takeWorker();
     } catch {
       // `start` tries again, and reports the failure.
     }
@@ -70,32 +70,33 @@ export class WalThread implements WalRunner {
       queueMicrotask(() => this.#fail(shortageError('the WAL worker cannot start')));
       return;
     }
-    this.#worker ??= this.#spawn();
+    this.#worker ??= this.#takeWorker();
     this.#send({ directory, doorbell: this.bell, lanes, compression });
+    this.#worker.doorbell.ring();
     if (compression !== undefined) {
       this.#compressor = new CompressorThread(this.bell, compression, (error) => observer.compressorFailed?.(error));
       for (const lane of lanes) this.#compressor.add(lane);
     }
   }
 
-  #spawn(): PollingWorker {
+  #takeWorker(): WalWorker {
     const file = fileURLToPath(workerFiles.wal);
-    const worker = startPollingWorker(file, { doorbell: this.bell }, { name: 'millrace-wal', ...workerOptions() });
     const lost = (error: MillraceError): void => {
       if (this.#observer === undefined) this.#worker = undefined;
       else if (this.#worker === worker) this.#fail(error);
     };
-    worker.on('message', (reply: WalReply) => {
-      this.#receive(reply);
+    const worker = WalWorker.take(file, {
+      receive: (reply) => this.#receive(reply),
+      failed: (error) => lost(asOutOfMemory(error) ?? died(error, file)),
+      exited: (status) => {
+        lost(died(new Error(`it exited with status ${status}`), file));
+        if (this.#worker === worker) this.#onEnd?.();
+      },
+      released: () => {
+        this.#worker = undefined;
+        this.#onEnd?.();
+      },
     });
-    worker.on('error', (error: Error) => {
-      lost(asOutOfMemory(error) ?? died(error, file));
-    });
-    worker.on('exit', (status) => {
-      lost(died(new Error(`it exited with status ${status}`), file));
-      if (this.#worker === worker) this.#onEnd?.();
-    });
-    worker.unref();
     return worker;
   }
 
@@ -107,8 +108,8 @@ export class WalThread implements WalRunner {
   #keepAlive(): void {
     if (this.#ended) return;
     const isAsked = this.#adding.length + this.#erasing.length > 0;
-    if (this.#waiting || isAsked || this.#onEnd !== undefined) this.#worker?.ref();
-    else this.#worker?.unref();
+    if (this.#waiting || isAsked || this.#onEnd !== undefined) this.#worker?.thread.ref();
+    else this.#worker?.thread.unref();
   }
 
   async addLane(lane: LaneAssignment): Promise<void> {
@@ -122,7 +123,8 @@ export class WalThread implements WalRunner {
 
   #ask(request: WalRequest, waiting: Waiting[]): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#ended) {
+      // A request behind `stop` would reach the worker's next store.
+      if (this.#ended || this.#stopping !== undefined) {
         reject(this.#failure ?? stopped());
         return;
       }
@@ -135,7 +137,7 @@ export class WalThread implements WalRunner {
   async stop(): Promise<void> {
     // Terminating a worker that is still loading would leak the descriptors of its modules.
     if (this.#observer === undefined && this.#worker !== undefined) this.start('', [], NOBODY);
-    await this.#stopWorker();
+    await (this.#stopping ??= this.#stopWorker());
     await this.#compressor?.stop();
   }
 
@@ -150,7 +152,7 @@ export class WalThread implements WalRunner {
   }
 
   #send(request: WalWorkerData | WalRequest): void {
-    this.#worker?.send(request);
+    this.#worker?.thread.send(request);
     this.doorbell.ring();
   }
 

@@ -488,7 +488,7 @@ export class LocalWriter implements WalStoreWriter {
 
 /** What the WAL worker is told of the lane. */
 function assignmentOf(
-  { ring, geometry, recovered, nextOffsets }: LocalWriterOptions,
+  { ring, geometry, recovered, nextOffsets, settings }: LocalWriterOptions,
   fence: FenceData | undefined,
 ): LaneAssignment {
   return {
@@ -499,5 +499,6 @@ function assignmentOf(
     start: recovered.start,
     nextOffsets,
     fence,
+    isTemporary: settings.isTemporary,
   };
 }
