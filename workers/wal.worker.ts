@@ -11,6 +11,11 @@ import type { CompressedLane } from '../src/wal/compressor.ts';
 import type { CompressorWorkerData, WalReply, WalRequest, WalWorkerData } from '../src/wal/messages.ts';
 import { runWal } from '../src/wal/wal-loop.ts';
 
+/** Only a garbage collection lets go of a store's rings. Elsewhere the worker ends with its store. */
+const CAN_COLLECT: boolean = !('Bun' in globalThis || 'Deno' in globalThis);
+/** Milliseconds without a store until that collection, which a store with the same ring makes needless. */
+const COLLECT_AFTER = 100;
+
 const port = parentPort;
 if (port === null) throw new Error('wal.worker runs as a worker thread');
 
@@ -27,26 +32,28 @@ if ('role' in data) {
   runCompressor(data, () => receiveMessageOnPort(inbox)?.message as CompressedLane | undefined, systemClock);
 } else {
   await loadChecksum();
-  // Only a collection lets go of a store's rings.
-  while ((await serveStore(new Doorbell(data.doorbell))) && collectGarbage()) messages.send({ type: 'idle' });
+  const doorbell = new Doorbell(data.doorbell);
+  for (let hasServed = false; (await serveStore(doorbell, hasServed)) && CAN_COLLECT; hasServed = true) {
+    messages.send({ type: 'idle' });
+  }
 }
 inbox.close();
 // Deno's has no such method.
 (port as Partial<MessagePort>).close?.();
 
 /** Resolves with whether the store was stopped without a failure. */
-function serveStore(doorbell: Doorbell): Promise<boolean> {
-  const store = firstMessage(inbox, doorbell);
+function serveStore(doorbell: Doorbell, hasServed: boolean): Promise<boolean> {
+  let store = nextStore(doorbell, COLLECT_AFTER);
+  if (hasServed && store?.isSameRing !== true) collectGarbage();
+  while (store === undefined) store = nextStore(doorbell, Infinity);
   const platform = store.lanes[0]?.isTemporary === true ? unsyncedPlatform : systemPlatform;
   return runWal(store, messages, new NodeFileSystem(platform), systemClock);
 }
 
 /** The worker loads while the store recovers, and gets its lanes afterwards. */
-function firstMessage(from: MessagePort, doorbell: Doorbell): WalWorkerData {
-  for (;;) {
-    const seen = doorbell.read();
-    const received = receiveMessageOnPort(from);
-    if (received !== undefined) return received.message as WalWorkerData;
-    doorbell.sleep(seen, Infinity);
-  }
+function nextStore(doorbell: Doorbell, timeout: number): WalWorkerData | undefined {
+  const seen = doorbell.read();
+  const waiting = receiveMessageOnPort(inbox);
+  if (waiting === undefined) doorbell.sleep(seen, timeout);
+  return (waiting ?? receiveMessageOnPort(inbox))?.message as WalWorkerData | undefined;
 }

@@ -50,11 +50,9 @@ const THIS_HEAP: Heap = {
   collect: collectGarbage,
 };
 
-/** Runs a full collection in this thread. Returns false where the runtime offers none. */
-export function collectGarbage(): boolean {
-  if (!IS_V8) return false;
+/** Runs a full collection in this thread, where the runtime has V8's flags. */
+export function collectGarbage(): void {
   (collector ??= exposedCollector())?.();
-  return collector !== undefined;
 }
 
 /** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */

@@ -11,6 +11,8 @@ export interface WalWorkerData {
   readonly lanes: readonly LaneAssignment[];
   /** Default: no block is compressed. */
   readonly compression?: CompressionState | undefined;
+  /** The worker's last store had this ring, and no other. */
+  readonly isSameRing?: boolean;
 }
 
 /** What the compressor is started with. Its lanes follow as messages. */
@@ -43,5 +45,5 @@ export type WalReply =
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */
   | { readonly type: 'stopped' }
-  /** Follows `stopped`: the worker holds nothing of its store, and waits for the `WalWorkerData` of another. */
+  /** Follows `stopped`: the worker waits for the `WalWorkerData` of another store. */
   | { readonly type: 'idle' };

@@ -9,7 +9,7 @@ import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
-import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
+import type { WalReply, WalRequest } from '../../wal/messages.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { CompressorThread } from './compressor-thread.ts';
 import { hasThreadDescriptors } from './thread-shortage.ts';
@@ -71,8 +71,7 @@ export class WalThread implements WalRunner {
       return;
     }
     this.#worker ??= this.#takeWorker();
-    this.#send({ directory, doorbell: this.bell, lanes, compression });
-    this.#worker.doorbell.ring();
+    this.#worker.serve({ directory, doorbell: this.bell, lanes, compression });
     if (compression !== undefined) {
       this.#compressor = new CompressorThread(this.bell, compression, (error) => observer.compressorFailed?.(error));
       for (const lane of lanes) this.#compressor.add(lane);
@@ -151,8 +150,8 @@ export class WalThread implements WalRunner {
     await ended;
   }
 
-  #send(request: WalWorkerData | WalRequest): void {
-    this.#worker?.thread.send(request);
+  #send(request: WalRequest): void {
+    this.#worker?.send(request);
     this.doorbell.ring();
   }
 

@@ -5,7 +5,7 @@ import { systemTimers } from '../../base/timers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import { type PollingWorker, startPollingWorker } from '../../thread/polling-worker.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
-import type { WalReply } from '../../wal/messages.ts';
+import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
 import { hasThreadDescriptors } from './thread-shortage.ts';
 
 const SPARES_MAX = 4;
@@ -27,9 +27,11 @@ const spares = new Map<WalWorker, () => void>();
 export class WalWorker {
   readonly thread: PollingWorker;
   /** Wakes the worker while it has no store. */
-  readonly doorbell: Doorbell;
+  readonly #doorbell: Doorbell;
   readonly #file: string;
   #user: WalWorkerUser | undefined;
+  /** The ring of its last store, if that had only one. */
+  #ring: WeakRef<SharedArrayBuffer> | undefined;
 
   static {
     addFileCache(this);
@@ -51,7 +53,7 @@ export class WalWorker {
   private constructor(file: string) {
     const doorbell = allocateDoorbell();
     this.#file = file;
-    this.doorbell = new Doorbell(doorbell);
+    this.#doorbell = new Doorbell(doorbell);
     this.thread = startPollingWorker(file, { doorbell }, { name: 'millrace-wal', ...workerOptions() });
     this.thread.on('message', (reply: WalReply) => (reply.type === 'idle' ? this.#keep() : this.#user?.receive(reply)));
     this.thread.on('error', (error: Error) => this.#user?.failed(error));
@@ -60,6 +62,19 @@ export class WalWorker {
       this.#user?.exited(status);
     });
     this.thread.unref();
+  }
+
+  serve(store: WalWorkerData): void {
+    const ring = store.lanes.length === 1 ? store.lanes[0]?.ring : undefined;
+    this.thread.send({ ...store, isSameRing: ring !== undefined && ring === this.#ring?.deref() });
+    this.#ring = ring && new WeakRef(ring);
+    this.#doorbell.ring();
+  }
+
+  /** The caller rings the store's doorbell. */
+  send(request: WalRequest): void {
+    if (request.type === 'add-lane') this.#ring = undefined;
+    this.thread.send(request);
   }
 
   #keep(): void {
