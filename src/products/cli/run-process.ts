@@ -1,0 +1,20 @@
+/** Runs a command as the whole work of this process, with its signals and its exit code. */
+import { silence } from '../../errors/warnings.ts';
+import { reportFailure } from './failure.ts';
+import { endOnSignals } from './interruption.ts';
+import { warn, watchOutput } from './output.ts';
+import { commandOf, run } from './program.ts';
+
+export async function runProcess(args: readonly string[]): Promise<void> {
+  endOnSignals();
+  watchOutput();
+  for (const code of ['MILLRACE_WAL_UNREADABLE', 'MILLRACE_MANIFEST_UNSYNCED'] as const) {
+    silence(code, (text) => warn(`${code}: ${text}`, args.includes('--json')));
+  }
+  try {
+    await run(args);
+  } catch (error) {
+    // The arguments may be what is wrong, so they are not asked through the parser.
+    process.exitCode = reportFailure(error, args.includes('--json'), commandOf(args));
+  }
+}
