@@ -2,7 +2,6 @@
  * The writing side of a store with a WAL: the lane with its ring, the WAL worker, and the flush that empties the ring
  * into segments.
  */
-import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { ChangeGate } from '../../base/change-gate.ts';
@@ -21,7 +20,6 @@ import type { Compression } from '../../record/stream-config.ts';
 import type { Followers } from '../../read/followers.ts';
 import { Lane } from '../../append/lane.ts';
 import type { LaneIndex } from '../../append/lane-options.ts';
-import { lookBeforeWaiting } from '../../append/look-durable.ts';
 import { writeCleanMark } from '../../wal/clean-mark.ts';
 import {
   type CompressionState,
@@ -74,7 +72,6 @@ export interface LocalWriterOptions extends JobContext, FirstFormat {
 }
 
 const LANE = 0;
-const PROCESSORS: number = availableParallelism();
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /** How long closing waits for producers: a thread that is busy all the while keeps nobody, for its log is durable. */
 const PRODUCERS_PATIENCE = 5_000;
@@ -145,7 +142,7 @@ export class LocalWriter implements WalStoreWriter {
         released: recovered.released,
         recovered: recovered.fillings,
         doorbell: this.#wal.doorbell,
-        waitDurable: this.#wal.waitDurable ?? lookBeforeWaiting(clock, () => this.#hasProcessor),
+        waitDurable: this.#wal.waitDurable,
         index: options.index,
         clock,
         timers,
@@ -234,11 +231,6 @@ export class LocalWriter implements WalStoreWriter {
   /** How writes become durable; `starting` until the WAL worker has probed its files. */
   get mode(): 'starting' | 'direct' | 'buffered' {
     return this.#mode;
-  }
-
-  /** Whether each thread that works has one: this one, the WAL worker, and those that flush. */
-  get #hasProcessor(): boolean {
-    return this.flush.counters.running + 2 <= PROCESSORS;
   }
 
   get hasStrandedLanes(): boolean {

@@ -65,12 +65,4 @@ export const RING_BUGS: readonly PlantedBug[] = [
     breaks: 'the WAL worker writes each filling to its end, whoever is how far ahead',
     caughtBy: test('ring/lane-words', 'tell the end of a filling from the ends of older and younger ones'),
   },
-  {
-    name: 'acknowledgement looked for in a log that has failed',
-    file: 'src/append/look-durable.ts',
-    source: `wasShort && !words.failed && hasProcessor()`,
-    replacement: `wasShort && hasProcessor()`,
-    breaks: 'after a failed write appends are refused, and nothing hangs',
-    caughtBy: test('append/look-durable', 'a failure ends the looking'),
-  },
 ];
