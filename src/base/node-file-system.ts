@@ -10,6 +10,7 @@ import {
   ftruncateSync,
   lstatSync,
   mkdirSync,
+  mkdtempSync,
   openSync,
   promises,
   read,
@@ -250,6 +251,11 @@ export class NodeFileSystem implements FileSystem {
     if (mode.access === 'create' || !this.#isDeleted(path, cause)) return cause;
     return Object.assign(new Error(`ENOENT: ${path} was deleted`, { cause }), { code: 'ENOENT', syscall: 'open' });
   }
+}
+
+/** Makes a directory that only its owner may enter. Returns its path: `prefix` and random characters. */
+export function makeUniqueDirectory(prefix: string): string {
+  return mkdtempSync(prefix);
 }
 
 /** Where the path leads, as far as it exists. */

@@ -20,7 +20,9 @@ export function oldSpaceBytes(
 
 /** Garbage included. */
 export function usedOldBytes(): number {
-  const spaces = v8().getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new_'));
+  const spaces = v8()
+    .getHeapSpaceStatistics()
+    .filter((space) => !space.space_name.startsWith('new_'));
   return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
 }
 

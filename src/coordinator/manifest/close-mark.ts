@@ -29,8 +29,8 @@ const CHECKSUM_DIGITS = 16;
 export type CloseMark = ChainEnd & { readonly fileNumber: number };
 
 /**
- * The log must be durable up to the mark. What an older mark says is true as well, so the directory is not synced, and
- * on a full disk the older mark stays.
+ * Makes the mark durable. All of the log up to there is. On a full disk the mark of before stays: a store can be closed
+ * there, and what an older mark says is true as well.
  */
 export async function writeCloseMark(place: ManifestPlace, mark: CloseMark): Promise<void> {
   const { fileSystem, directory } = place;
@@ -38,6 +38,7 @@ export async function writeCloseMark(place: ManifestPlace, mark: CloseMark): Pro
   try {
     const bytes = encodeMark(place, mark);
     await replaceFile(fileSystem, path, (handle) => writeWhole(handle, bytes, 0));
+    fileSystem.syncDirectorySync(directory);
   } catch (error) {
     // The older mark stays here too; the next opening removes the temporary file.
     if (isRefusal(error)) return;

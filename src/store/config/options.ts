@@ -77,8 +77,8 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
    */
   readonly dir?: string;
   /**
-   * Makes a store for a test or a benchmark, in a new directory below `os.tmpdir()`. It skips syncs and the lock, and is
-   * removed at `close()` or when the process exits. Not with `dir`, `readOnly` or `coordinator`. Default false.
+   * Makes a store for a test or a benchmark, in a new directory below `os.tmpdir()`. It skips syncs and the lock, and
+   * is removed at `close()` or when the process exits. Not with `dir`, `readOnly` or `coordinator`. Default false.
    */
   readonly temporary?: boolean;
   /**

@@ -178,7 +178,7 @@ function remedyOf(error: NodeJS.ErrnoException): string {
   if (isSystemError(error, 'EACCES', 'EPERM', 'EROFS')) return 'check its permissions';
   if (isSystemError(error, 'ENOTDIR')) return 'a part of the path is a file, choose a directory';
   // A parent that cannot be made, as under /proc: nothing of a store was ever there to be restored.
-  if (isSystemError(error, 'ENOENT') && (error.syscall === 'mkdir' || error.syscall === 'mkdtemp')) return 'check the path';
+  if (isSystemError(error, 'ENOENT') && ['mkdir', 'mkdtemp'].includes(String(error.syscall))) return 'check the path';
   if (isSystemError(error, 'ENOENT')) return 'a part of the store is missing, restore it from a backup';
   return 'check the path and the disk';
 }

@@ -22,7 +22,9 @@ export type Release = () => void;
 /** `undefined` when the name is taken. */
 export function listen(path: string, platform: Platform): Promise<Release | undefined> {
   return new Promise((resolve, reject) => {
-    const server = net().createServer((socket) => socket.destroy()).unref();
+    const server = net()
+      .createServer((socket) => socket.destroy())
+      .unref();
     server.on('error', (error) => {
       if (isSystemError(error, 'EADDRINUSE')) resolve(undefined);
       else reject(error);

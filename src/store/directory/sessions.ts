@@ -73,7 +73,8 @@ export function beginSession(
   const last = hasRecovered ? past.pop() : undefined;
   if (last !== undefined) past.push({ ...last, isRecovered: true });
   const path = join(paths.root, SESSIONS_FILE);
-  const text = (...latest: Session[]): string => withChecksum(JSON.stringify({ history, sessions: [...past, ...latest] }));
+  const text = (...latest: Session[]): string =>
+    withChecksum(JSON.stringify({ history, sessions: [...past, ...latest] }));
   const token = join(paths.wal, SESSION_TOKEN);
   // If it came back after a power loss, the previous session would pass for the writer of this one's blocks.
   if (fileSystem.statSync(token) !== undefined) {

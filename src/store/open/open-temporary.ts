@@ -1,9 +1,8 @@
 /** The directory of a temporary store. No other program knows it, and none will open it again. */
-import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { atExit } from '../../base/at-exit.ts';
-import { NodeFileSystem } from '../../base/node-file-system.ts';
+import { makeUniqueDirectory, NodeFileSystem } from '../../base/node-file-system.ts';
 import { unsyncedPlatform } from '../../base/platform.ts';
 import { removeTreeSync } from '../../base/remove.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -38,7 +37,7 @@ export async function inTemporaryDirectory<T>(
 function makeDirectory(): string {
   const parent = resolve(tmpdir());
   try {
-    return mkdtempSync(join(parent, 'millrace-temporary-'));
+    return makeUniqueDirectory(join(parent, 'millrace-temporary-'));
   } catch (error) {
     throw openFailure(parent, error);
   }

@@ -71,8 +71,9 @@ export const WAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'no directory sync behind new slot files',
     file: 'src/wal/slot-files.ts',
-    source: `if (created) fileSystem.syncDirectorySync(directory);`,
-    replacement: 'void created;',
+    source: `FILES_AT_ONCE);
+  fileSystem.syncDirectorySync(directory);`,
+    replacement: 'FILES_AT_ONCE);',
     breaks: ACKNOWLEDGED,
     caughtBy: test('wal/recovery-files', 'are there after a power loss as soon as they are made'),
   },

@@ -1,18 +1,22 @@
-/** The WAL worker loads while the store is being opened. */
+/** The WAL worker loads while the store is being opened, and serves the next store when that is closed. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import type { Worker } from 'node:worker_threads';
+import { closeIdleFiles } from '../../../src/base/descriptors.ts';
 import { setWorkerFiles, type Store } from '../../../src/index.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { workerFiles } from '../../../src/thread/worker-files.ts';
-import { coded, SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
+import { until } from '../../support/child-processes.ts';
+import { collectGarbage } from '../../support/garbage.ts';
+import { coded, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 function watchWorkers(t: TestContext): Worker[] {
+  closeIdleFiles();
   const workers: Worker[] = [];
   const add = (worker: Worker): number => workers.push(worker);
   process.on('worker', add);
@@ -38,19 +42,16 @@ test('the worker that starts before the lock is taken writes the first append', 
   assert.equal(workers.length, 1);
 });
 
-test('an opening that fails leaves no worker', async (t) => {
+test('openings that fail leave one spare worker', async (t) => {
   const folder = new StoreFolder(t);
   await folder.open();
   await new Promise(setImmediate);
   const workers = watchWorkers(t);
-  await assert.rejects(folder.open(), coded('ERR_MILLRACE_LOCKED'));
-  assert.deepEqual(
-    workers.map(({ threadId }) => threadId),
-    [-1],
-  );
+  for (let time = 0; time < 3; time += 1) await assert.rejects(folder.open(), coded('ERR_MILLRACE_LOCKED'));
+  assert.equal(workers.length, 1);
 });
 
-test('an opening that fails lets the worker end by itself, which leaks no descriptor', async (t) => {
+test('an opening that fails lets the worker finish loading, which leaks no descriptor', async (t) => {
   const workers = watchWorkers(t);
   const replies: unknown[] = [];
   const opening = openAfter(new StoreFolder(t), async () => {
@@ -58,7 +59,7 @@ test('an opening that fails lets the worker end by itself, which leaks no descri
     throw new Error('no lock');
   });
   await assert.rejects(opening, /no lock/);
-  assert.deepEqual(replies, [{ type: 'stopped' }]);
+  assert.deepEqual(replies, [{ type: 'stopped' }, { type: 'idle' }]);
 });
 
 test('a worker that ends during the opening is replaced', async (t) => {
@@ -89,3 +90,66 @@ test('stores that write no WAL start no worker', async (t) => {
   await new Promise(setImmediate);
   assert.equal(workers.length, 0);
 });
+
+test('the next store reuses the worker, which knows nothing of the last one', async (t) => {
+  const workers = watchWorkers(t);
+  for (const slots of [2, 2, 3]) {
+    const folder = new StoreFolder(t);
+    const store = await folder.open({ wal: { ...SMALL_WAL, slots } });
+    assert.equal(await (await store.stream('a')).append(folder.dir), 0);
+    const reader = await folder.open({ readOnly: true, wal: {} });
+    assert.deepEqual(await texts((await reader.stream('a')).read()), [folder.dir]);
+    await Promise.all([reader.close(), store.close()]);
+    rmSync(folder.dir, { recursive: true });
+  }
+  assert.equal(workers.length, 1);
+});
+
+test('open stores have a worker each, of which four stay for a while', async (t) => {
+  const workers = watchWorkers(t);
+  const running = (): number => workers.filter(({ threadId }) => threadId !== -1).length;
+  const stores = await Promise.all(Array.from({ length: 6 }, () => new StoreFolder(t).open()));
+  await Promise.all(stores.map(async (store) => (await store.stream('a')).append('x')));
+  assert.equal(running(), 6);
+  await Promise.all(stores.map((store) => store.close()));
+  assert.equal(running(), 4);
+  await until('the spare workers end', async () => running() === 0);
+});
+
+test('a spare worker that has died is not used', async (t) => {
+  const [workers, folder] = [watchWorkers(t), new StoreFolder(t)];
+  await (await folder.open()).close();
+  await workers[0]?.terminate();
+  assert.equal(await (await (await folder.open()).stream('a')).append('x'), 0);
+  assert.equal(workers.length, 2);
+});
+
+test(
+  'a worker lets go of the rings of earlier stores',
+  { skip: process.platform !== 'linux' && 'reads /proc' },
+  async (t) => {
+    const slotBytes = 77 * 65_536;
+    const mapped = (): number =>
+      [...readFileSync('/proc/self/maps', 'latin1').matchAll(/^(\w+)-(\w+) rw/gm)]
+        .map(([, from, to]) => parseInt(to!, 16) - parseInt(from!, 16))
+        .filter((bytes) => bytes === ringBytes).length;
+    let ringBytes = 0;
+    const allocateRing: typeof systemEnvironment.allocateRing = (...shape) => {
+      const ring = systemEnvironment.allocateRing(...shape);
+      ringBytes = ring.byteLength;
+      return ring;
+    };
+    const useStore = async (): Promise<void> => {
+      const store = await openIn({ ...systemEnvironment, allocateRing }, { temporary: true, wal: { slotBytes } });
+      assert.equal(mapped(), 1);
+      await store.close();
+    };
+    await useStore();
+    await (await (await new StoreFolder(t).open()).stream('a')).append('x');
+    const isFreed = async (): Promise<boolean> => {
+      collectGarbage();
+      return mapped() === 0;
+    };
+    await until('the ring is freed', isFreed);
+  },
+);
