@@ -5,7 +5,8 @@
 import type { PeerValues } from '../child.ts';
 import { type Engine, load, type NamedStreams } from './engines.ts';
 
-export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 'single' | MemoryStep;
+export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 'single' | FixedStep | MemoryStep;
+type FixedStep = 'in-turn' | 'temporary' | 'ingest';
 type MemoryStep =
   | 'trickle'
   | 'inbox'
@@ -58,6 +59,9 @@ const steps: Record<Step, () => Promise<PeerValues>> = {
   reopen,
   burst: async () => (await import('./first-appends.ts')).burst(job),
   single: async () => (await import('./first-appends.ts')).single(job),
+  'in-turn': async () => (await import('./fixed-costs.ts')).storesInTurn(job, VALUE),
+  temporary: async () => (await import('./fixed-costs.ts')).storesInTurn(job, VALUE),
+  ingest: async () => (await import('./fixed-costs.ts')).ingestLine(job, VALUE),
   trickle: async () => (await import('./memory.ts')).trickle(job),
   inbox: async () => (await import('./memory.ts')).inbox(job),
   flood: async () => (await import('./memory.ts')).flood(job),
@@ -72,19 +76,20 @@ const values = await steps[job.step]();
 process.stdout.write(JSON.stringify(values));
 
 async function open(): Promise<PeerValues> {
-  const begun = now();
+  const [begun, before] = [now(), process.cpuUsage()];
   const openIn = await load(job.engine);
   const loaded = now();
   const store = await openIn(job.dir);
   await store.append([nameOf(0)], VALUE);
-  const acknowledged = now();
+  const [acknowledged, { user, system }] = [now(), process.cpuUsage(before)];
+  const cpu = (user + system) / 1_000;
   const rss = await settledRss();
   const { diskBytes } = await import('../disk.ts');
   const disk = diskBytes(job.dir);
   await store.flush?.();
   const flushed = { flushedRss: await settledRss(), flushedDisk: diskBytes(job.dir) };
   await store.close();
-  return { time: acknowledged - begun, loadedTime: acknowledged - loaded, rss, disk, ...flushed };
+  return { time: acknowledged - begun, loadedTime: acknowledged - loaded, cpu, rss, disk, ...flushed };
 }
 
 async function create(): Promise<PeerValues> {

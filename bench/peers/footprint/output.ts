@@ -34,6 +34,7 @@ export function footprintText(all: readonly Series[], streams: number): string {
     failure === undefined ? [] : [`${engine} failed in ${workload}, ${step}, size ${whole(count)}: ${failure}\n`],
   );
   const tables = [
+    tableOf('CPU time', ['millrace', 'reference', 'lmdb', 'SQLite'], fixedRows(all)),
     tableOf(
       'Default options',
       ['millrace', 'reference', 'lmdb', 'SQLite'],
@@ -48,6 +49,19 @@ export function footprintText(all: readonly Series[], streams: number): string {
     tableOf('serve with Kafka, a replica and a budget of 128 MiB', ['millrace', 'reference'], kafkaRows(all)),
   ];
   return [...tables.filter((text) => text !== ''), ...failures].join('\n');
+}
+
+function fixedRows(all: readonly Series[]): Row[] {
+  const cpu = (step: Step): Measure => medianOf(all, 'fixed-costs', step, 'cpu');
+  // The reference has no temporary stores.
+  const temporary: Measure = (engine) => cpu(engine === 'reference' ? 'in-turn' : 'temporary')(engine);
+  const hasCache = medianOf(all, 'fixed-costs', 'ingest', 'hasCache')('millrace').value === 1;
+  return [
+    ['open, append and close, in a warm process', cpu('in-turn'), time, { share: 0.3 }],
+    ['the same with a temporary store', temporary, time, { share: 0.15 }],
+    ['import, open and first append', cpu('open'), time, { share: 0.8 }],
+    ['ingest of one line, judged from Node 22.8 on', cpu('ingest'), time, hasCache ? { share: 0.7 } : undefined],
+  ];
 }
 
 function smallRows(all: readonly Series[]): Row[] {

@@ -14,8 +14,9 @@ export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
 Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
 On Linux, the memory workloads measure peak RSS under load, in one round. memory-inbox needs wrk.
 
-  --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0
-  --only <names>    run these comma-separated workloads: new-store, idle, scale, first-appends,
+  --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0,
+                    and those of fixed-costs 0.5.0
+  --only <names>    run these comma-separated workloads: fixed-costs, new-store, idle, scale, first-appends,
                     memory-trickle, memory-inbox, memory-budget, memory-open-stores, memory-closed-stores,
                     memory-reader, memory-kafka; memory runs the last seven
   --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
@@ -32,8 +33,8 @@ export const STREAMS_DEFAULT = 1_000_000;
 /** Of the streams of `scale`. The reference, commit e1abcf2, does not survive a million. */
 const REFERENCE_SHARE = 0.3;
 const ROUNDS_DEFAULT = 5;
-const FULL = { streams: STREAMS_DEFAULT, burst: 131_072, single: 4_000, rounds: ROUNDS_DEFAULT };
-const QUICK = { streams: 2_000, burst: 1_024, single: 20, rounds: 1 };
+const FULL = { streams: STREAMS_DEFAULT, burst: 131_072, single: 4_000, stores: 30, rounds: ROUNDS_DEFAULT };
+const QUICK = { streams: 2_000, burst: 1_024, single: 20, stores: 2, rounds: 1 };
 
 /** Rounds of one step, in which the engines take turns. A `reopen` finds the store of the phase before it. */
 export interface Phase {
@@ -114,7 +115,8 @@ function allEngines(against: string | undefined): Engine[] {
   ];
 }
 
-function allWorkloads(engines: readonly Engine[], { streams, burst, single, rounds }: typeof FULL): Workload[] {
+function allWorkloads(engines: readonly Engine[], sizes: typeof FULL): Workload[] {
+  const { streams, burst, single, stores, rounds } = sizes;
   const defaults = engines.filter(({ options }) => options === undefined);
   const builds = engines.filter(({ kind }) => kind === 'millrace');
   const each = (some: readonly Engine[], count: number): Phase['runs'] => some.map((engine) => ({ engine, count }));
@@ -124,7 +126,18 @@ function allWorkloads(engines: readonly Engine[], { streams, burst, single, roun
     count: engine.name === 'reference' ? Math.ceil(streams * REFERENCE_SHARE) : streams,
   }));
   const held = few.filter(({ engine }) => engine.kind === 'millrace');
+  const commands = defaults.filter(({ kind }) => kind === 'millrace');
+  const own = defaults.filter(({ name }) => name === 'millrace');
   return [
+    {
+      name: 'fixed-costs',
+      steps: [
+        ['in-turn', rounds, each(defaults, stores)],
+        ['temporary', rounds, each(own, stores)],
+        ['open', rounds, each(defaults, 1)],
+        ['ingest', rounds, each(commands, 1)],
+      ],
+    },
     {
       name: 'new-store',
       steps: [
