@@ -10,7 +10,7 @@ import { isListed, suiteOf } from './suites.mjs';
 import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 
 /** Files in one process. These keep it far from its timeout, and leave work for every core until the end. */
-const FILES_MAX = { engine: 30, system: 10, disks: 1 };
+const FILES_MAX = { quick: 30, engine: 30, system: 10, disks: 1 };
 
 const MEASURES_PROCESS =
   /(memory|resource)Usage|collectGarbage|getHeapStatistics|limits\/heap|\/proc\/self|node:async_hooks/;
@@ -56,7 +56,7 @@ function processesOf(files) {
   for (const file of files) {
     const text = readFileSync(join(ROOT, file), 'utf8');
     const preloads = preloadsOf(file, text);
-    const suite = suiteOf(file) ?? 'engine';
+    const suite = suiteOf(file);
     const isLong = isListed(file, LONG);
     const isAlone = isLong || NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text));
     const kind = isAlone ? file : [suite, file.split('/')[2], ...preloads].join();

@@ -15,7 +15,9 @@ readonly STAGE_SECONDS_MAX=${MILLRACE_STAGE_SECONDS:-3600}
 
 # interrupt CODE: passes a signal on to the running stages, whose process groups the terminal does not reach.
 interrupt() {
-  kill $(jobs -p) 2>/dev/null
+  local job
+  # The group too: `timeout` passes on no signal that arrives just as it starts its command.
+  for job in $(jobs -p); do kill -- "$job" "-$job" 2>/dev/null; done
   exit "$1"
 }
 

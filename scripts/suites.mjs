@@ -1,12 +1,15 @@
-/** Which suite a test file belongs to, by the start of its path below `test`. Unlisted files run in `npm test`. */
+/** Which suite a test file belongs to, by the start of its path below `test`. */
+import { QUICK } from './quick-tests.mjs';
 import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 
 export const SUITES = {
+  /** `npm test`. */
+  quick: QUICK,
   /** `npm run test:explore`: devices that fail or lose power. What they lose depends on the kernel's timing. */
   disks: ['kill/failing-disk.', 'kill/lost-journal.', 'kill/power-cut.'],
   /**
    * `npm run test:system`: needs a service, a shell or a compiler, starts many processes or threads, or simulates at
-   * length. Every component of the engine keeps tests in `npm test`.
+   * length.
    */
   system: [
     'append/backpressure.',
@@ -102,9 +105,11 @@ export const SUITES = {
     'wal/alternating-recovery.',
     'wal/history.',
   ],
+  /** `npm run test:engine`: all other files. They need only Node. */
+  engine: [''],
 };
 
-/** The first suite that lists the compiled file, or `undefined`. */
+/** The first suite that lists the compiled file. */
 export function suiteOf(file) {
   return Object.keys(SUITES).find((name) => isListed(file, SUITES[name]));
 }

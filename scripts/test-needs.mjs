@@ -78,6 +78,7 @@ export const LONG = [
   'deletion/postgres.',
   'faults/campaign.',
   'golden/golden.',
+  'kafka/long-lists.',
   'kill/faults.',
   'kill/kill.',
   'kill/steps.',

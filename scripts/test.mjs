@@ -1,6 +1,6 @@
 /**
- * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the compiled tests with node:test, all but
- * those that `suites.mjs` lists. `--system` or `--disks` runs that suite instead.
+ * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the compiled tests with node:test: the
+ * quick suite of `suites.mjs`, or those that are named, as with `--system`. Without arguments it prints only a summary.
  *
  * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
  * Files run as `shared-processes.mjs` decides. With `--isolate`, each has its own process and real threads.
@@ -25,12 +25,13 @@ const TIMEOUT_MS = 1_800_000;
 const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
 
 const USAGE =
-  'usage: [MILLRACE_SEED=n] npm test -- [--system | --disks] [--isolate] [path part...] [--node-option=value...]';
+  'usage: [MILLRACE_SEED=n] npm test -- [--quick] [--engine] [--system] [--disks] [--isolate] ' +
+  '[path part...] [--node-option=value...]';
 
 const args = process.argv.slice(2);
 const isIsolated = args.includes('--isolate');
-const suite = Object.keys(SUITES).find((name) => args.includes(`--${name}`));
-const options = args.filter((arg) => arg.startsWith('-') && arg !== `--${suite}` && arg !== '--isolate');
+const named = Object.keys(SUITES).filter((name) => args.includes(`--${name}`));
+const options = args.filter((arg) => arg.startsWith('-') && !named.includes(arg.slice(2)) && arg !== '--isolate');
 const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
 
 if (options.includes('--help') || options.includes('-h')) {
@@ -42,14 +43,15 @@ await prepare();
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
 const absent = staleEntries(files);
 if (absent.length > 0) {
-  console.error(`millrace: scripts/suites.mjs or test-needs.mjs lists missing files: ${absent.join(', ')}`);
+  console.error(`millrace: suites.mjs, quick-tests.mjs or test-needs.mjs lists missing files: ${absent.join(', ')}`);
   process.exit(1);
 }
-const meant = suite === undefined && filters.length > 0 ? files : files.filter((file) => suiteOf(file) === suite);
+const suites = named.length === 0 && filters.length === 0 ? ['quick'] : named;
+const meant = files.filter((file) => suites.length === 0 || suites.includes(suiteOf(file)));
 const chosen = meant.filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
 const unmatched = filters.filter((filter) => !chosen.some((file) => file.includes(filter)));
 if (unmatched.length > 0) {
-  const among = suite === undefined ? '' : ` of the ${suite} suite`;
+  const among = suites.length === 0 ? '' : ` of the ${suites.join(' or ')} suite`;
   console.error(`millrace: no test file${among} has ${unmatched.join(' or ')} in its path\n${USAGE}`);
   process.exit(1);
 }
@@ -62,7 +64,7 @@ console.log(banner);
 function runTests(entries, folder) {
   const flags = [
     ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, isIsolated ? file : linkedPath(file)))}`),
-    `--test-reporter=${new URL('test-reporter.mjs', import.meta.url)}`,
+    `--test-reporter=${new URL(args.length === 0 ? 'test-summary.mjs' : 'test-reporter.mjs', import.meta.url)}`,
     `--test-concurrency=${CONCURRENCY}`,
     `--test-timeout=${TIMEOUT_MS}`,
     ...options,
