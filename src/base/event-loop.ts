@@ -7,7 +7,7 @@ import { scheduler } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
 
 /** Jest runs modules in a separate context and fakes the globals of that one. This is the thread's main context. */
-const host = runInThisContext('globalThis') as typeof globalThis;
+export const host: typeof globalThis = runInThisContext('globalThis') as typeof globalThis;
 
 /** Sinon marks its fakes with `clock`, and spies have `mock`; other replacements have other names. */
 function isOriginal(candidate: { readonly name: string; readonly mock?: unknown }, name: string): boolean {

@@ -57,9 +57,13 @@ export function collectGarbage(): void {
 
 /** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */
 function exposedCollector(): (() => void) | undefined {
+  const find = (): typeof collector => runInNewContext('globalThis.gc') as typeof collector;
   try {
+    // The flag is one for the whole process, and stays on if the application has set it.
+    const present = find();
+    if (present !== undefined) return present;
     v8().setFlagsFromString('--expose-gc');
-    const exposed = runInNewContext('globalThis.gc') as (() => void) | undefined;
+    const exposed = find();
     v8().setFlagsFromString('--no-expose-gc');
     return exposed;
   } catch {

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { GarbageLimit } from '../../src/base/garbage-limit.ts';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { collectGarbage, GarbageLimit } from '../../src/base/garbage-limit.ts';
 import { systemTimers } from '../../src/base/timers.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 
@@ -40,4 +42,11 @@ test('it collects the garbage of its thread without giving the program a global 
   const kept = new Uint8Array(2 ** 28);
   limit.look();
   assert.deepEqual([dropped.deref(), kept.length, globalThis.gc], [undefined, 2 ** 28, undefined]);
+});
+
+test('a collection leaves on the flag that the application has set', (t) => {
+  setFlagsFromString('--expose-gc');
+  t.after(() => setFlagsFromString('--no-expose-gc'));
+  collectGarbage();
+  assert.equal(runInNewContext('typeof gc'), 'function');
 });

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { LIBRARY, project, TOUR } from './project.ts';
+import { CLI, LIBRARY, project, TOUR } from './project.ts';
+import { RUNTIMES } from './runtimes.ts';
 
 const JEST = createRequire(import.meta.url).resolve('jest/bin/jest');
 
@@ -31,6 +32,16 @@ test('works under Jest, with real timers and with timers faked before or after t
   assert.equal((JSON.parse(output) as { numPassedTests: number }).numPassedTests, 9);
 });
 
+test('a temporary store that a Jest test leaves open is removed at the exit', (t) => {
+  const run = project(t, {
+    'package.json': JSON.stringify({ type: 'module', jest: { transform: {} } }),
+    'open.test.js': `import { open } from ${LIBRARY};
+      test('opens', async () => void (await open({ temporary: true })));`,
+  });
+  run(['env', 'TMPDIR=.', process.execPath, '--experimental-vm-modules', JEST, '--no-watchman', '--no-cache']);
+  assert.doesNotMatch(run(['ls']), /millrace-temporary/);
+});
+
 const FAKE = `
   mock.timers.enable();
   mock.method(process, 'nextTick', () => {});
@@ -54,5 +65,17 @@ for (const [when, beforeImport, afterImport, hasWal] of [
       mock.reset();
     `;
     project(t, { 'app.mjs': program })([process.execPath, 'app.mjs']);
+  });
+}
+
+for (const { name, command, missing } of RUNTIMES.filter((runtime) => runtime.name.startsWith('Node'))) {
+  test(`on ${name}, the command fills the compile cache and the library does not`, { skip: missing }, (t) => {
+    const run = project(t, { 'app.mjs': `await (await (await import(${LIBRARY})).open('data')).close();` });
+    const node = ['env', '-u', 'NODE_COMPILE_CACHE', 'TMPDIR=.', ...command] as const;
+    const cachedEngine = (): string => run(['find', '.', '-path', './node-compile-cache/*', '-size', '+100k']);
+    run([...node, 'app.mjs']);
+    assert.equal(cachedEngine(), '');
+    run([...node, CLI, 'ls', 'data']);
+    assert.notEqual(cachedEngine(), '');
   });
 }

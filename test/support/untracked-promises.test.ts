@@ -31,3 +31,13 @@ test('an uncaught error fails the running test alone, and is reported with its p
   assert.match(stdout, /✖ throws.*✖ rejects.*✔ is not followed/s);
   assert.match(stdout, /src.base.random\.ts:\d+/);
 });
+
+test('the summary shows the failures and the totals, but no test that passed', () => {
+  const { NODE_TEST_CONTEXT: _, ...env } = process.env;
+  const reporter = `--test-reporter=${import.meta.resolve('../../../scripts/test-summary.mjs')}`;
+  const args = [reporter, '--input-type=module', '--eval', PROGRAM];
+  const { status, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
+  assert.equal(status, 1);
+  assert.match(stdout, /✖ throws.*✖ rejects.*ℹ fail 2/s);
+  assert.doesNotMatch(stdout, /is not followed/);
+});

@@ -17,15 +17,12 @@ export interface PreparedDirectory {
   readonly made: readonly string[];
 }
 
-/**
- * Makes the directory and its parents where they are missing. Throws `ERR_MILLRACE_DIRECTORY_UNUSABLE`. `syncs` is
- * false where `makeFolders` follows, which syncs all parents.
- */
-export function prepareDirectory(fileSystem: FileSystem, dir: string, syncs: boolean = true): PreparedDirectory {
+/** Makes the directory and its parents where they are missing. Throws `ERR_MILLRACE_DIRECTORY_UNUSABLE`. */
+export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedDirectory {
   const root = resolve(dir);
   const made: string[] = [];
   try {
-    makeParents(fileSystem, root, made, syncs);
+    makeParents(fileSystem, root, made);
   } catch (error) {
     removeMade(fileSystem, made);
     throw openFailure(root, error);
@@ -34,17 +31,17 @@ export function prepareDirectory(fileSystem: FileSystem, dir: string, syncs: boo
 }
 
 /** Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. */
-export function makeParents(fileSystem: FileSystem, path: string, made: string[], syncs: boolean = true): void {
+export function makeParents(fileSystem: FileSystem, path: string, made: string[]): void {
   const stat = fileSystem.statSync(path);
   if (stat?.kind === 'file') throw unusable(path, 'it is a file: choose a directory');
   // The dot makes a link tell of what it leads to.
   if (stat?.kind === 'directory' || (stat && fileSystem.statSync(path + sep + '.'))) return;
   if (stat === undefined) {
-    makeParents(fileSystem, dirname(path), made, syncs);
+    makeParents(fileSystem, dirname(path), made);
     made.push(path);
   }
   fileSystem.makeDirectorySync(path);
-  if (syncs) fileSystem.syncDirectorySync(dirname(path));
+  fileSystem.syncDirectorySync(dirname(path));
 }
 
 /** Takes back a birth that failed, under the lock: what was there before is all that is left. Never throws. */
@@ -175,10 +172,11 @@ function isAnySystemError(error: unknown): error is NodeJS.ErrnoException {
 }
 
 function remedyOf(error: NodeJS.ErrnoException): string {
+  if (error.syscall === 'mkdtemp') return 'set TMPDIR (TEMP on Windows) to a writable directory';
   if (isSystemError(error, 'EACCES', 'EPERM', 'EROFS')) return 'check its permissions';
   if (isSystemError(error, 'ENOTDIR')) return 'a part of the path is a file, choose a directory';
   // A parent that cannot be made, as under /proc: nothing of a store was ever there to be restored.
-  if (isSystemError(error, 'ENOENT') && ['mkdir', 'mkdtemp'].includes(String(error.syscall))) return 'check the path';
+  if (isSystemError(error, 'ENOENT') && error.syscall === 'mkdir') return 'check the path';
   if (isSystemError(error, 'ENOENT')) return 'a part of the store is missing, restore it from a backup';
   return 'check the path and the disk';
 }

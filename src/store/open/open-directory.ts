@@ -78,7 +78,7 @@ export async function withLockedDirectory<T>(
   use: UseDirectory<T>,
 ): Promise<T> {
   const { fileSystem } = environment;
-  const prepared = prepareDirectory(fileSystem, dir, false);
+  const prepared = prepareDirectory(fileSystem, dir);
   const { paths } = prepared;
   let lock: StoreLock | undefined;
   let mayClear = false;

@@ -36,6 +36,8 @@ export async function openWithBoth(
     warn('MILLRACE_NOT_IN_MEMORY', `':memory:' names the directory ${resolve(alone.dir)}, which stays: ${advice}`);
   }
   const options = typeof first === 'string' ? { dir: first } : first;
+  // An ignored `dir` would have the store removed, and no released program passes `temporary`.
+  if (alone.isTemporary && typeof second === 'object') return open(settingsOf({ ...options, ...second }, memory));
   const known = knownOptions(second);
   const requireOwner = flag('requireOwner', known.requireOwner) || alone.requireOwner;
   // Without its replica, a store would be unprotected, or empty where it was to be restored.

@@ -63,7 +63,7 @@ test('the first session is durable when the store is open, and its end when it i
 });
 
 test('the files of a new store share the syncs of their directories', async () => {
-  const disk = new SimulatedDisk();
+  const disk = new SimulatedDisk({ directories: [DIR] });
   const synced: string[] = [];
   disk.onCall = ({ operation, path }) => {
     if (operation === 'syncDirectory') synced.push(path);

@@ -81,13 +81,15 @@ test('a temporary store that cannot open says why, and leaves nothing', async (t
     const opening = open({ temporary: true, ...more } as OpenOptions);
     await assert.rejects(opening, coded('ERR_MILLRACE_INVALID_ARGUMENT', 'temporary'));
   }
+  const withDir = Reflect.apply(open, undefined, [{ temporary: true }, { dir: folder.dir }]) as Promise<unknown>;
+  await assert.rejects(withDir, coded('ERR_MILLRACE_INVALID_ARGUMENT', 'temporary'));
   const simulated = new SimulatedEnvironment({ fileSystem: new SimulatedDisk() });
   await assert.rejects(openIn(simulated, { temporary: true }), coded('ERR_MILLRACE_UNSUPPORTED'));
   writeFileSync(folder.dir, '');
   await assert.rejects(open({ temporary: true, objects: folder.dir }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE'));
   assert.deepEqual(readdirSync(temp), []);
   process.env['TMPDIR'] = join(temp, 'missing');
-  await assert.rejects(open({ temporary: true }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'check the path'));
+  await assert.rejects(open({ temporary: true }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'TMPDIR'));
 });
 
 test('a directory that the caller names stays locked and stays there', async (t) => {

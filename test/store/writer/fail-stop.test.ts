@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, statSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import type { ErrorCode } from '../../../src/index.ts';
+import { until } from '../../support/child-processes.ts';
 import { Faults, type FaultRule, whyNoShim } from '../../support/fault-shim.ts';
 import type { Outcome } from '../../support/store-commands.ts';
 import { StoreProcess } from '../../support/store-process.ts';
@@ -188,10 +189,10 @@ test('appends that wait for room are refused as well when the disk fails', { ski
 });
 
 const BIRTH_FAULTS: readonly FaultRule[] = [
-  { operation: 'write', path: '/wal/', action: 'ENOSPC' },
-  { operation: 'write', path: '/wal/', first: 2, action: 'EIO' },
-  { operation: 'sync', path: '/wal/', action: 'EIO' },
-  { operation: 'rename', path: '/wal/', action: 'EIO' },
+  { operation: 'write', path: '-slot-', action: 'ENOSPC' },
+  { operation: 'write', path: '-slot-', first: 2, action: 'EIO' },
+  { operation: 'sync', path: '-slot-', action: 'EIO' },
+  { operation: 'rename', path: '-slot-', action: 'EIO' },
   { operation: 'write', path: '/manifest/', action: 'EIO' },
   { operation: 'sync', path: '/manifest/', action: 'EIO' },
   { operation: 'rename', path: '/manifest/', action: 'EIO' },
@@ -213,7 +214,8 @@ test('a birth that fails at any step says why and leaves nothing behind', { skip
     await assert.rejects(child.call('open', options), { code: /^ERR_MILLRACE_/ }, JSON.stringify(rule));
     assert.throws(() => statSync(folder.dir), { code: 'ENOENT' }, JSON.stringify(rule));
   }
-  assert.ok((await child.call('descriptors')) <= descriptors + 2, 'no descriptor stays open');
+  // The spare WAL worker has some until it ends.
+  await until('no descriptor stays open', async () => (await child.call('descriptors')) <= descriptors + 2);
   faults.arm();
   await child.call('open', { dir: folder.dir, wal: SMALL_WAL });
   assert.deepEqual(await child.call('append', 'a', ['x']), [{ offset: 0 }]);
