@@ -1,6 +1,5 @@
 /** On a terminal, asks before a limit that seems to lack its unit deletes records that a stream holds. */
 import { openSync } from 'node:fs';
-import { createInterface } from 'node:readline';
 import { ReadStream } from 'node:tty';
 import { bytes, count, counted, duration, size, time } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -124,7 +123,8 @@ function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes }: StreamInf
 }
 
 /** The terminal keeps its own line editing, so Ctrl-C arrives as a signal and Ctrl-D as the end of the input. */
-function agrees({ input, output }: Terminal, question: readonly string[]): Promise<boolean> {
+async function agrees({ input, output }: Terminal, question: readonly string[]): Promise<boolean> {
+  const { createInterface } = await import('node:readline');
   return interruptible(async (signal) => {
     const lines = createInterface({ input, terminal: false, signal });
     output.write(question.join('\n'));

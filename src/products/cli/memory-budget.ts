@@ -1,5 +1,5 @@
 /** A command owns its process, so it applies the memory budget to the main thread's heap too. */
-import { setFlagsFromString } from 'node:v8';
+import { v8 } from '../../base/built-ins.ts';
 import { GarbageLimit } from '../../base/garbage-limit.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
 
@@ -15,7 +15,7 @@ export function applyMemoryBudget(): void {
 /** Under load it would grow to 32 MiB. Its size cannot be set in a running process, and each new thread resets this. */
 function stopYoungGrowth(): void {
   try {
-    setFlagsFromString('--semi-space-growth-factor=1');
+    v8().setFlagsFromString('--semi-space-growth-factor=1');
   } catch {
     // The runtime has no such flags.
   }

@@ -2,7 +2,7 @@
  * A line on standard error that shows how far a long command is; nothing at all where that is not a terminal, or one
  * that cannot move its cursor.
  */
-import { type Options, type Params, SingleBar } from 'cli-progress';
+import type { Options, Params, SingleBar } from 'cli-progress';
 import { bytes } from '../command/text.ts';
 
 export interface Progress {
@@ -15,10 +15,17 @@ const BAR_COLUMNS = 30;
 const FRAMES_PER_SECOND = 10;
 const NOTHING: Progress = { update: () => undefined, end: () => undefined };
 
+let Bar: typeof SingleBar | undefined;
+
+/** Loads the library of the bar, only where one can be shown. */
+export async function loadProgress(): Promise<void> {
+  if (process.stderr.isTTY && process.env['TERM'] !== 'dumb') Bar = (await import('cli-progress')).default.SingleBar;
+}
+
 /** Starts the line. Without a known total it shows figures alone. */
 export function startProgress(label: string, totalBytes: number | undefined): Progress {
-  if (!process.stderr.isTTY || process.env['TERM'] === 'dumb') return NOTHING;
-  const bar = new SingleBar({
+  if (Bar === undefined) return NOTHING;
+  const bar = new Bar({
     stream: process.stderr,
     clearOnComplete: true,
     // A hidden cursor would stay hidden when the process is killed.

@@ -4,6 +4,7 @@ import { reportFailure } from './failure.ts';
 import { endOnSignals } from './interruption.ts';
 import { warn, watchOutput } from './output.ts';
 import { commandOf, run } from './program.ts';
+import { loadProgress } from './progress.ts';
 
 export async function runProcess(args: readonly string[]): Promise<void> {
   endOnSignals();
@@ -12,6 +13,7 @@ export async function runProcess(args: readonly string[]): Promise<void> {
     silence(code, (text) => warn(`${code}: ${text}`, args.includes('--json')));
   }
   try {
+    await loadProgress();
     await run(args);
   } catch (error) {
     // The arguments may be what is wrong, so they are not asked through the parser.

@@ -1,5 +1,5 @@
 /** Decompresses gzip as it arrives, no further ahead than its reader. */
-import { createGunzip, type Gunzip } from 'node:zlib';
+import type { Gunzip } from 'node:zlib';
 import { Signal } from '../../base/signal.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { KIB } from '../../limits/limits.ts';
@@ -17,7 +17,7 @@ export function isGzip(head: Buffer): boolean {
 export async function* gunzipped(chunks: AsyncIterable<Buffer>, advice: string = ''): AsyncGenerator<Buffer> {
   const corrupt = (reason: string): Error =>
     invalid(`the gzip input is truncated or corrupt (${reason}): check it with gzip -t${advice}`);
-  const gunzip = createGunzip({ chunkSize: OUTPUT_BYTES });
+  const gunzip = (await import('node:zlib')).createGunzip({ chunkSize: OUTPUT_BYTES });
   const changed = new Signal();
   for (const event of ['readable', 'error']) gunzip.on(event, () => changed.notify());
   let writtenBytes = 0;

@@ -304,8 +304,8 @@ function directoryGiven({ dir, objects, coordinator }: OpenOptions<FlushInterval
   if (dir === undefined && objects !== undefined && coordinator !== undefined) return undefined;
   if (!isDirectoryPath(dir)) {
     throw invalid(
-      'option dir must be a non-empty directory path and not a URL, unless you pass both `objects` and `coordinator`, ' +
-        'or `temporary: true`',
+      'option dir must be a non-empty directory path and not a URL, ' +
+        'unless you pass both `objects` and `coordinator`, or `temporary: true`',
     );
   }
   return dir;
