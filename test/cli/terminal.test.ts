@@ -63,7 +63,8 @@ suite('output', () => {
 
   test('on a terminal separates the remaining time from the text before it', { skip: noTerminal }, async () => {
     const { href } = new URL('../../src/products/cli/progress.js', import.meta.url);
-    const PROGRAM = `const { startProgress } = await import('${href}');
+    const PROGRAM = `const { loadProgress, startProgress } = await import('${href}');
+      await loadProgress();
       const progress = startProgress('work', 2);
       progress.update(1, 'words');
       progress.end();`;

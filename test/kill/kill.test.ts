@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { AFTER_EACH_STEP, runCampaign } from './campaign.ts';
 import { chooseWeapon, whyNoTracer } from './moment.ts';
 import { workloadNamed, WORKLOADS } from './workloads.ts';
 import { shortOrLong } from '../support/length.ts';
+import { countOpenFiles } from '../support/open-files.ts';
 import { SEED } from '../support/seed.ts';
 
 const WITH_FEEDS = Object.keys(WORKLOADS).filter((name) => workloadNamed(name).feeds === true);
@@ -20,7 +20,7 @@ const KILLS: number = KILLS_PER_STORE * OTHERS.length;
 test('a process killed at any moment loses nothing that it was told is durable', async (t) => {
   const { weapon, reason } = chooseWeapon();
   if (reason !== undefined) t.diagnostic(reason);
-  const descriptors = countDescriptors();
+  const descriptors = countOpenFiles();
   const options = {
     seed: SEED,
     seconds: Infinity,
@@ -36,7 +36,7 @@ test('a process killed at any moment loses nothing that it was told is durable',
   // Another seed may kill the tellers before they have come so far.
   if (SEED === 1) assert.ok(transfers.large > 0 && transfers.refused > 0, JSON.stringify(transfers));
   assert.ok(compressed > 0, 'kills left compressed blocks');
-  assert.ok(countDescriptors() <= descriptors + 3, 'opening after a kill leaves no descriptor behind');
+  assert.ok(countOpenFiles() <= descriptors + 3, 'opening after a kill leaves no descriptor behind');
 });
 
 test('a process killed while it compacts in small steps loses nothing', async () => {
@@ -73,7 +73,3 @@ test('where there is no compiler, strace kills at an operation', { skip: noTrace
   const { kills, atOperations } = await runCampaign(options);
   assert.equal(atOperations, kills);
 });
-
-function countDescriptors(): number {
-  return process.platform === 'linux' ? readdirSync('/proc/self/fd').length : 0;
-}

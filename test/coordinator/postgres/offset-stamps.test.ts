@@ -145,7 +145,10 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
   });
 
   test('no optional table keeps an earlier dump from dropping the others, also after release 0.5.0', async (t) => {
-    const { join, admin, stamps } = await twoProcesses(t);
+    const { one, other, join, admin, stamps } = await twoProcesses(t);
+    // The queries of an open store could deadlock with the drop.
+    await Promise.all([one.store.close(), other.store.close()]);
+    const visit = async (migrate = true) => (await join(migrate)).store.close();
     const tables = tablesOf(stamps.split('.')[0]!);
     const dumped = [...STATE_TABLES, 'clock', 'store', 'schema_versions'] as const;
     const drop = () =>
@@ -154,13 +157,13 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
         .finally(() => admin.query('ROLLBACK'));
     await drop();
     await admin.query(`ALTER TABLE ${stamps} ADD FOREIGN KEY (stream_id) REFERENCES ${tables.streams}`);
-    await join(false);
+    await visit(false);
     await assert.rejects(drop(), /depend on/);
     await admin.query(`BEGIN; SELECT FROM ${stamps}`);
-    const [[warning]] = await Promise.all([once(process, 'warning') as Promise<Error[]>, join()]);
+    const [[warning]] = await Promise.all([once(process, 'warning') as Promise<Error[]>, visit()]);
     await admin.query('ROLLBACK');
     assert.match(String(warning), /DROP CONSTRAINT/);
-    await join();
+    await visit();
     await drop();
   });
 

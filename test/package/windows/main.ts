@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { get, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -156,4 +156,16 @@ test('a replica brings back a directory that was lost, twice', async (t) => {
     await store.close();
     await rm(options.dir, { recursive: true });
   }
+});
+
+test('a temporary store is removed at close', async (t) => {
+  const count = (): number => readdirSync(tmpdir()).filter((name) => name.startsWith('millrace-temporary-')).length;
+  const before = count();
+  const store = await open(t, { temporary: true });
+  const stream = await store.stream('s');
+  await stream.append('x');
+  await store.flush();
+  assert.deepEqual([await texts(stream.read()), count()], [['x'], before + 1]);
+  await store.close();
+  assert.equal(count(), before);
 });

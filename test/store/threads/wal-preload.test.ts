@@ -13,6 +13,7 @@ import { openIn } from '../../../src/store/open/open.ts';
 import { workerFiles } from '../../../src/thread/worker-files.ts';
 import { until } from '../../support/child-processes.ts';
 import { collectGarbage } from '../../support/garbage.ts';
+import { countOpenFiles } from '../../support/open-files.ts';
 import { coded, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 function watchWorkers(t: TestContext): Worker[] {
@@ -93,6 +94,7 @@ test('stores that write no WAL start no worker', async (t) => {
 
 test('the next store reuses the worker, which knows nothing of the last one', async (t) => {
   const workers = watchWorkers(t);
+  const files = countOpenFiles();
   for (const slots of [2, 2, 3]) {
     const folder = new StoreFolder(t);
     const store = await folder.open({ wal: { ...SMALL_WAL, slots } });
@@ -100,6 +102,7 @@ test('the next store reuses the worker, which knows nothing of the last one', as
     const reader = await folder.open({ readOnly: true, wal: {} });
     assert.deepEqual(await texts((await reader.stream('a')).read()), [folder.dir]);
     await Promise.all([reader.close(), store.close()]);
+    assert.ok(countOpenFiles() <= files, 'the spare worker holds no file');
     rmSync(folder.dir, { recursive: true });
   }
   assert.equal(workers.length, 1);
