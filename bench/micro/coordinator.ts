@@ -3,7 +3,7 @@ import { COORDINATOR_TIMES_DEFAULT, type ObjectCommit } from '../../src/coordina
 import { commitObject } from '../../src/coordinator/commands/commit-object.ts';
 import { type Decision, findStreamRow } from '../../src/coordinator/commands/decision.ts';
 import { reserveObjects } from '../../src/coordinator/commands/object-commands.ts';
-import { createStream } from '../../src/coordinator/commands/stream-commands.ts';
+import { createStream } from '../../src/coordinator/commands/create-streams.ts';
 import { findRuns } from '../../src/coordinator/queries/stream-queries.ts';
 import { apply } from '../../src/coordinator/state/apply.ts';
 import { State } from '../../src/coordinator/state/state.ts';

@@ -18,7 +18,8 @@ import type { Decision } from '../../src/coordinator/commands/decision.ts';
 import { claimJob } from '../../src/coordinator/commands/job-commands.ts';
 import { confirmDeleted, expire, reserveObjects } from '../../src/coordinator/commands/object-commands.ts';
 import { enforceRetention } from '../../src/coordinator/commands/retention.ts';
-import { createStream, trimStream } from '../../src/coordinator/commands/stream-commands.ts';
+import { createStream } from '../../src/coordinator/commands/create-streams.ts';
+import { trimStream } from '../../src/coordinator/commands/stream-commands.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
   type CoordinatorTimes,

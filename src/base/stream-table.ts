@@ -9,6 +9,7 @@ import { systemRandom } from './random.ts';
 const PAGE_STREAMS = 16;
 /** A hash table grows in one piece, so the top bits of a hash choose one of several. */
 const SHARD_BITS = 5;
+const SHARDS: number = 2 ** SHARD_BITS;
 const SLOTS_MIN = 4;
 /** Shards fill evenly. Each grows at another load, or all would do so within one slice. */
 const LOAD_MAX = 0.75;
@@ -28,22 +29,23 @@ interface Shard {
   readonly loadMax: number;
 }
 
-export class StreamTable<Row extends Named> {
+export class StreamTable<Row> {
   readonly #pages: Map<number, (Row | undefined)[]> = new Map();
   readonly #shards: (Shard | undefined)[] = [];
+  readonly #nameOf: (row: Row) => string;
   #size = 0;
+
+  constructor(nameOf: (row: Row) => string) {
+    this.#nameOf = nameOf;
+  }
 
   get size(): number {
     return this.#size;
   }
 
   get(streamId: number): Row | undefined {
-    const stream = this.#pages.get(Math.floor(streamId / PAGE_STREAMS))?.[streamId % PAGE_STREAMS];
-    return stream?.streamId === streamId ? stream : undefined;
-  }
-
-  has(streamId: number): boolean {
-    return this.get(streamId) !== undefined;
+    if (typeof streamId !== 'number') return undefined;
+    return this.#pages.get(Math.floor(streamId / PAGE_STREAMS))?.[streamId % PAGE_STREAMS];
   }
 
   named(name: string): Row | undefined {
@@ -60,13 +62,21 @@ export class StreamTable<Row extends Named> {
     }
   }
 
-  add(stream: Row): void {
-    const { streamId, name } = stream;
-    const hash = hashOf(name);
+  /** Makes room for about so many streams in an empty table. */
+  reserve(count: number): void {
+    const slots = 2 ** Math.ceil(Math.log2((2 * count) / SHARDS));
+    for (let shard = 0; slots > SLOTS_MIN && shard < SHARDS; shard += 1) {
+      this.#shardOf(shard << (32 - SHARD_BITS)).slots = new Float64Array(2 * slots);
+    }
+  }
+
+  add(streamId: number, stream: Row, hash: number = hashOf(this.#nameOf(stream))): void {
     const shard = this.#shardOf(hash);
     if (shard.size >= (shard.slots.length / 2) * shard.loadMax) shard.slots = doubled(shard.slots);
     const { slots } = shard;
-    const at = this.#find(slots, name, hash);
+    let at = homeOf(slots, hash);
+    while (slots[at] !== 0 && slots[at] !== hash) at = following(slots, at);
+    if (slots[at] !== 0) at = this.#find(slots, this.#nameOf(stream), hash);
     assert(slots[at] === 0, 'a name belongs to one stream');
     const number = Math.floor(streamId / PAGE_STREAMS);
     let page = this.#pages.get(number);
@@ -79,7 +89,7 @@ export class StreamTable<Row extends Named> {
     this.#size += 1;
   }
 
-  delete({ streamId, name }: Row): void {
+  delete({ streamId, name }: Named): void {
     const number = Math.floor(streamId / PAGE_STREAMS);
     const page = this.#pages.get(number);
     const hash = hashOf(name);
@@ -103,7 +113,7 @@ export class StreamTable<Row extends Named> {
   /** The slot of the name, or the free one that it would take. */
   #find(slots: Float64Array, name: string, hash: number): number {
     let at = homeOf(slots, hash);
-    while (slots[at] !== 0 && (slots[at] !== hash || this.get(slots[at + 1] as number)?.name !== name)) {
+    while (slots[at] !== 0 && (slots[at] !== hash || this.#nameOf(this.get(slots[at + 1] as number) as Row) !== name)) {
       at = following(slots, at);
     }
     return at;
@@ -142,9 +152,18 @@ function following(slots: Float64Array, at: number): number {
 /** Never 0. */
 function hashOf(name: string): number {
   let hash = SEED;
-  for (let index = 0; index < name.length; index += 1) {
-    hash = Math.imul(hash ^ name.charCodeAt(index), 0x9e3779b1);
-    hash ^= hash >>> 15;
-  }
+  for (let index = 0; index < name.length; index += 1) hash = mixed(hash, name.charCodeAt(index));
   return hash | 1;
+}
+
+/** The same of an ASCII name, from its bytes. */
+export function hashOfBytes(bytes: Uint8Array, from: number, to: number): number {
+  let hash = SEED;
+  for (let at = from; at < to; at += 1) hash = mixed(hash, bytes[at] as number);
+  return hash | 1;
+}
+
+function mixed(hash: number, code: number): number {
+  const product = Math.imul(hash ^ code, 0x9e3779b1);
+  return product ^ (product >>> 15);
 }

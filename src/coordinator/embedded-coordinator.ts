@@ -6,7 +6,7 @@ import { assert } from '../base/assert.ts';
 import { systemClock, type Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { systemRandom, type Random } from '../base/random.ts';
-import { mapped, visit } from '../base/slices.ts';
+import { mapped } from '../base/slices.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import { isDateMarker } from '../record/tracking-eviction.ts';
@@ -15,6 +15,7 @@ import { describeDeadline } from './object-deadline.ts';
 import { commitBatchesSliced } from './commands/commit-batches.ts';
 import { commitJobSliced } from './commands/commit-job.ts';
 import { commitObjectSliced } from './commands/commit-object.ts';
+import { createStream } from './commands/create-streams.ts';
 import type { Decision } from './commands/decision.ts';
 import { findStreamRow } from './commands/decision.ts';
 import { deleteEmptied, emptiedStreams } from './commands/emptied-streams.ts';
@@ -25,7 +26,6 @@ import { storeOffsets, trackedOffsets } from './commands/offset-commands.ts';
 import { enforceRetentionSliced, streamsWithExcessRuns } from './commands/retention.ts';
 import {
   configureStream,
-  createStream,
   deleteStream,
   dropPendingTrims,
   trimStream,
@@ -107,7 +107,7 @@ import { violationsSliced } from './state/invariants.ts';
 import { reconfiguredStreams } from './state/reconfigured.ts';
 import type { PendingTrim } from './state/rows.ts';
 import type { State } from './state/state.ts';
-import { WritingLedger } from './writing-ledger.ts';
+import { LOG_BYTES_MIN_DEFAULT, WritingLedger } from './writing-ledger.ts';
 import { withDescriptor } from '../base/descriptors.ts';
 
 export interface EmbeddedCoordinatorOptions {
@@ -138,7 +138,6 @@ export interface EmbeddedCoordinatorOptions {
   readonly failed?: ((error: Error) => void) | undefined;
 }
 
-const LOG_BYTES_MIN_DEFAULT = 4 * 1024 * 1024;
 const TOKEN_BYTES = 16;
 
 /**
@@ -191,7 +190,8 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
   }
 
   createStream(name: string, config: StreamConfig): Promise<{ stream: StreamDescription; created: boolean }> {
-    return this.#ledger.change((state) => createStream(state, name, config), true, true);
+    if (this.#ledger instanceof WritingLedger) return this.#ledger.create(name, config);
+    return this.#ledger.change((state) => createStream(state, name, config));
   }
 
   configureStream(streamId: number, change: (config: StreamConfig) => StreamConfig): Promise<StreamDescription> {
@@ -366,11 +366,7 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
 
   /** The high watermarks, indexed by stream id. */
   watermarks(): Promise<Float64Array> {
-    return this.#ledger.scan(function* (state) {
-      const watermarks = new Float64Array(state.nextStreamId);
-      yield* visit(state.streams.values(), 0.25, ({ streamId, nextOffset }) => (watermarks[streamId] = nextOffset));
-      return watermarks;
-    });
+    return this.#ledger.scan((state) => state.streams.watermarks(new Float64Array(state.nextStreamId)));
   }
 
   truncateStream(truncation: Truncation): Promise<void> {

@@ -7,11 +7,8 @@ import type { State } from './state/state.ts';
 export type Query<Answer> = (state: State, now: number) => Answer;
 
 export interface Ledger {
-  /**
-   * Judges a command, and resolves with its answer once its events are durable. `isEdit`: see `ChangeGate`.
-   * `isCreation`: it adds a stream at most, and so need not wait for a snapshot.
-   */
-  change<Answer>(command: SlicedCommand<Answer>, isEdit?: boolean, isCreation?: boolean): Promise<Answer>;
+  /** Judges a command, and resolves with its answer once its events are durable. `isEdit`: see `ChangeGate`. */
+  change<Answer>(command: SlicedCommand<Answer>, isEdit?: boolean): Promise<Answer>;
   /** Answers from durable state only. */
   read<Answer>(query: Query<Answer>): Promise<Answer>;
   /** As `read`, for a question whose work grows with the store. Changes wait until it is answered. */

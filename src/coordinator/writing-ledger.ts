@@ -14,7 +14,9 @@ import { inSlices, type Sliced } from '../base/slices.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 import { isDiskFull, writeFailure } from '../errors/write-failure.ts';
-import { decide, type Decision, judging, type SlicedCommand } from './commands/decision.ts';
+import type { StreamConfig } from '../record/stream-config.ts';
+import type { Created } from './commands/create-streams.ts';
+import { decide, type Decision, type SlicedCommand } from './commands/decision.ts';
 import { changesNothing } from './commands/stream-commands.ts';
 import { CLOCK_LEAD_MAX } from './coordinator.ts';
 import type { Ledger, Query } from './ledger.ts';
@@ -31,7 +33,8 @@ import {
 } from './manifest/manifest.ts';
 import type { ManifestPlace } from './manifest/place.ts';
 import type { MakeRoom } from './manifest/snapshot-writer.ts';
-import { advanceTime, applySliced } from './state/apply.ts';
+import { type Answers, type Queued, QueuedCommand, QueuedCreations } from './queued-commands.ts';
+import { advanceTime, applySliced, applySmall } from './state/apply.ts';
 import { isBookkeeping, type StateEvent } from './state/event.ts';
 import { callAll, StateGate } from './state-gate.ts';
 import { setTimeBack } from './state/set-time-back.ts';
@@ -43,6 +46,9 @@ import { isRefusal } from './manifest/failures.ts';
 const BATCH_BYTES_TARGET = 4 * 1024 * 1024;
 /** Room for the creations that pass a snapshot, in both logs, and for what others write meanwhile. */
 const SPARE_BYTES: number = 64 * BATCH_BYTES_TARGET;
+export const LOG_BYTES_MIN_DEFAULT: number = 4 * 1024 * 1024;
+/** Closing replaces a log at this share of the usual size: an event takes longer to load than a row. */
+const CLOSED_LOG_SHARE: number = 1 / 8;
 /** About what a run takes in a snapshot or a log. */
 const RUN_BYTES: number = 32;
 /** A snapshot that only saves space, and could not be written, is tried again after this. */
@@ -65,13 +71,6 @@ export interface ManifestExtent {
   readonly logBytes: number;
 }
 
-interface Waiting {
-  /** Judges the command and applies its events; returns what to do once they are durable, unless it must wait. */
-  readonly decide: (applied?: StateEvent[]) => Sliced<(() => void) | undefined>;
-  readonly reject: (error: unknown) => void;
-  readonly isCreation: boolean;
-}
-
 type OpenedManifest = Awaited<ReturnType<typeof openManifest>>;
 
 export class WritingLedger implements Ledger {
@@ -82,12 +81,12 @@ export class WritingLedger implements Ledger {
   /** Of a store with a replica. */
   editGate: ChangeGate | undefined;
   /** The edits that wait at that gate, in their order. Upkeep goes on meanwhile. */
-  readonly #parked: Waiting[] = [];
+  readonly #parked: Queued[] = [];
   readonly #options: LedgerOptions;
   #state: State;
   #generation: Generation;
   #fileNumber: number;
-  #queue: Waiting[] = [];
+  #queue: Queued[] = [];
   /** Shut while the state is ahead of the disk. */
   readonly #gate: StateGate = new StateGate();
   /** Of the runs that have died since the state was loaded, those that the files no longer hold. */
@@ -122,21 +121,32 @@ export class WritingLedger implements Ledger {
     return { fileNumber: this.#fileNumber, snapshotBytes, logBytes: log.durableBytes };
   }
 
-  change<Answer>(
-    command: SlicedCommand<Answer>,
-    isEdit: boolean = false,
-    isCreation: boolean = false,
-  ): Promise<Answer> {
+  change<Answer>(command: SlicedCommand<Answer>, isEdit: boolean = false): Promise<Answer> {
     return new Promise<Answer>((resolve, reject) => {
-      if (this.#failure !== undefined) throw this.#failure;
-      this.#refuseClosed();
-      this.#queue.push({
-        decide: (applied) => this.#decide(command, isEdit, resolve, reject, applied),
-        reject,
-        isCreation,
-      });
-      this.#startDraining();
+      this.#admit();
+      this.#queue.push(new QueuedCommand(command, isEdit, { resolve, reject }));
     });
+  }
+
+  /** Creations need not wait for a snapshot. */
+  create(name: string, config: StreamConfig): Promise<Created> {
+    return new Promise((resolve, reject) => {
+      this.#admit();
+      const creation = { name, config, resolve, reject };
+      const last = this.#queue.at(-1);
+      if (!(last instanceof QueuedCreations && last.join(creation))) this.#queue.push(new QueuedCreations(creation));
+    });
+  }
+
+  /** Whether no stream has the name once the commit under way is durable. Unlike a read, it does not wait for that. */
+  lacks(name: string): boolean {
+    return this.#failure === undefined && this.#state.streams.named(name) === undefined;
+  }
+
+  #admit(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#refuseClosed();
+    this.#startDraining();
   }
 
   read<Answer>(query: Query<Answer>): Promise<Answer> {
@@ -181,7 +191,7 @@ export class WritingLedger implements Ledger {
     try {
       if (this.#failure !== undefined) return;
       await this.#markEnd(this.#generation.log);
-      if (this.#hasNeedlessVersion()) await this.#lowerVersion();
+      if (this.#hasNeedlessVersion() || this.#isSlowToReplay()) await this.#rotateAtClose();
     } catch (error) {
       throw writeFailure(this.#generation.log.path, error);
     } finally {
@@ -197,8 +207,13 @@ export class WritingLedger implements Ledger {
     return this.#options.keepsFirstFormat === true && this.#state.trimming.size === 0;
   }
 
+  #isSlowToReplay(): boolean {
+    const { log, snapshotBytes } = this.#generation;
+    return log.durableBytes > CLOSED_LOG_SHARE * Math.max(LOG_BYTES_MIN_DEFAULT, snapshotBytes);
+  }
+
   /** The state is durable already, so a lack of room or descriptors only leaves this to the next close. */
-  async #lowerVersion(): Promise<void> {
+  async #rotateAtClose(): Promise<void> {
     try {
       if (this.#swapUnsynced) this.#syncSwap();
       await this.#rotate();
@@ -227,38 +242,42 @@ export class WritingLedger implements Ledger {
     return Math.max(this.#state.now, Math.floor(this.#options.clock.now()));
   }
 
-  *#decide<Answer>(
-    command: SlicedCommand<Answer>,
-    isEdit: boolean,
-    resolve: (answer: Answer) => void,
-    reject: Waiting['reject'],
-    applied: StateEvent[] | undefined,
-  ): Sliced<(() => void) | undefined> {
+  /** Judges the command and applies its events. Returns `undefined` if it must wait. */
+  *#decide(command: Queued, applied: StateEvent[] | undefined): Sliced<Answers | undefined> {
+    const { isEdit, reject } = command;
     if (isEdit && this.#parked.length > 0) return undefined;
-    let decision: Decision<Answer>;
+    let decision: Decision<Answers>;
     try {
-      decision = yield* judging(this.#state, command);
+      decision = yield* command.judge(this.#state);
     } catch (error) {
       // A refusal rests on what came before it in the batch: it is given when that is certain.
-      return () => reject(error);
+      return [() => reject(error)];
     }
     const { events, answer } = decision;
     const gate = this.editGate;
     if (gate !== undefined && isEdit && !events.every((event) => changesNothing(this.#state, event))) {
-      if (gate.refusal !== undefined) return () => reject(gate.refusal);
+      if (gate.refusal !== undefined) return [() => reject(gate.refusal)];
       if (!gate.isOpen) {
         void gate.ask();
         return undefined;
       }
       gate.edits += 1;
     }
+    const { log } = this.#generation;
+    let work = 0;
     for (const event of events) {
-      yield* this.#generation.log.add(event);
-      yield* applySliced(this.#state, event);
+      if (event.type === 'streamCreated') {
+        log.addSmall(event);
+        work += applySmall(this.#state, event);
+      } else {
+        yield* log.add(event);
+        yield* applySliced(this.#state, event);
+      }
       applied?.push(event);
       if (!isBookkeeping(event)) this.revision += 1;
     }
-    return () => resolve(answer);
+    yield work;
+    return answer;
   }
 
   /** From a microtask, so that all commands of a tick share the first sync. */
@@ -268,7 +287,7 @@ export class WritingLedger implements Ledger {
 
   async #drain(): Promise<void> {
     while (this.#hasQueued()) {
-      const taken: Waiting[] = [];
+      const taken: Queued[] = [];
       try {
         if (this.#swapUnsynced && !(await this.#awaitSwap())) continue;
         await this.#commitBatch(taken);
@@ -292,7 +311,7 @@ export class WritingLedger implements Ledger {
   }
 
   /** With `creations`, which gets their events, it takes no other command and leaves the time as it is. */
-  async #commitBatch(taken: Waiting[], creations?: StateEvent[], makeRoom?: MakeRoom): Promise<void> {
+  async #commitBatch(taken: Queued[], creations?: StateEvent[], makeRoom?: MakeRoom): Promise<void> {
     const { log } = this.#generation;
     await this.#gate.shut();
     if (creations === undefined) advanceTime(this.#state, this.#now());
@@ -311,15 +330,15 @@ export class WritingLedger implements Ledger {
   }
 
   /** Commands that arrive between its slices wait for the next batch, or they could prolong this one for ever. */
-  *#decideQueued(taken: Waiting[], creations: StateEvent[] | undefined): Sliced<(() => void)[]> {
+  *#decideQueued(taken: Queued[], creations: StateEvent[] | undefined): Sliced<(() => void)[]> {
     const answers: (() => void)[] = [];
     for (const waiting of this.#queue.slice()) {
       if (this.#generation.log.pendingBytes >= BATCH_BYTES_TARGET) break;
-      if (creations !== undefined && !waiting.isCreation) break;
+      if (creations !== undefined && !(waiting instanceof QueuedCreations)) break;
       taken.push(waiting);
-      const answer = yield* waiting.decide(creations);
+      const answer = yield* this.#decide(waiting, creations);
       if (answer === undefined) this.#parked.push(waiting);
-      else answers.push(answer);
+      else answers.push(...answer);
       yield 5;
     }
     return answers;
@@ -331,7 +350,7 @@ export class WritingLedger implements Ledger {
   }
 
   /** Stops for good: what is not durable is forgotten, and reads go on with what is. */
-  async #fail(error: unknown, taken: readonly Waiting[]): Promise<void> {
+  async #fail(error: unknown, taken: readonly Queued[]): Promise<void> {
     const { log } = this.#generation;
     const failure = writeFailure(log.path, error);
     this.#refuseAll(failure);
@@ -405,8 +424,8 @@ export class WritingLedger implements Ledger {
     const end = log.durableBytes + BATCH_BYTES_TARGET;
     const events: StateEvent[] = [];
     const commit = async (makeRoom: MakeRoom): Promise<void> => {
-      if (this.#queue[0]?.isCreation !== true || log.durableBytes >= end) return;
-      const taken: Waiting[] = [];
+      if (!(this.#queue[0] instanceof QueuedCreations) || log.durableBytes >= end) return;
+      const taken: Queued[] = [];
       try {
         await this.#commitBatch(taken, events, makeRoom);
       } catch (error) {

@@ -1,6 +1,7 @@
 /** What may be set per stream. */
 import { flag, invalid } from '../errors/argument-checks.ts';
 import { haveSameTimes, type KeyCompaction } from './key-compaction.ts';
+import type { Mutable } from './run-columns.ts';
 import { metadataText, parseMetadata, type StreamMetadata } from './stream-metadata.ts';
 
 /** Codec of chunks in segments. */
@@ -91,11 +92,18 @@ export function plainRetention({ maxBytes, maxAge, deleteWhenEmpty }: RetentionI
   if (deletes && maxAge === undefined) {
     throw invalid('option retention.deleteWhenEmpty must be given together with retention.maxAge');
   }
-  return {
-    ...(maxBytes === undefined ? {} : { maxBytes }),
-    ...(maxAge === undefined ? {} : { maxAge }),
-    ...(deletes ? { deleteWhenEmpty: true } : {}),
-  };
+  const retention: Mutable<Retention> = {};
+  if (maxBytes !== undefined) retention.maxBytes = maxBytes;
+  if (maxAge !== undefined) retention.maxAge = maxAge;
+  if (deletes) retention.deleteWhenEmpty = true;
+  return retention;
+}
+
+/** Adds those of the two settings to `config` that are set. */
+export function withLimits(config: Mutable<StreamConfig>, deletionDeadline: number | undefined, keyCompaction: KeyCompaction | undefined): StreamConfig {
+  if (deletionDeadline !== undefined) config.deletionDeadline = deletionDeadline;
+  if (keyCompaction !== undefined) config.keyCompaction = keyCompaction;
+  return config;
 }
 
 /** Whether the engine treats both alike. It never looks at metadata. */

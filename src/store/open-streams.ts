@@ -22,7 +22,9 @@ import { Stream } from '../stream/stream.ts';
 import {
   checkOptionSupport,
   configOf,
-  copyOptions,
+  type Opening,
+  openingOf,
+  type OpenStreamOptions,
   type StreamOptions,
   warnOfUnapplied,
 } from '../stream/stream-options.ts';
@@ -38,10 +40,11 @@ const CONFIGS_AT_ONCE = 8_192;
 const DELETION_PATIENCE = 1_000;
 
 const EMPTY = { firstOffset: 0, nextOffset: 0, epoch: 0 };
+const NO_TURN: Promise<void> = Promise.resolve();
 
 type Parts = Pick<
   StoreParts,
-  'coordinator' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings' | 'background'
+  'coordinator' | 'lacksStream' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings' | 'background'
 >;
 
 /** What a product may do with the streams of a store, mostly without opening them. */
@@ -59,8 +62,8 @@ export class OpenStreams {
   readonly #refusals: Refusals = new Map();
   /** Openings that no user waits for: one at a time, however many streams retention has trimmed. */
   readonly #reopening = new Turns();
-  /** Of the names with an opening or deletion under way. */
-  readonly #turns = new Map<string, Turns>();
+  /** Of the names with an opening or deletion under way: the end of the last one. */
+  #turns = new Map<string, Promise<void>>();
   /** Searches that are last in line for their name and have not begun: those that come meanwhile join them. */
   readonly #finds = new Map<string, Promise<Stream | undefined>>();
   /** The configs that were looked up at this revision of the settings. */
@@ -90,27 +93,30 @@ export class OpenStreams {
   }
 
   /** Makes the stream where there is none, and takes over the options given. */
-  async open(name: string, given?: StreamOptions): Promise<Stream> {
-    if (given === undefined) {
-      checkStreamName(name);
-      return (this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, configOf({}))))).handle;
+  open(name: string, options?: OpenStreamOptions): Stream | Promise<Stream> {
+    const opening = openingOf(options);
+    if (options !== undefined && this.#parts.writer !== undefined) {
+      checkOptionSupport(this.#parts.coordinator, options);
+      if (options.ifNew !== undefined) checkOptionSupport(this.#parts.coordinator, options.ifNew);
     }
-    const options = copyOptions(given);
-    if (this.#parts.writer !== undefined) checkOptionSupport(this.#parts.coordinator, options);
-    const config = configOf(options);
     checkStreamName(name);
-    const outcome = { isNewShared: false };
-    const { handle } = this.#settled(name) ?? (await this.#inTurn(name, () => this.#open(name, config, outcome)));
-    // It was created with these options. Creations share a transaction, but each configuration would take its own.
-    if (outcome.isNewShared) return handle;
-    if (this.#parts.writer === undefined) warnOfUnapplied(options, handle.config, 'in a read-only store');
-    else if (Object.keys(options).length > 0) {
-      const configured = handle.takeOver(options).then(() => handle);
-      if (handle.config.retention.deleteWhenEmpty !== true) return configured;
-      // Retention may delete it just now.
-      return (await unlessGone(configured, undefined)) ?? this.open(name, options);
+    const settled = this.#settled(name);
+    return settled !== undefined && opening.changes === undefined ? settled.handle : this.#openWith(name, opening, settled);
+  }
+
+  async #openWith(name: string, opening: Opening, settled?: OpenStream): Promise<Stream> {
+    const { config, changes } = opening;
+    const outcome = { isNew: false };
+    const { handle } = settled ?? (await this.#inTurn(name, () => this.#open(name, config, outcome)));
+    if (outcome.isNew || changes === undefined) return handle;
+    if (this.#parts.writer === undefined) {
+      warnOfUnapplied(changes, handle.config, 'in a read-only store');
+      return handle;
     }
-    return handle;
+    const configured = handle.takeOver(changes).then(() => handle);
+    if (handle.config.retention.deleteWhenEmpty !== true) return configured;
+    // Retention may delete it just now.
+    return (await unlessGone(configured, undefined)) ?? this.#openWith(name, opening);
   }
 
   /** The open stream, if neither a call under way nor another process can have changed what its name means. */
@@ -231,9 +237,9 @@ export class OpenStreams {
   }
 
   /** Opens the stream for a producer, which goes on where it ends; `take` is called before it can be deleted. */
-  async hand<Taken>(name: string, options: StreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
+  async hand<Taken>(name: string, options: OpenStreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
     await this.open(name, options);
-    return this.#inTurn(name, async () => take(await this.#open(name, configOf(options))));
+    return this.#inTurn(name, async () => take(await this.#open(name, openingOf(options).config)));
   }
 
   /** Returns false when there is none of that name. */
@@ -356,32 +362,34 @@ export class OpenStreams {
   }
 
   /** Openings and deletions of one name happen one after the other: a handle must not outlive its stream unnoticed. */
-  async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
+  #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
     this.#finds.delete(name);
-    const turns = this.#turns.get(name) ?? new Turns();
-    this.#turns.set(name, turns);
-    try {
-      return await turns.take(work);
-    } finally {
-      if (turns.isIdle) this.#turns.delete(name);
-    }
+    const turn = (this.#turns.get(name) ?? NO_TURN).then(work);
+    const leave = (): void => {
+      if (this.#turns.get(name) !== end) return;
+      // The outgrown tables of an old map keep their young entries alive until a full collection.
+      if (this.#turns.size === 1) this.#turns = new Map();
+      else this.#turns.delete(name);
+    };
+    const end = turn.then(leave, leave);
+    this.#turns.set(name, end);
+    return turn;
   }
 
   /** Creates a missing stream only if it is given a `config`. */
-  async #open(name: string, config: StreamConfig | undefined, outcome?: { isNewShared: boolean }): Promise<OpenStream> {
+  async #open(name: string, config: StreamConfig | undefined, outcome?: { isNew: boolean }): Promise<OpenStream> {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
     if (known === undefined && this.#streams.size >= RECENT_STREAMS) await this.#makeRoom(name);
     // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
-    let description = await coordinator.findStream(name);
+    const isMissing = config !== undefined && this.#parts.lacksStream?.(name) === true;
+    let description = isMissing ? undefined : await coordinator.findStream(name);
     if (description === undefined && writer !== undefined && config !== undefined) {
       const { stream, created } = await coordinator.createStream(name, config);
+      if (outcome !== undefined) outcome.isNew = created;
       if (created && this.#parts.wal !== undefined) return this.#makeEmpty(stream);
-      if (created && shared && known === undefined) {
-        if (outcome !== undefined) outcome.isNewShared = true;
-        return this.#make(stream, EMPTY);
-      }
+      if (created && shared && known === undefined) return this.#make(stream, EMPTY);
       description = stream;
     }
     if (description === undefined) {

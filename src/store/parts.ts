@@ -42,6 +42,8 @@ export interface StoreParts {
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
   readonly coordinator: CompleteCoordinator;
+  /** As `WritingLedger.lacks`. Absent unless this store writes a manifest. */
+  readonly lacksStream?: ((name: string) => boolean) | undefined;
   readonly objects: ObjectStore;
   readonly collector: Collector;
   readonly segments: SegmentAccess;

@@ -22,7 +22,7 @@ import { Batch } from '../stream/batch.ts';
 import type { StreamContext } from '../stream/context.ts';
 import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
-import type { StreamOptions } from '../stream/stream-options.ts';
+import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import { onFirstUse } from './threads/first-use.ts';
 import type { BackupTarget } from '../backup/backup-target.ts';
 import { OpenStreams, type StreamCatalogue } from './open-streams.ts';
@@ -172,9 +172,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /**
    * The stream of that name; a writable store makes it, with `options`, when there is none. An existing stream keeps
-   * what `options` leave out and takes over what they give; in a read-only store it stays as it is.
+   * what `options` leave out and takes over what they give, except for `ifNew`; in a read-only store it stays as it is.
    */
-  async stream(name: string, options?: StreamOptions): Promise<Stream> {
+  async stream(name: string, options?: OpenStreamOptions): Promise<Stream> {
     this.#check();
     return this.#streams.open(name, options);
   }

@@ -48,7 +48,7 @@ function byCollector<Open extends Named>(collected: (weak: WeakStream<Open>) => 
 }
 
 export class StreamRegistry<Open extends Named> {
-  readonly #table = new StreamTable<WeakStream<Open>>();
+  readonly #table = new StreamTable<WeakStream<Open>>(({ name }) => name);
   readonly #recent: LRUCache<string, Open>;
   readonly #weaken: (open: Open) => WeakStream<Open>;
   readonly #released: (streamId: number) => void;
@@ -92,7 +92,7 @@ export class StreamRegistry<Open extends Named> {
   add(open: Open): void {
     // A coordinator that was rolled back gives ids out again.
     this.remove(open);
-    this.#table.add(this.#weaken(open));
+    this.#table.add(open.streamId, this.#weaken(open));
     this.#recent.set(open.name, open);
   }
 

@@ -13,6 +13,7 @@ import {
   type Retention,
   type StreamConfig,
   TOPIC_MARK_KEY,
+  withLimits,
   withMetadata,
 } from '../record/stream-config.ts';
 import { metadataText } from '../record/stream-metadata.ts';
@@ -34,15 +35,51 @@ export type StreamOptions = Partial<Omit<StreamConfig, 'deletionDeadline' | 'key
   readonly metadata?: object | null;
 };
 
+/** The options of `store.stream`. */
+export type OpenStreamOptions = StreamOptions & {
+  /** Options that only a stream gets which this call creates. An option beside `ifNew` wins over the same one in it. */
+  readonly ifNew?: StreamOptions;
+};
+
+/** What the options of `store.stream` ask for, checked and copied. */
+export interface Opening {
+  /** Of a new stream. */
+  readonly config: StreamConfig;
+  /** What an existing stream takes over, if anything. */
+  readonly changes: StreamOptions | undefined;
+}
+
 /** Tells the listener's mark from an application's own value under `TOPIC_MARK_KEY`. */
 export const TOPIC_MARK_FORMAT: string = `millrace-kafka-topic-${SINGLE_VERSIONS.kafkaTopic}`;
 
 const NAMES = new Set(['compression', 'retention', 'cleanup', 'deletionDeadline', 'keyCompaction', 'metadata']);
+const OPEN_NAMES = new Set([...NAMES, 'ifNew']);
+const PLAIN_OPENING: Opening = { config: { compression: 'lz4', cleanup: 'delete', retention: {} }, changes: undefined };
 const RETENTION_NAMES = new Set(['maxBytes', 'maxAge', 'deleteWhenEmpty']);
 
 /** `base` with the options given; throws `ERR_MILLRACE_INVALID_ARGUMENT` naming option and range. */
 export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CONFIG_DEFAULT): StreamConfig {
   checkOptionNames(options, NAMES, 'stream');
+  return merged(options, base);
+}
+
+/** Throws as `configOf` does, whether or not the stream exists. */
+export function openingOf(options: OpenStreamOptions | undefined): Opening {
+  if (options === undefined) return PLAIN_OPENING;
+  checkOptionNames(options, OPEN_NAMES, 'stream');
+  const { ifNew } = options;
+  if (ifNew !== undefined) checkOptionNames(ifNew, NAMES, 'stream', 'ifNew.');
+  const base = ifNew === undefined ? PLAIN_OPENING.config : merged(ifNew, STREAM_CONFIG_DEFAULT);
+  if (!setsAny(options)) return { config: base, changes: undefined };
+  const config = merged(options, base);
+  return { config, changes: givenOf(options, config) };
+}
+
+function setsAny({ compression, retention, cleanup, deletionDeadline, keyCompaction, metadata }: StreamOptions): boolean {
+  return [compression, retention, cleanup, deletionDeadline, keyCompaction, metadata].some((set) => set !== undefined);
+}
+
+function merged(options: StreamOptions, base: StreamConfig): StreamConfig {
   const compression = options.compression ?? base.compression;
   const cleanup = options.cleanup ?? base.cleanup;
   if (compression !== 'lz4' && compression !== 'none') throw invalid("option compression must be 'lz4' or 'none'");
@@ -53,13 +90,7 @@ export function configOf(options: StreamOptions, base: StreamConfig = STREAM_CON
   const times = options.keyCompaction === undefined ? base.keyCompaction : options.keyCompaction;
   const keyCompaction = checkKeyCompaction(times, deletionDeadline);
   return withMetadata(
-    {
-      compression,
-      cleanup,
-      retention,
-      ...(deletionDeadline === undefined ? {} : { deletionDeadline }),
-      ...(keyCompaction && { keyCompaction }),
-    },
+    withLimits({ compression, cleanup, retention }, deletionDeadline, keyCompaction),
     options.metadata === undefined ? metadataTextOf(base) : replacing(base, options.metadata),
   );
 }
@@ -74,9 +105,16 @@ function replacing(base: StreamConfig, metadata: object | null): string | undefi
 
 /** The options as they are now, checked, for work that comes later or in another thread. */
 export function copyOptions(options: StreamOptions): StreamOptions {
-  const config = configOf(options);
-  const given = ([...NAMES] as (keyof StreamOptions)[]).filter((name) => options[name] !== undefined);
-  return Object.fromEntries(given.map((name) => [name, options[name] === null ? null : (config[name] ?? null)]));
+  return givenOf(options, configOf(options));
+}
+
+/** The values of `config` for the options that are given. */
+function givenOf(options: StreamOptions, config: StreamConfig): StreamOptions {
+  const copy: Record<string, unknown> = {};
+  for (const name of NAMES as Set<keyof StreamOptions>) {
+    if (options[name] !== undefined) copy[name] = options[name] === null ? null : (config[name] ?? null);
+  }
+  return copy;
 }
 
 /** Warns of the `options` that differ from those `inForce`, for a caller that cannot apply them `where` it is. */

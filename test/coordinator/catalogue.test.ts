@@ -8,10 +8,9 @@ import { listOffsets, listStreams, pendingTrims, streamTotals } from '../../src/
 import { selectStreams } from '../../src/coordinator/select-streams.ts';
 import { apply } from '../../src/coordinator/state/apply.ts';
 import { NameIndex } from '../../src/coordinator/state/name-index.ts';
-import { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { setTimeBack } from '../../src/coordinator/state/set-time-back.ts';
 import { State } from '../../src/coordinator/state/state.ts';
-import { StreamTable } from '../../src/base/stream-table.ts';
+import { type Named, StreamTable } from '../../src/base/stream-table.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { PLAIN, sampleRun } from '../../src/testing/coordinator/samples.ts';
 
@@ -59,19 +58,19 @@ suite('the catalogue', () => {
         fc.constantFrom(1, 2 ** 32 - 20),
         fc.array(fc.nat(60), { maxLength: 300, size: 'max' }),
         (firstId, toggled) => {
-          const table = new StreamTable();
-          const model = new Map<string, StreamRow>();
+          const table = new StreamTable<Named>(({ name }) => name);
+          const model = new Map<string, Named>();
           for (const [step, number] of toggled.entries()) {
             const name = `s${number}`;
-            const stream = model.get(name) ?? new StreamRow(firstId + step, name, PLAIN);
+            const stream = model.get(name) ?? { streamId: firstId + step, name };
             assert.equal(table.named(name), model.get(name));
             if (model.delete(name)) table.delete(stream);
-            else table.add(model.set(name, stream).get(name)!);
+            else table.add(stream.streamId, model.set(name, stream).get(name)!);
             assert.equal(table.get(stream.streamId), model.get(name));
           }
           assert.deepEqual([table.size, ...table.values()], [model.size, ...model.values()]);
           for (const [name, stream] of model) assert.equal(table.named(name), stream);
-          for (const streamId of [0, -1, firstId + 0.5, NaN]) assert.equal(table.has(streamId), false);
+          for (const streamId of [0, -1, firstId + 0.5, NaN]) assert.equal(table.get(streamId), undefined);
         },
       ),
     );
@@ -79,17 +78,17 @@ suite('the catalogue', () => {
 
   test('names whose hashes are equal stay apart', () => {
     // Of 200,000 scattered names, nine pairs are expected to share a hash of 31 bits.
-    const table = new StreamTable();
+    const table = new StreamTable<Named>(({ name }) => name);
     const nameOf = (streamId: number): string => (streamId * 2_654_435_761).toString(36);
     for (let streamId = 1; streamId <= 200_000; streamId += 1)
-      table.add(new StreamRow(streamId, nameOf(streamId), PLAIN));
+      table.add(streamId, { streamId, name: nameOf(streamId) });
     for (const stream of table.values()) assert.equal(table.named(stream.name), stream);
   });
 
   test('a stream table grows in small pieces', (t) => {
-    const table = new StreamTable();
+    const table = new StreamTable<Named>(({ name }) => name);
     const arrays = t.mock.method(globalThis, 'Float64Array');
-    for (let streamId = 1; streamId <= 50_000; streamId += 1) table.add({ streamId, name: `s${streamId}` });
+    for (let streamId = 1; streamId <= 50_000; streamId += 1) table.add(streamId, { streamId, name: `s${streamId}` });
     const longest = Math.max(...arrays.mock.calls.map(({ result }) => (result as Float64Array).length));
     assert.ok(longest > 0 && longest < table.size / 4, `${longest} numbers at once`);
   });

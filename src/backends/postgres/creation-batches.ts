@@ -1,8 +1,9 @@
 /** Group commit for new streams: those that arrive during a transaction share the next one. */
+import type { Created, NewStream } from '../../coordinator/commands/create-streams.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { Database } from './database.ts';
-import { type Created, makeStreams, type NewStream } from './stream-changes.ts';
+import { makeStreams } from './stream-changes.ts';
 
 /** Other processes create no stream while a transaction lasts. */
 const STREAMS_MAX = 256;

@@ -5,13 +5,12 @@ import type { Decision } from '../../coordinator/commands/decision.ts';
 import { deleteEmptied } from '../../coordinator/commands/emptied-streams.ts';
 import {
   configureStream,
-  createStream,
   deleteStream,
   truncateStream,
 } from '../../coordinator/commands/stream-commands.ts';
 import type { Truncation } from '../../coordinator/coordinator.ts';
 import { describeDeadline, MARKS_FROM } from '../../coordinator/object-deadline.ts';
-import type { StateEvent } from '../../coordinator/state/event.ts';
+import { type Created, type NewStream, NewStreams } from '../../coordinator/commands/create-streams.ts';
 import { markFor } from '../../coordinator/state/later-deadline.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { change, timeOf } from './change.ts';
@@ -20,16 +19,6 @@ import { FAR, type Loader } from './loader.ts';
 import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';
 import { loadTail } from './stream-places.ts';
-
-export interface NewStream {
-  readonly name: string;
-  readonly config: StreamConfig;
-}
-
-export interface Created {
-  readonly stream: StreamDescription;
-  readonly created: boolean;
-}
 
 /** One answer for each. `alsoWrite` runs in the same transaction, if a stream is created. */
 export async function makeStreams(
@@ -59,17 +48,8 @@ export async function makeStreams(
 }
 
 function createAll(state: State, wanted: readonly NewStream[]): Decision<Created[]> {
-  const events: StateEvent[] = [];
-  const made = new Map<string, StreamDescription>();
-  const answer = wanted.map(({ name, config }): Created => {
-    const stream = made.get(name);
-    if (stream !== undefined) return { stream, created: false };
-    const decision = createStream(state, name, config, state.nextStreamId + made.size);
-    events.push(...decision.events);
-    if (decision.answer.created) made.set(name, decision.answer.stream);
-    return decision.answer;
-  });
-  return { events, answer };
+  const streams = new NewStreams(state);
+  return { answer: wanted.map((stream) => streams.add(stream)), events: streams.events };
 }
 
 function unstorable(): MillraceError {

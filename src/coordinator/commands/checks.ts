@@ -4,13 +4,15 @@ import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OBJECT_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { checkKeyCompaction } from '../../record/key-compaction.ts';
-import { plainRetention, type StreamConfig } from '../../record/stream-config.ts';
+import { plainRetention, type StreamConfig, withLimits } from '../../record/stream-config.ts';
 import type { CommitRun } from '../coordinator.ts';
 
 const EPOCH_MAX = 2 ** 32 - 1;
 const CHECKSUM_PATTERN = /^[0-9a-f]{16}$/;
 /** UTF-8 bytes of a worker's name and of a job's token. */
 const LABEL_BYTES_MAX = 255;
+
+const nameBytes: Buffer = Buffer.alloc(STREAM_NAME_BYTES_MAX);
 
 /** Throws unless `value` is a safe integer in [least, most]. */
 export function checkInteger(value: number, what: string, least = 0, most: number = Number.MAX_SAFE_INTEGER): void {
@@ -28,12 +30,11 @@ export function checkEpoch(epoch: number): void {
  * string may be a slice that holds a much larger one in memory.
  */
 export function checkStreamName(name: string): string {
-  const bytes = Buffer.byteLength(name);
-  const copy = Buffer.from(name).toString();
-  if (bytes === 0 || bytes > STREAM_NAME_BYTES_MAX || copy !== name) {
+  const copy = nameBytes.toString('utf8', 0, nameBytes.write(name));
+  if (copy === '' || copy !== name) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_STREAM_NAME',
-      `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${bytes} bytes`,
+      `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${Buffer.byteLength(name)} bytes`,
     );
   }
   return copy;
@@ -66,13 +67,7 @@ export function checkConfig(config: StreamConfig): StreamConfig {
   if (maxAge !== undefined) checkInteger(maxAge, 'retention.maxAge');
   if (deletionDeadline !== undefined) checkInteger(deletionDeadline, 'deletionDeadline', 1);
   const keyCompaction = checkKeyCompaction(config.keyCompaction, deletionDeadline);
-  return {
-    compression,
-    retention: plainRetention(retention),
-    cleanup,
-    ...(deletionDeadline === undefined ? {} : { deletionDeadline }),
-    ...(keyCompaction && { keyCompaction }),
-  };
+  return withLimits({ compression, retention: plainRetention(retention), cleanup }, deletionDeadline, keyCompaction);
 }
 
 export interface ObjectContent {

@@ -11,7 +11,8 @@ import type { Decision } from './decision.ts';
 const PARTITION_TEXT: string = `"${TOPIC_MARK_KEY}":{`;
 
 export function* emptiedStreams(state: State, now: number): Sliced<number[]> {
-  return yield* mapped((yield* buildIndex(state, endOf, state.configured)).below(now), 0.2, (streamId) => streamId);
+  const index = yield* buildIndex(state, endOf, ({ retention }) => retention.deleteWhenEmpty === true);
+  return yield* mapped(index.below(now), 0.2, (streamId) => streamId);
 }
 
 /** Answers with the streams that are gone afterwards, so that a repeated call gives the same answer. */

@@ -4,7 +4,7 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import type { State } from '../state/state.ts';
 import { decide, type Decision } from './decision.ts';
 import { JournalWriter } from './journal-writer.ts';
-import { createStream } from './stream-commands.ts';
+import { createStream } from './create-streams.ts';
 
 /** The records that exist get their positions stream by stream, in the order of the streams' ids. */
 export function* declareFeedSliced(state: State, name: string, prefix: string): Sliced<Decision<StreamDescription>> {

@@ -53,7 +53,8 @@ export function* streamsWithExcessRuns(
   limits: RetentionLimits = {},
 ): Sliced<Iterable<number>> {
   const keyOf = limits.sparesTables === true ? firstExcessSparingTables : firstExcess;
-  return (yield* buildIndex(state, keyOf, state.configured)).below(now);
+  const index = yield* buildIndex(state, keyOf, ({ retention }) => (retention.maxAge ?? retention.maxBytes) !== undefined);
+  return index.below(now);
 }
 
 function firstExcessSparingTables(state: State, stream: StreamRow): number {

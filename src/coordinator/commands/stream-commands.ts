@@ -13,27 +13,10 @@ import { logStartOf, reaches } from '../state/pending-trims.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
-import { checkRoomForMetadata, checkRoomToCreate } from '../state/stream-limit.ts';
+import { checkRoomForMetadata } from '../state/stream-limit.ts';
 import { countBelow, trackingAnchor } from '../state/stream-runs.ts';
-import { checkConfig, checkEpoch, checkInteger, checkStreamName } from './checks.ts';
+import { checkConfig, checkEpoch, checkInteger } from './checks.ts';
 import { conflict, decide, findStreamRow, type Decision } from './decision.ts';
-
-export function createStream(
-  state: State,
-  name: string,
-  config: StreamConfig,
-  streamId: number = state.nextStreamId,
-): Decision<{ stream: StreamDescription; created: boolean }> {
-  const ownName = checkStreamName(name);
-  const existing = state.streams.named(name);
-  if (existing !== undefined) return decide({ stream: describeStream(existing), created: false });
-  const stream = { streamId, name: ownName, config: checkConfig(config) };
-  const metadata = metadataTextOf(config);
-  checkRoomToCreate(state, name, metadata);
-  const events: StateEvent[] = [{ type: 'streamCreated', ...stream }];
-  if (metadata !== undefined) events.push({ type: 'metadataSet', streamId: stream.streamId, metadata });
-  return decide({ stream: { ...stream, config: withMetadata(stream.config, metadata) }, created: true }, ...events);
-}
 
 export function configureStream(
   state: State,
@@ -94,7 +77,7 @@ export function trimUnflushed(state: State, streamId: number, beforeOffset: numb
 }
 
 export function dropPendingTrims(state: State): Decision<void> {
-  const streams = [...state.trimming].sort((left, right) => left.streamId - right.streamId);
+  const streams = [...state.trimming.values()].sort((left, right) => left.streamId - right.streamId);
   return {
     answer: undefined,
     events: streams.map(({ streamId }): TrimsDropped => ({ type: 'trimsDropped', streamId })),

@@ -12,25 +12,33 @@ const VARINT_SCALE_MAX = 2 ** 49;
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export class ByteReader {
-  readonly #bytes: Buffer;
+  readonly bytes: Buffer;
   readonly #view: DataView;
-  #position = 0;
+  position: number = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    this.bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     this.#view = viewOf(bytes);
   }
 
   /** Bytes not read yet. */
   get remaining(): number {
-    return this.#bytes.length - this.#position;
+    return this.bytes.length - this.position;
   }
 
   byte(): number {
-    const value = this.#bytes[this.#position];
+    const value = this.bytes[this.position];
     if (value === undefined) throw new PayloadError('a value extends past the end of its block');
-    this.#position += 1;
+    this.position += 1;
     return value;
+  }
+
+  /** Whether these bytes come next, in which case they are read. */
+  skipIfNext(expected: Uint8Array): boolean {
+    const { bytes, position } = this;
+    for (let index = 0; index < expected.length; index += 1) if (bytes[position + index] !== expected[index]) return false;
+    this.position += expected.length;
+    return true;
   }
 
   unsigned(): number {
@@ -48,6 +56,15 @@ export class ByteReader {
     return value;
   }
 
+  /** Reads a varint for each of the `columns` into `target`, counted from `at`. A signed one is named `~column`. */
+  numbers(target: Float64Array, at: number, columns: Int8Array): void {
+    for (let index = 0; index < columns.length; index += 1) {
+      const column = columns[index] as number;
+      if (column < 0) target[at + ~column] = this.signed();
+      else target[at + column] = this.unsigned();
+    }
+  }
+
   signed(): number {
     const first = this.byte();
     const rest = first >= 0x80 ? this.unsigned() : 0;
@@ -58,8 +75,8 @@ export class ByteReader {
 
   checksum(): string {
     if (this.remaining < 8) throw new PayloadError('a checksum extends past the end of its block');
-    const value = this.#view.getBigUint64(this.#position, true);
-    this.#position += 8;
+    const value = this.#view.getBigUint64(this.position, true);
+    this.position += 8;
     return value.toString(16).padStart(16, '0');
   }
 
@@ -67,13 +84,13 @@ export class ByteReader {
   text(limit: number): string {
     const length = this.unsigned();
     if (length > limit || length > this.remaining) throw new PayloadError(`a string of ${length} bytes is too long`);
-    const start = this.#position;
-    this.#position += length;
-    const text = this.#bytes.toString('utf8', start, this.#position);
+    const start = this.position;
+    this.position += length;
+    const text = this.bytes.toString('utf8', start, this.position);
     // Invalid bytes become U+FFFD. The strict decoder, which tells them from a real one, is much slower.
     if (!text.includes('\ufffd')) return text;
     try {
-      return decoder.decode(this.#bytes.subarray(start, this.#position));
+      return decoder.decode(this.bytes.subarray(start, this.position));
     } catch (cause) {
       throw new PayloadError('a string is not valid UTF-8', { cause });
     }

@@ -12,7 +12,7 @@ import { BLOCK_KIND } from './format.ts';
 import { writeGeneration } from './manifest.ts';
 import type { ManifestPlace } from './place.ts';
 import { readRows, readSnapshot } from './snapshot-reader.ts';
-import type { SnapshotRow } from './snapshot-rows.ts';
+import { snapshotRow, type SnapshotRow } from './snapshot-rows.ts';
 import { settledRowsOf, snapshotBlocks } from './snapshot-writer.ts';
 
 /** An object that the state needs. */
@@ -96,7 +96,7 @@ export async function visitImage(
   place: ImagePlace,
   add: (row: SnapshotRow) => void,
 ): Promise<void> {
-  await readRows(new FileWindow(source, size), identityOf(place), place.position, { add, finish: () => undefined });
+  await readRows(new FileWindow(source, size), identityOf(place), place.position, { read: (reader) => add(snapshotRow.read(reader)), finish: () => undefined });
 }
 
 /** Reads an image back. Throws `ERR_MILLRACE_MANIFEST_CORRUPT`, `ERR_MILLRACE_FORMAT_TOO_NEW`. */

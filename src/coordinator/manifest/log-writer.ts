@@ -47,6 +47,10 @@ export class LogWriter {
     return this.#blocks.addSliced(stateEvent, event);
   }
 
+  addSmall(event: StateEvent): void {
+    this.#blocks.add(stateEvent, event);
+  }
+
   /** Makes the batch durable. After an error nothing is known, and the log takes no other batch. */
   async append(): Promise<void> {
     const { position } = this.#blocks.end;

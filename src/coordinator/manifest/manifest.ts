@@ -4,7 +4,7 @@
  */
 import { dirname, join } from 'node:path';
 import type { FileHandle } from '../../base/file-system.ts';
-import { inSlices, Slicer } from '../../base/slices.ts';
+import { inSlices, visit } from '../../base/slices.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX, replaceFile, writeWhole } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -257,11 +257,7 @@ async function startLog(
     await log.append();
     if (events.length === 0) return { log, revised: log.end.previous };
     log.begin(now);
-    const slicer = new Slicer();
-    for (const event of events) {
-      await inSlices(log.add(event), slicer);
-      await slicer.spend(2);
-    }
+    await inSlices(visit(events, 2, (event) => log.addSmall(event)));
     await log.append();
     const revised = log.end.previous;
     // Damage to a last block would pass for a torn write.

@@ -8,8 +8,9 @@ import { ByteReader } from './byte-reader.ts';
 import { BYTES_PER_WORK } from './codec.ts';
 import { contentFailure, corrupt } from './failures.ts';
 import type { FileWindow } from './file-window.ts';
-import { snapshotRow, type SnapshotRow } from './snapshot-rows.ts';
 import { StateLoader } from './state-loader.ts';
+
+const STEP_BYTES: number = 8 * 1024;
 
 export interface LoadedSnapshot {
   readonly state: State;
@@ -25,16 +26,22 @@ export async function readSnapshot(
   heapBytes: number = oldSpaceBytes(),
   grown?: () => void,
 ): Promise<LoadedSnapshot> {
-  const { result: state, end } = await readRows(window, identity, position, new StateLoader(heapBytes, grown));
+  const loader = new StateLoader(window.size - position, heapBytes, grown);
+  const { result: state, end } = await readRows(window, identity, position, loader);
   return { state, end };
 }
 
-/** Gives every row to `loader`, and returns what that makes of them. */
+interface RowLoader<Result> {
+  read(reader: ByteReader): void;
+  finish(): Result;
+}
+
+/** Has `loader` read every row, and returns what that makes of them. */
 export async function readRows<Result>(
   window: FileWindow,
   identity: FileIdentity,
   position: number,
-  loader: { add(row: SnapshotRow): void; finish(): Result },
+  loader: RowLoader<Result>,
 ): Promise<{ readonly result: Result; readonly end: ChainEnd }> {
   const slicer = new Slicer();
   let end: ChainEnd = { sequence: 0, previous: 0n, position };
@@ -44,16 +51,20 @@ export async function readRows<Result>(
       throw corrupt(window.path, end.position, `block ${end.sequence} of the snapshot is invalid`);
     try {
       const reader = new ByteReader(block.payload);
-      while (reader.remaining > 0) {
-        const { remaining } = reader;
-        loader.add(snapshotRow.read(reader));
-        const pause = slicer.spend(1 + (remaining - reader.remaining) / BYTES_PER_WORK);
-        if (pause !== undefined) await pause;
-      }
+      while (reader.remaining > 0) await slicer.spend(readSome(reader, loader));
       if (block.last) return { result: loader.finish(), end: block.end };
     } catch (error) {
       throw contentFailure(window.path, end.position, error);
     }
     end = block.end;
   }
+}
+
+/** Returns the work done. */
+function readSome(reader: ByteReader, loader: RowLoader<unknown>): number {
+  const start = reader.position;
+  const end = start + Math.min(STEP_BYTES, reader.remaining);
+  let rows = 0;
+  for (; reader.position < end; rows += 1) loader.read(reader);
+  return rows + (reader.position - start) / BYTES_PER_WORK;
 }

@@ -193,6 +193,10 @@ const runRow: Codec<Omit<RunSnapshotRow, 'type'>> = {
   },
 };
 
+/** `StreamLoader` reads the rows of these two by itself. */
+export const STREAM_TAG = 4;
+export const RUN_TAG = 5;
+
 export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   head: {
     tag: 1,
@@ -216,8 +220,8 @@ export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
       answer: optional(list(answeredOffset)),
     }),
   },
-  stream: { tag: 4, version: versionOfStream, codec: streamRow },
-  run: { tag: 5, codec: runRow },
+  stream: { tag: STREAM_TAG, version: versionOfStream, codec: streamRow },
+  run: { tag: RUN_TAG, codec: runRow },
   job: {
     tag: 6,
     codec: fields({

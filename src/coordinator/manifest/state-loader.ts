@@ -1,38 +1,58 @@
 /** Builds a state from the rows of a snapshot. Whatever does not fit together is a `PayloadError`. */
 import { countObject } from '../state/object-changes.ts';
-import { newObjectRow, type ObjectRow, type StreamRow } from '../state/rows.ts';
-import { addRun, countTracking, countVisible, isBelow } from '../state/run-links.ts';
-import { RUN } from '../state/run-table.ts';
+import { newObjectRow, type ObjectRow } from '../state/rows.ts';
 import { State } from '../state/state.ts';
-import { PayloadError } from './byte-reader.ts';
-import type {
-  HeadRow,
-  JobSnapshotRow,
-  JournalSnapshotRow,
-  ObjectSnapshotRow,
-  PublisherSnapshotRow,
-  RunSnapshotRow,
-  SnapshotRow,
-  StreamSnapshotRow,
+import { type ByteReader, PayloadError } from './byte-reader.ts';
+import {
+  type HeadRow,
+  type JobSnapshotRow,
+  type JournalSnapshotRow,
+  type ObjectSnapshotRow,
+  type PublisherSnapshotRow,
+  RUN_TAG,
+  snapshotRow,
+  type SnapshotRow,
+  STREAM_TAG,
 } from './snapshot-rows.ts';
+import { StreamLoader } from './stream-loader.ts';
 
+/** About what a stream with one run takes in a snapshot. */
+const STREAM_BYTES = 48;
 /** No store has counted this far, and from here no log can count beyond the safe integers. */
 const COUNTER_MAX: number = 2 ** 52;
+
+type OtherRow = Exclude<SnapshotRow, { readonly type: 'stream' | 'run' }>;
 
 export class StateLoader {
   readonly #state: State;
   readonly #deleting: ObjectRow[] = [];
   readonly #gone: ObjectRow[] = [];
-  #stream: StreamRow | undefined;
+  readonly #streams: StreamLoader;
+  readonly #bytes: number;
   #rows = 0;
   #ended = false;
 
-  constructor(heapBytes: number, grown?: () => void) {
+  /** `bytes`: the size of the snapshot. */
+  constructor(bytes: number, heapBytes: number, grown?: () => void) {
     this.#state = new State(heapBytes, grown);
+    this.#streams = new StreamLoader(this.#state);
+    this.#bytes = bytes;
   }
 
-  add(row: SnapshotRow): void {
+  /** Reads the next row. */
+  read(reader: ByteReader): void {
     if (this.#ended) throw new PayloadError('a row follows the end of the snapshot');
+    const tag = reader.byte();
+    if (tag === RUN_TAG) this.#streams.readRun(reader);
+    else if (tag === STREAM_TAG) this.#streams.readStream(reader);
+    else {
+      reader.position -= 1;
+      this.#add(snapshotRow.read(reader) as OtherRow);
+    }
+    this.#rows += 1;
+  }
+
+  #add(row: OtherRow): void {
     if ((this.#rows === 0) !== (row.type === 'head'))
       throw new PayloadError('the head row must come first, and only once');
     switch (row.type) {
@@ -47,27 +67,21 @@ export class StateLoader {
       case 'object':
         this.#addObject(row);
         break;
-      case 'stream':
-        this.#addStream(row);
-        break;
-      case 'run':
-        this.#addRun(row);
-        break;
       case 'metadata':
-        this.#state.setMetadata(this.#lastStream(), row.metadata);
+        this.#state.setMetadata(this.#streams.last, row.metadata);
         break;
       case 'emptied':
-        this.#lastStream().lastRecordAt = row.lastRecordAt;
+        this.#streams.last.lastRecordAt = row.lastRecordAt;
         break;
       case 'consumer':
-        this.#state.setConsumer(this.#lastStream(), row.reference, row.offset);
+        this.#state.setConsumer(this.#streams.last, row.reference, row.offset);
         break;
       case 'publisher':
         this.#addPublisher(row);
         break;
       case 'pendingTrim': {
         const { firstOffset, epoch, trimmedAt } = row;
-        this.#state.addPendingTrim(this.#lastStream(), { firstOffset, epoch, trimmedAt });
+        this.#state.addPendingTrim(this.#streams.last, { firstOffset, epoch, trimmedAt });
         break;
       }
       case 'journal':
@@ -86,13 +100,12 @@ export class StateLoader {
         this.#ended = true;
         break;
     }
-    this.#rows += 1;
   }
 
   /** The state, once the end row was added. */
   finish(): State {
     if (!this.#ended) throw new PayloadError('the snapshot has no end');
-    this.#checkWatermark();
+    this.#streams.checkWatermark();
     const state = this.#state;
     for (const objects of [this.#deleting, this.#gone]) {
       objects.sort((left, right) => left.stateAt - right.stateAt || left.number - right.number);
@@ -112,6 +125,7 @@ export class StateLoader {
     state.nextStreamId = row.nextStreamId;
     state.nextObjectNumber = row.nextObjectNumber;
     state.nextJobId = row.nextJobId;
+    state.streams.reserve(Math.min(row.nextStreamId, this.#bytes / STREAM_BYTES));
   }
 
   #addObject(row: ObjectSnapshotRow): void {
@@ -128,44 +142,8 @@ export class StateLoader {
     countObject(state, object, 1);
   }
 
-  #addStream(row: StreamSnapshotRow): void {
-    this.#checkWatermark();
-    const state = this.#state;
-    if (row.streamId >= state.nextStreamId || state.streams.has(row.streamId)) {
-      throw new PayloadError(`stream ${row.streamId} was never created, or is listed twice`);
-    }
-    const stream = state.addStream(row.streamId, row.name, row.config);
-    stream.firstOffset = row.firstOffset;
-    stream.nextOffset = row.nextOffset;
-    stream.epoch = row.epoch;
-    this.#stream = stream;
-  }
-
-  #addRun({ objectNumber, endOffset, run }: RunSnapshotRow): void {
-    const state = this.#state;
-    const stream = this.#stream;
-    const object = state.objects.get(objectNumber);
-    if (stream?.streamId !== run.streamId || object?.state !== 'committed') {
-      throw new PayloadError(`a run of stream ${run.streamId} in object ${objectNumber} is out of place`);
-    }
-    const { length } = stream.runs;
-    const before = length === 0 ? undefined : state.runs.get(stream.runs.at(length - 1), RUN.endOffset);
-    if (endOffset < run.firstOffset || (before !== undefined && run.firstOffset !== before)) {
-      throw new PayloadError(`a run of stream ${run.streamId} at offset ${run.firstOffset} leaves a gap`);
-    }
-    const row = addRun(state, object, run, endOffset);
-    stream.runs.push(row);
-    countTracking(state, stream, row, 1);
-    if (!isBelow(state, row, stream.firstOffset)) {
-      countVisible(state, stream, row, 1);
-      return;
-    }
-    stream.heldRuns += 1;
-    stream.heldBytes += run.byteLength;
-  }
-
   #addPublisher({ reference, publishingId, offset }: PublisherSnapshotRow): void {
-    const stream = this.#lastStream();
+    const stream = this.#streams.last;
     if (stream.publishers.has(reference)) throw new PayloadError(`publisher ${reference} is listed twice`);
     stream.writablePublishers().set(reference, { publishingId, offset });
     stream.publisherCount += 1;
@@ -173,24 +151,11 @@ export class StateLoader {
 
   #addJournalPage(page: JournalSnapshotRow): void {
     const { feeds } = this.#state;
-    const index = this.#lastStream();
+    const index = this.#streams.last;
     if (!feeds.has(index.streamId) || page.nextPosition <= feeds.endOf(index)) {
       throw new PayloadError(`a journal page of stream ${index.streamId} is out of place`);
     }
     feeds.append(index.streamId, page);
-  }
-
-  #lastStream(): StreamRow {
-    if (this.#stream === undefined) throw new PayloadError('a row that belongs to a stream comes before any stream');
-    return this.#stream;
-  }
-
-  /** The runs of the stream that ends here reach its high watermark. */
-  #checkWatermark(): void {
-    if (this.#stream === undefined) return;
-    const { runs, firstOffset, nextOffset, streamId } = this.#stream;
-    const end = runs.length === 0 ? firstOffset : this.#state.runs.get(runs.at(runs.length - 1), RUN.endOffset);
-    if (end !== nextOffset) throw new PayloadError(`runs of stream ${streamId} end at ${end}, not at ${nextOffset}`);
   }
 
   #addJob(row: JobSnapshotRow): void {

@@ -2,6 +2,7 @@
 import { type Sliced, visit } from '../../base/slices.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
+import { isConfigured } from '../select-streams.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
@@ -12,24 +13,25 @@ const models = new WeakMap<State, StreamConfig>();
 
 export function* streamRules(state: State): Sliced<StreamRules> {
   return {
-    shortestDeadline: (yield* buildIndex(state, deadlineOf, state.configured)).least(),
+    shortestDeadline: (yield* buildIndex(state, deadlineOf, (config) => config.deletionDeadline !== undefined)).least(),
     reconfigurations: state.reconfigurations,
     sharedConfig: yield* sharedConfig(state),
   };
 }
 
 function* sharedConfig(state: State): Sliced<StreamConfig | undefined> {
-  const { configured, streams } = state;
-  if (configured.size === 0) return STREAM_CONFIG_DEFAULT;
-  if (configured.size < streams.size) return undefined;
-  return (yield* buildIndex(state, unlikeModel, configured)).least() === Infinity ? models.get(state) : undefined;
+  const { configuredCount, size } = state.streams;
+  if (configuredCount === 0) return STREAM_CONFIG_DEFAULT;
+  if (configuredCount < size) return undefined;
+  const unlike = yield* buildIndex(state, unlikeModel, (config) => unlikeModel(state, { config }) === 0);
+  return unlike.least() === Infinity ? models.get(state) : undefined;
 }
 
 function deadlineOf(_: State, { config }: StreamRow): number {
   return config.deletionDeadline ?? Infinity;
 }
 
-function unlikeModel(state: State, { config }: StreamRow): number {
+function unlikeModel(state: State, { config }: Pick<StreamRow, 'config'>): number {
   const model = models.get(state) ?? config;
   if (model === config) models.set(state, model);
   return haveSameSettings(model, config) ? Infinity : 0;
@@ -43,16 +45,16 @@ export function* someConfigured(
   test: (stream: ConfiguredStream) => boolean,
 ): Sliced<boolean> {
   let isFound = false;
-  yield* visit(state.configured.size === 0 ? [] : streamIds, 1, (streamId) => {
+  yield* visit(state.streams.configuredCount === 0 ? [] : streamIds, 1, (streamId) => {
     const stream = isFound ? undefined : state.streams.get(streamId);
-    if (stream !== undefined && state.configured.has(stream)) isFound = test(stream);
+    if (stream !== undefined && isConfigured(stream.config)) isFound = test(stream);
   });
   return isFound;
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */
 export function* streamsWithExpiredRecords(state: State, now: number): Sliced<Iterable<number>> {
-  return (yield* buildIndex(state, firstExpiry, state.configured)).below(now);
+  return (yield* buildIndex(state, firstExpiry, ({ retention }) => retention.maxAge !== undefined)).below(now);
 }
 
 /** A run that is stamped in the future does not hold up those behind it. */

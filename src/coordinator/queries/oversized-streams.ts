@@ -10,7 +10,7 @@ import { buildIndex } from '../state/stream-index.ts';
 import { foundRun } from './stream-queries.ts';
 
 export function* oversizedStreams(state: State): Sliced<OversizedStream[]> {
-  const index = yield* buildIndex(state, keyOf, state.configured);
+  const index = yield* buildIndex(state, keyOf, ({ retention }) => retention.maxBytes !== undefined);
   return yield* mapped(index.below(1), 1, (streamId) => {
     const stream = state.streams.get(streamId);
     return required(stream && oversized(state, stream), 'the index follows every change of a stream');

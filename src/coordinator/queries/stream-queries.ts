@@ -2,7 +2,7 @@
 import { required } from '../../base/assert.ts';
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
-import { applyFilterSliced, distinctIds, isByName } from '../select-streams.ts';
+import { applyFilterSliced, distinctIds, isByName, isConfigured } from '../select-streams.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
@@ -50,9 +50,12 @@ function* streamRows(state: State, filter: StreamFilter): Sliced<StreamRow[]> {
     const indexes = Array.from(state.feeds.keys(), (streamId) => state.stream(streamId));
     return yield* applyFilterSliced(indexes, filter);
   }
-  const areFew = state.configured.size <= state.streams.size * FEW_CONFIGURED_SHARE;
-  if (filter.configured === true && (areFew || !isByName(filter)))
-    return yield* applyFilterSliced(state.configured, filter);
+  const areFew = state.streams.configuredCount <= state.streams.size * FEW_CONFIGURED_SHARE;
+  if (filter.configured === true && (areFew || !isByName(filter))) {
+    const configured: StreamRow[] = [];
+    yield* state.streams.visit((stream) => configured.push(stream), isConfigured);
+    return yield* applyFilterSliced(configured, filter);
+  }
   return yield* isByName(filter)
     ? pageOfStreams(state, filter)
     : mapped(state.streams.values(), 0.2, (stream) => stream);
@@ -67,7 +70,7 @@ function* pageOfStreams(
   for (const name of names.from(after > prefix ? after : prefix)) {
     if (found.length + 1 > limit || !name.startsWith(prefix)) break;
     const stream = required(state.streams.named(name), 'every indexed name has its stream');
-    if (name !== after && (configured !== true || state.configured.has(stream))) found.push(stream);
+    if (name !== after && (configured !== true || isConfigured(stream.config))) found.push(stream);
     yield 1;
   }
   return found;
@@ -160,7 +163,7 @@ export function streamTotals(state: State, stream: StreamRow): StreamTotals {
 /** The latest one of each stream that has any, by stream id. */
 export function pendingTrims(state: State): Map<number, PendingTrim> {
   const latest = new Map<number, PendingTrim>();
-  for (const stream of state.trimming) {
+  for (const stream of state.trimming.values()) {
     const trim = stream.pendingTrims.at(-1);
     if (trim !== undefined) latest.set(stream.streamId, trim);
   }

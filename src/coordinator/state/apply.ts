@@ -51,6 +51,11 @@ export function apply(state: State, event: StateEvent): void {
 export function* applySliced(state: State, event: StateEvent): Sliced<void> {
   if (event.type === 'objectCommitted') return yield* commitObject(state, event);
   if (event.type === 'jobCommitted' || event.type === 'rangeCommitted') return yield* applyJobCommitted(state, event);
+  yield applySmall(state, event);
+}
+
+/** Returns the work done. */
+export function applySmall(state: State, event: EventOf<SmallType>): number {
   const runsBefore = state.runs.count;
   const change = CHANGES[event.type] as (state: State, event: StateEvent) => void;
   change(state, event);
@@ -60,7 +65,7 @@ export function* applySliced(state: State, event: StateEvent): Sliced<void> {
     reindex(state, event.streamId);
   }
   const marking = event.type === 'streamConfigured' ? state.byState.committed.size / 64 : 0;
-  yield 3 + runsBefore - state.runs.count + marking;
+  return 3 + runsBefore - state.runs.count + marking;
 }
 
 /** Sets the time of the events that follow. */

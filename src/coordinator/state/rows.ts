@@ -2,10 +2,11 @@
 import type { NumberPool } from '../../base/number-pool.ts';
 import type { ObjectState, PublisherMark } from '../coordinator.ts';
 import type { JobKind } from '../job.ts';
+import { numberAt } from '../../record/run-columns.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { NO_ROW } from './run-table.ts';
 import type { ObjectCounts } from './object-counts.ts';
-import { RunList } from './run-list.ts';
+import { LIST_NUMBERS, RunList } from './run-list.ts';
 import type { RunTimes } from './run-times.ts';
 
 /** A trim that the stream's runs have not caught up with. */
@@ -32,41 +33,110 @@ export interface StreamExtras {
 const NO_TRIMS: readonly PendingTrim[] = [];
 const NO_REFERENCES: ReadonlyMap<string, never> = new Map<string, never>();
 
-/** A store may have millions: each field costs 8 bytes in all of them. */
+/** Columns of a stream's numbers. Its id, name and run list follow. */
+export const STREAM = {
+  heldRuns: 0,
+  snapshotRuns: 1,
+  trackingRuns: 2,
+  heldBytes: 3,
+  firstOffset: 4,
+  nextOffset: 5,
+  epoch: 6,
+  records: 7,
+  userBytes: 8,
+  trackingBytes: 9,
+  storedBytes: 10,
+} as const;
+export const ID_COLUMN = 11;
+export const NAME_COLUMN = 12;
+export const LIST_COLUMN = 13;
+export const STREAM_NUMBERS: number = LIST_COLUMN + LIST_NUMBERS;
+
+/** Several streams, each at one index of all arrays. */
+export interface StreamPage {
+  /** `STREAM_NUMBERS` for each. */
+  readonly numbers: Float64Array;
+  readonly names: (string | undefined)[];
+  /** The names that are no strings: at the position in `NAME_COLUMN` is a length, and then so many ASCII bytes. */
+  text: Buffer;
+  textBytes: number;
+  /** Absent where no stream is. */
+  readonly configs: (StreamConfig | undefined)[];
+  /** How many of them differ from the default. */
+  configured: number;
+  readonly extras: (StreamExtras | undefined)[];
+  readonly lists: NumberPool;
+}
+
+export function nameIn({ names, numbers, text }: StreamPage, index: number): string {
+  const at = numberAt(numbers, index * STREAM_NUMBERS + NAME_COLUMN);
+  return names[index] ?? text.toString('latin1', at + 1, at + 1 + (text[at] as number));
+}
+
+/**
+ * A view of a stream in its page, built for one use. All views of a stream show its changes, so compare them by id. A
+ * view is invalid once its stream is removed.
+ */
 export class StreamRow {
   readonly streamId: number;
-  readonly name: string;
-  /** Without the metadata, so that streams can share it. */
-  config: StreamConfig;
   /** Live runs in offset order: they tile [first offset of the first, `nextOffset`). */
   readonly runs: RunList;
   /** How many runs at the front lie wholly below the log start, kept for their tracking alone. */
-  heldRuns = 0;
+  declare heldRuns: number;
   /** Live runs, held ones too, that begin with a snapshot; and those with tracking bytes. */
-  snapshotRuns = 0;
-  trackingRuns = 0;
+  declare snapshotRuns: number;
+  declare trackingRuns: number;
   /** Of the held runs, their stored bytes. */
-  heldBytes: number;
+  declare heldBytes: number;
   /** Log start of the runs: never above the high watermark. */
-  firstOffset: number;
+  declare firstOffset: number;
   /** High watermark. */
-  nextOffset: number;
-  epoch: number;
+  declare nextOffset: number;
+  declare epoch: number;
   /** Sums over the runs that are not held; a run that the log start cuts counts whole. */
-  records: number;
-  userBytes: number;
-  trackingBytes: number;
-  storedBytes: number;
-  extras: StreamExtras | undefined;
+  declare records: number;
+  declare userBytes: number;
+  declare trackingBytes: number;
+  declare storedBytes: number;
+  readonly #page: StreamPage;
+  readonly #index: number;
 
-  constructor(streamId: number, name: string, config: StreamConfig, lists?: NumberPool) {
-    this.runs = new RunList(lists);
-    this.streamId = streamId;
-    this.name = name;
-    this.config = config;
-    // These start as `undefined`, or V8 would box the field in every row as soon as one value exceeds 31 bits.
-    this.heldBytes = this.firstOffset = this.nextOffset = this.epoch = 0;
-    this.records = this.userBytes = this.trackingBytes = this.storedBytes = 0;
+  static {
+    for (const [name, column] of Object.entries(STREAM)) {
+      Object.defineProperty(this.prototype, name, {
+        get(this: StreamRow): number {
+          return numberAt(this.#page.numbers, this.#index * STREAM_NUMBERS + column);
+        },
+        set(this: StreamRow, value: number): void {
+          this.#page.numbers[this.#index * STREAM_NUMBERS + column] = value;
+        },
+      });
+    }
+  }
+
+  constructor(page: StreamPage, index: number) {
+    const at = index * STREAM_NUMBERS;
+    this.#page = page;
+    this.#index = index;
+    this.streamId = numberAt(page.numbers, at + ID_COLUMN);
+    this.runs = new RunList(page.lists, page.numbers, at + LIST_COLUMN);
+  }
+
+  get name(): string {
+    return nameIn(this.#page, this.#index);
+  }
+
+  /** Without the metadata, so that streams can share it. */
+  get config(): StreamConfig {
+    return this.#page.configs[this.#index] as StreamConfig;
+  }
+
+  get extras(): StreamExtras | undefined {
+    return this.#page.extras[this.#index];
+  }
+
+  set extras(extras: StreamExtras | undefined) {
+    this.#page.extras[this.#index] = extras;
   }
 
   /** As JSON text, which unlike the object takes a known amount of memory. */

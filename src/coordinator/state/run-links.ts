@@ -7,45 +7,49 @@ import type { CommitRun } from '../coordinator.ts';
 import { settleObject } from './object-changes.ts';
 import { noteOrder } from './object-rows.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
-import { NO_ROW, RUN } from './run-table.ts';
+import { NO_ROW, RUN, startOf } from './run-table.ts';
 import type { State } from './state.ts';
 
 /** Makes the row of a live run and links it to its object. The caller puts it into its stream. */
 export function addRun(state: State, object: ObjectRow, run: CommitRun, endOffset: number): number {
   const { runs } = state;
   const row = runs.allocate();
-  runs.set(row, RUN.streamId, run.streamId);
-  runs.set(row, RUN.firstOffset, run.firstOffset);
-  runs.set(row, RUN.nextOffset, run.nextOffset);
-  runs.set(row, RUN.endOffset, endOffset);
-  runs.set(row, RUN.records, run.records);
-  runs.set(row, RUN.userBytes, run.userBytes);
-  runs.set(row, RUN.trackingBytes, run.trackingBytes);
-  runs.set(row, RUN.firstTimestamp, run.firstTimestamp);
-  runs.set(row, RUN.lastTimestamp, run.lastTimestamp);
-  runs.set(row, RUN.epoch, run.epoch);
-  runs.set(row, RUN.byteOffset, run.byteOffset);
-  runs.set(row, RUN.byteLength, run.byteLength);
-  runs.set(row, RUN.chunks, run.chunks);
-  runs.set(row, RUN.snapshot, run.trackingSnapshot === true ? 1 : 0);
+  const page = runs.pageOf(row);
+  const at = startOf(row);
+  page[at + RUN.streamId] = run.streamId;
+  page[at + RUN.firstOffset] = run.firstOffset;
+  page[at + RUN.nextOffset] = run.nextOffset;
+  page[at + RUN.endOffset] = endOffset;
+  page[at + RUN.records] = run.records;
+  page[at + RUN.userBytes] = run.userBytes;
+  page[at + RUN.trackingBytes] = run.trackingBytes;
+  page[at + RUN.firstTimestamp] = run.firstTimestamp;
+  page[at + RUN.lastTimestamp] = run.lastTimestamp;
+  page[at + RUN.epoch] = run.epoch;
+  page[at + RUN.byteOffset] = run.byteOffset;
+  page[at + RUN.byteLength] = run.byteLength;
+  page[at + RUN.chunks] = run.chunks;
+  page[at + RUN.snapshot] = run.trackingSnapshot === true ? 1 : 0;
   linkToObject(state, object, row);
   return row;
 }
 
-function linkToObject(state: State, object: ObjectRow, row: number): void {
+export function linkToObject(state: State, object: ObjectRow, row: number): void {
   const { runs } = state;
-  const byteLength = runs.get(row, RUN.byteLength);
+  const page = runs.pageOf(row);
+  const at = startOf(row);
+  const byteLength = page[at + RUN.byteLength] as number;
   assert(byteLength > 0, 'a live run has bytes, or its object would count as dead');
   noteOrder(state, object, row);
-  runs.set(row, RUN.objectNumber, object.number);
-  runs.set(row, RUN.nextInObject, NO_ROW);
-  runs.set(row, RUN.previousInObject, object.lastRun);
+  page[at + RUN.objectNumber] = object.number;
+  page[at + RUN.nextInObject] = NO_ROW;
+  page[at + RUN.previousInObject] = object.lastRun;
   if (object.lastRun === NO_ROW) object.firstRun = row;
   else runs.set(object.lastRun, RUN.nextInObject, row);
   object.lastRun = row;
   object.liveRuns += 1;
   object.liveBytes += byteLength;
-  object.liveTrackingBytes += runs.get(row, RUN.trackingBytes);
+  object.liveTrackingBytes += page[at + RUN.trackingBytes] as number;
   state.liveBytes += byteLength;
 }
 

@@ -44,6 +44,7 @@ export class RunTable {
   readonly #pages: Float64Array[] = [];
   /** Rows ever handed out; free ones among them are linked through `nextInObject`. */
   #rows = 0;
+  #capacity = 0;
   #firstFree = NO_ROW;
   #count = 0;
   #freed: number = 0;
@@ -73,7 +74,7 @@ export class RunTable {
       page.fill(0, (row & PAGE_MASK) * COLUMNS, ((row & PAGE_MASK) + 1) * COLUMNS);
       return row;
     }
-    this.#makeRoom();
+    if (this.#rows === this.#capacity) this.#makeRoom();
     this.#rows += 1;
     return this.#rows - 1;
   }
@@ -83,10 +84,10 @@ export class RunTable {
     const index = this.#rows >>> PAGE_BITS;
     const page = this.#pages[index];
     const rows = this.#rows & PAGE_MASK;
-    if (page !== undefined && rows * COLUMNS < page.length) return;
     const larger = new Float64Array(COLUMNS * (index > 0 ? PAGE_ROWS : Math.max(FIRST_ROWS, 4 * rows)));
     if (page !== undefined) larger.set(page);
     this.#pages[index] = larger;
+    this.#capacity = index * PAGE_ROWS + larger.length / COLUMNS;
   }
 
   /** Gives the row back; the caller has unlinked it everywhere. */
@@ -99,6 +100,11 @@ export class RunTable {
     this.#freed += 1;
   }
 
+  /** Where the row's columns lie, from `startOf(row)` on. Valid until the next `allocate`. */
+  pageOf(row: number): Float64Array {
+    return this.#pages[row >>> PAGE_BITS] as Float64Array;
+  }
+
   get(row: number, column: RunColumn): number {
     return (this.#pages[row >>> PAGE_BITS] as Float64Array)[(row & PAGE_MASK) * COLUMNS + column] as number;
   }
@@ -106,6 +112,10 @@ export class RunTable {
   set(row: number, column: RunColumn, value: number): void {
     (this.#pages[row >>> PAGE_BITS] as Float64Array)[(row & PAGE_MASK) * COLUMNS + column] = value;
   }
+}
+
+export function startOf(row: number): number {
+  return (row & PAGE_MASK) * COLUMNS;
 }
 
 /** A row as a run. */

@@ -24,7 +24,7 @@ function changeTimes(state: State, change: (time: number) => number): void {
     object.committedAt = change(object.committedAt);
     if (object.rewriteBy !== undefined) object.rewriteBy = change(object.rewriteBy);
   }
-  for (const { pendingTrims } of state.trimming) {
+  for (const { pendingTrims } of state.trimming.values()) {
     for (const trim of pendingTrims) trim.trimmedAt = change(trim.trimmedAt);
   }
   for (const job of state.jobs.values()) {

@@ -10,7 +10,7 @@ export class SharedConfigs {
 
   /** An equal config that nobody else can change. */
   share(config: StreamConfig): StreamConfig {
-    if (isSame(config, this.#latest)) return this.#latest;
+    if (config === this.#latest || isSame(config, this.#latest)) return this.#latest;
     const key = JSON.stringify(config);
     let shared = this.#known.get(key);
     if (shared === undefined) {

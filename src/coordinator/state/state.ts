@@ -3,22 +3,20 @@
  */
 import { required } from '../../base/assert.ts';
 import { mapped, type Sliced, sorted } from '../../base/slices.ts';
-import { NumberPool } from '../../base/number-pool.ts';
 import { isHiddenName, isIndexName } from '../../record/feed-definition.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
-import { isConfigured } from '../select-streams.ts';
 import { isDateMarker } from '../../record/tracking-eviction.ts';
 import { DeadMetadata } from './dead-metadata.ts';
 import { FeedRows } from './feed-rows.ts';
 import { NameIndex } from './name-index.ts';
-import { type FinishedJob, type JobRow, type ObjectRow, type PendingTrim, StreamRow } from './rows.ts';
+import type { FinishedJob, JobRow, ObjectRow, PendingTrim, StreamRow } from './rows.ts';
 import { RunTable } from './run-table.ts';
 import type { StreamIndex, StreamKey } from './stream-index.ts';
 import { SharedConfigs } from './shared-config.ts';
 import { checkRoomToLoad, heapBytesOf, metadataHeapBytes } from './stream-limit.ts';
-import { StreamTable } from '../../base/stream-table.ts';
+import { StreamRows } from './stream-rows.ts';
 import { isConsumerName } from '../../record/consumer-state.ts';
 
 const GROWTH_SHARE: number = 1 / 64;
@@ -31,11 +29,9 @@ export class State {
   nextJobId = 1;
 
   readonly runs: RunTable = new RunTable();
-  readonly streams: StreamTable<StreamRow> = new StreamTable();
-  /** Streams with a setting that differs from its default. */
-  readonly configured: Set<StreamRow> = new Set();
-  /** Streams with pending trims. */
-  readonly trimming: Set<StreamRow> = new Set();
+  readonly streams: StreamRows = new StreamRows();
+  /** Streams with pending trims, by id. */
+  readonly trimming: Map<number, StreamRow> = new Map();
   readonly feeds: FeedRows = new FeedRows();
   /** By ascending number: objects are inserted in that order. */
   readonly objects: Map<number, ObjectRow> = new Map();
@@ -80,8 +76,7 @@ export class State {
   /** The ids of those streams and of the feeds' indexes, which no count includes. */
   readonly hidden: Set<number> = new Set();
   readonly #grown: (() => void) | undefined;
-  readonly #configs: SharedConfigs = new SharedConfigs();
-  readonly #runLists: NumberPool = new NumberPool();
+  readonly configs: SharedConfigs = new SharedConfigs();
   #names: NameIndex | undefined;
   #sorting: Sliced<void> | undefined;
 
@@ -117,30 +112,29 @@ export class State {
 
   /** Throws `ERR_MILLRACE_TOO_MANY_STREAMS` when the heap cannot hold it. */
   addStream(streamId: number, name: string, config: StreamConfig): StreamRow {
-    const stream = new StreamRow(streamId, name, this.#configs.share(config), this.#runLists);
-    this.streams.add(stream);
+    const stream = this.streams.add(streamId, name, this.configs.share(config));
     this.#names?.add(name);
-    if (isIndexName(name)) this.feeds.row(streamId);
-    if (isConsumerName(name)) this.consumerNames.add(name);
-    if (isHiddenName(name)) this.hidden.add(streamId);
-    if (isConfigured(config)) this.configured.add(stream);
-    this.#grow(heapBytesOf(name));
+    if (isHiddenName(name)) {
+      this.hidden.add(streamId);
+      if (isIndexName(name)) this.feeds.row(streamId);
+      else this.consumerNames.add(name);
+    }
+    this.grow(heapBytesOf(name.length));
     return stream;
   }
 
   removeStream(stream: StreamRow): void {
-    this.streams.delete(stream);
     this.records -= stream.records;
     this.#names?.delete(stream.name);
-    this.configured.delete(stream);
-    this.trimming.delete(stream);
+    this.trimming.delete(stream.streamId);
     this.feeds.delete(stream.streamId);
     if (isConsumerName(stream.name)) this.consumerNames.delete(stream.name);
     this.hidden.delete(stream.streamId);
-    this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
+    this.catalogueBytes -= heapBytesOf(stream.name.length) + metadataHeapBytes(stream.metadata);
     for (const reference of stream.consumers.keys()) if (isDateMarker(reference)) this.dateMarkers -= 1;
     this.hasErasedStream ||= stream.config.deletionDeadline !== undefined;
     this.deadMetadata.deleted(stream, this.now);
+    this.streams.delete(stream);
   }
 
   /** `undefined` removes the consumer. */
@@ -154,10 +148,8 @@ export class State {
   }
 
   setConfig(stream: StreamRow, config: StreamConfig): void {
-    stream.config = this.#configs.share(config);
+    this.streams.setConfig(stream, this.configs.share(config));
     if (config.retention.deleteWhenEmpty !== true) stream.lastRecordAt = undefined;
-    if (isConfigured(config)) this.configured.add(stream);
-    else this.configured.delete(stream);
     this.deadMetadata.configured(stream, this.now);
     this.revisedAt = this.now;
   }
@@ -169,12 +161,13 @@ export class State {
     const growth = metadataHeapBytes(metadata) - metadataHeapBytes(stream.metadata);
     (stream.extras ??= {}).metadata = metadata;
     this.feeds.define(stream.streamId, metadata);
-    this.#grow(growth);
+    this.grow(growth);
   }
 
-  #grow(bytes: number): void {
+  /** Counts bytes against the heap. */
+  grow(bytes: number): void {
     const step = this.heapBytes * GROWTH_SHARE;
-    const passesStep = (this.catalogueBytes % step) + bytes >= step;
+    const passesStep = this.#grown !== undefined && (this.catalogueBytes % step) + bytes >= step;
     this.catalogueBytes += bytes;
     checkRoomToLoad(this);
     if (passesStep) this.#grown?.();
@@ -182,13 +175,13 @@ export class State {
 
   addPendingTrim(stream: StreamRow, trim: PendingTrim): void {
     ((stream.extras ??= {}).pendingTrims ??= []).push(trim);
-    this.trimming.add(stream);
+    this.trimming.set(stream.streamId, stream);
   }
 
   /** Forgets the oldest `count`. */
   endPendingTrims(stream: StreamRow, count: number): void {
     stream.extras?.pendingTrims?.splice(0, count);
-    if (stream.pendingTrims.length === 0) this.trimming.delete(stream);
+    if (stream.pendingTrims.length === 0) this.trimming.delete(stream.streamId);
   }
 
   stream(streamId: number): StreamRow {

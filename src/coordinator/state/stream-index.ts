@@ -2,15 +2,17 @@
  * Finds the streams whose time has come without visiting the others. An index is built in one pass when it is first
  * asked for, and follows the events from then on.
  */
-import { type Sliced, visit } from '../../base/slices.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRow } from './rows.ts';
+import type { StreamRows } from './stream-rows.ts';
 
 /** What an index orders by; `Infinity` leaves the stream out. Only an event of the stream may change it. */
 export type StreamKey<State = never> = (state: State, stream: StreamRow) => number;
 
 /** The part of the state that is needed here; `State` imports this file. */
 interface Indexed {
-  readonly streams: Pick<ReadonlyMap<number, StreamRow>, 'get'> & { values(): Iterable<StreamRow> };
+  readonly streams: StreamRows;
   readonly indexes: Map<StreamKey, StreamIndex>;
 }
 
@@ -78,19 +80,19 @@ export class StreamIndex {
   }
 }
 
-/** `keyed`: the only streams that can have a key. Default all. */
+/** With `isKeyed`, only streams with settings of their own that pass it can have a key. */
 export function* buildIndex<State extends Indexed>(
   state: State,
   keyOf: StreamKey<State>,
-  keyed?: Iterable<StreamRow>,
+  isKeyed?: (config: StreamConfig) => boolean,
 ): Sliced<StreamIndex> {
   const known = state.indexes.get(keyOf);
   if (known !== undefined) return known;
   const index = new StreamIndex();
-  yield* visit(keyed ?? state.streams.values(), 1, (stream) => {
+  yield* state.streams.visit((stream) => {
     const key = keyOf(state, stream);
     if (key < Infinity) index.set(stream.streamId, key);
-  });
+  }, isKeyed);
   state.indexes.set(keyOf, index);
   return index;
 }

@@ -25,8 +25,8 @@ interface Catalogue {
 }
 
 /** What a stream counts against the heap. */
-export function heapBytesOf(name: string): number {
-  return ROW_HEAP_BYTES + 2 * name.length;
+export function heapBytesOf(nameLength: number): number {
+  return ROW_HEAP_BYTES + 2 * nameLength;
 }
 
 /** What a stream's metadata, as JSON text, counts on top. */
@@ -34,15 +34,15 @@ export function metadataHeapBytes(metadata: string | undefined): number {
   return metadata === undefined ? 0 : METADATA_HEAP_BYTES + 2 * metadata.length;
 }
 
-/** Throws unless a stream of that name may be created. */
+/** Throws unless a stream of that name may be created. Returns what it counts against the heap. */
 export function checkRoomToCreate(
   { streams, catalogueBytes, heapBytes }: Catalogue,
   name: string,
   metadata?: string,
-): void {
+): number {
   const isAtMaximum = streams.size >= STREAMS_MAX;
-  const growth = heapBytesOf(name) + metadataHeapBytes(metadata);
-  if (!isAtMaximum && catalogueBytes + growth <= heapBytes * CREATE_SHARE) return;
+  const growth = heapBytesOf(name.length) + metadataHeapBytes(metadata);
+  if (!isAtMaximum && catalogueBytes + growth <= heapBytes * CREATE_SHARE) return growth;
   const problem = isAtMaximum
     ? 'which is the maximum: delete streams, or use another store'
     : `the limit for ${heapOf(heapBytes)}: delete streams, or ${remedy(heapBytes)}`;

@@ -222,6 +222,7 @@ function assemble(
       timers,
       shared: local === undefined,
       lock: local?.lock,
+      lacksStream: local?.ledger?.lacks.bind(local.ledger),
       closePool,
       compaction,
       journals: jobs && journalMovesOf(jobs, location, garbage),
