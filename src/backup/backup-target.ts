@@ -1,7 +1,7 @@
 /** Where backups go: a directory, or any object store. */
 import { resolve } from 'node:path';
 import type { BackupPlace } from './target/catalogue.ts';
-import { NodeFileSystem } from '../base/node-file-system.ts';
+import { NodeFileSystem, syncDirectory } from '../base/node-file-system.ts';
 import { rethrowDenied } from '../errors/access-denied.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { describeDirectory } from '../object/directory-component.ts';
@@ -62,7 +62,7 @@ function openTarget(
 ): Promise<BackupPlace['objects']> {
   if (typeof target !== 'string') return component.open();
   const fileSystem = lock ? fencedFileSystem(new NodeFileSystem(), lock.fence) : new NodeFileSystem();
-  return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem }));
+  return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem, syncDirectory }));
 }
 
 async function claim(root: string): Promise<FencedLock> {

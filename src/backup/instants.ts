@@ -60,7 +60,7 @@ export async function capturedInstant(
 
 /** For a private copy of the state, which nobody compacts. */
 export function scratchCoordinator(storeId: Uint8Array, state: State): EmbeddedCoordinator {
-  const pauseMark = { isSet: true, set: (): void => undefined };
+  const pauseMark = { isSet: true, set: async (): Promise<void> => undefined };
   return new EmbeddedCoordinator(storeId, scratchLedger(state), systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
 }
 

@@ -5,10 +5,11 @@
  * among them until that has a point.
  */
 import { join } from 'node:path';
+import { changeFile, commitTo } from '../base/file-changes.ts';
 import { nameOf } from './target/catalogue.ts';
 import { checksumOf } from './target/point-format.ts';
 import type { FileSystem } from '../base/file-system.ts';
-import { readFileAtSync, replaceFileSync, writeWhole } from '../base/whole-file.ts';
+import { readFileAtSync } from '../base/whole-file.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { REPLICA_FILE } from '../store/directory/paths.ts';
 
@@ -44,14 +45,15 @@ export class Lineage {
   }
 
   /** Forgets all other points but those in the sections of `others` that fit. */
-  begin(point: string, others: Uint8Array = new Uint8Array(0)): void {
+  begin(point: string, others: Uint8Array = new Uint8Array(0)): Promise<void> {
     const section = Buffer.concat([Buffer.from(this.#target + point, 'hex')], SECTION_BYTES);
-    replaceFileSync(this.#fileSystem, this.path, Buffer.concat([section, others]).subarray(0, FILE_BYTES_MAX));
+    const bytes = Buffer.concat([section, others]).subarray(0, FILE_BYTES_MAX);
+    return changeFile(this.#fileSystem, { type: 'replace', path: this.path, bytes });
   }
 
   /** Overwrites an entry other than that of `kept`, in place, so that a full disk does not stop the replica. */
   async add(point: string, kept: string | undefined): Promise<void> {
-    if (!this.isOfTarget) this.begin(point, this.#read());
+    if (!this.isOfTarget) await this.begin(point, this.#read());
     const all = this.#read();
     const position = all.indexOf(this.#target, 0, 'hex');
     const bytes = Buffer.concat([all.subarray(position)], SECTION_BYTES);
@@ -61,8 +63,7 @@ export class Lineage {
     bytes.write(point, this.#next, 'hex');
     const file = await this.#fileSystem.open(this.path, { access: 'write', isHandedOver: true });
     try {
-      await writeWhole(file, bytes, position);
-      await file.sync();
+      await commitTo(this.#fileSystem, file, bytes, position);
     } finally {
       await file.close();
     }

@@ -188,9 +188,9 @@ async function fill(filling: Filling): Promise<void> {
   if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
     const { number, point } = head;
     const { history } = await readTerms(filling.place);
-    new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
+    await new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
     const position = { manifest: String(revised), blocks: 0 };
-    writeSentMark(fileSystem, paths.root, {
+    await writeSentMark(fileSystem, paths.root, {
       ...position,
       history,
       number,

@@ -4,10 +4,11 @@
  * only makes the directory seem to have changes of its own, and so it is overwritten in place.
  */
 import { join } from 'node:path';
+import { changeFile } from '../base/file-changes.ts';
 import { checksumOf } from './target/point-format.ts';
 import type { Facts } from '../base/facts.ts';
 import type { FileSystem } from '../base/file-system.ts';
-import { readFileAtSync, writeWholeSync } from '../base/whole-file.ts';
+import { readFileAtSync } from '../base/whole-file.ts';
 import type { State } from '../coordinator/state/state.ts';
 import { SENT_FILE } from '../store/directory/paths.ts';
 
@@ -57,24 +58,19 @@ export function readSentMark(fileSystem: FileSystem, root: string): SentMark | u
 }
 
 /** A mark without a `writer` is synced, because it is also the right to take the store's objects over. */
-export function writeSentMark(fileSystem: FileSystem, root: string, mark: SentMark): void {
+export function writeSentMark(fileSystem: FileSystem, root: string, mark: SentMark): Promise<void> {
   const path = join(root, SENT_FILE);
   const body = Buffer.from(JSON.stringify(mark).padEnd(FILE_BYTES - CHECKSUM_DIGITS));
-  const file = fileSystem.openSync(path, { access: fileSystem.statSync(path) === undefined ? 'create' : 'write' });
-  try {
-    writeWholeSync(file, Buffer.concat([Buffer.from(checksumOf(body)), body]), 0);
-    if (mark.writer === undefined) file.syncSync();
-  } finally {
-    file.closeSync();
-  }
+  const bytes = Buffer.concat([Buffer.from(checksumOf(body)), body]);
+  return changeFile(fileSystem, { type: 'overwrite', path, bytes, syncs: mark.writer === undefined });
 }
 
-/** Tells the next opening that another writer has gone on. Never throws. */
-export function markBehind(fileSystem: FileSystem, root: string): void {
+/** Tells the next opening that another writer has gone on. `latest` may not be written yet. Never rejects. */
+export async function markBehind(fileSystem: FileSystem, root: string, latest?: SentMark): Promise<void> {
   // No directory is at this position, so it says as much as a missing mark.
   const none: SentMark = { manifest: '', blocks: 0, history: undefined, number: -1, point: undefined, writer: {} };
   try {
-    writeSentMark(fileSystem, root, { ...(readSentMark(fileSystem, root) ?? none), isBehind: true });
+    await writeSentMark(fileSystem, root, { ...(latest ?? readSentMark(fileSystem, root) ?? none), isBehind: true });
   } catch {
     // As on a full disk.
   }

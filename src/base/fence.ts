@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, lstatSync, openSync, readdirSync, statSync, unlinkSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { systemClock } from './clock.ts';
 import { type Platform, systemPlatform } from './platform.ts';
 
@@ -150,6 +150,32 @@ export class Fence {
   check(): void {
     this.#compare(this.data.lock);
     this.#compare(this.#watched);
+    this.#checkObjects();
+  }
+
+  /** All that `check` would look at now, together with what `outer` has. */
+  forOtherThread(outer?: FenceData): FenceData {
+    if (this.#failure !== undefined) throw this.#failure;
+    // This thread may make such a directory anew before the other one looks.
+    if (this.#objectsMayVanish) this.#checkObjects();
+    const { directory, lock } = this.data;
+    const objects = this.#objectsMayVanish ? undefined : this.#objects;
+    return { directory, lock: [...lock, ...this.#watched, ...(outer?.lock ?? [])], objects };
+  }
+
+  /** Fails for good, if another thread's `error` says that a file of this fence is lost. */
+  adopt(error: unknown): void {
+    if (this.#failure !== undefined || !isMillraceError(error) || error.details['reason'] !== 'fenced') return;
+    const own = this.data.lock.map(([path, identity]) => (identity === TOKEN ? dirname(path) : path));
+    if ([...own, ...this.#watched.keys(), this.#objects?.[0]].includes(String(error.details['file']))) this.#fail(error);
+  }
+
+  #fail(failure: MillraceError): MillraceError {
+    void Promise.resolve(failure).then(this.#onLost);
+    return (this.#failure = failure);
+  }
+
+  #checkObjects(): void {
     if (this.#objects === undefined || (this.#objectsMayVanish && folderAt(this.#objects[0]) === 'ENOENT')) return;
     this.#compare([this.#objects], folderAt);
   }
@@ -190,14 +216,13 @@ export class Fence {
         identity === TOKEN
           ? [dirname(file), `${found}: another writer may have opened the store`]
           : [file, `expected ${identity}, found ${found}`];
-      this.#failure = new MillraceError(
+      const failure = new MillraceError(
         'ERR_MILLRACE_WRITE_FAILED',
         `${file} was deleted, moved or replaced while ${directory} was open for writing ` +
           `(${hint}): writing has stopped; close the store and open it again`,
         { details: { reason: 'fenced', directory, file: lost } },
       );
-      void Promise.resolve(this.#failure).then(this.#onLost);
-      throw this.#failure;
+      throw this.#fail(failure);
     }
   }
 }

@@ -1,11 +1,11 @@
 /** A file system that checks a fence before every change, and watches the files that it has open for writing. */
 import { withDescriptor } from './descriptors.ts';
 import type { Fence } from './fence.ts';
-import type { FileHandle, FileSystem, OpenMode } from './file-system.ts';
+import type { Delegate, FileHandle, FileSystem, OpenMode } from './file-system.ts';
 import { TEMPORARY_SUFFIX } from './whole-file.ts';
 
-/** Reads are not checked: they go on after a failure. */
-export function fencedFileSystem(inner: FileSystem, fence: Fence): FileSystem {
+/** Reads are not checked: they go on after a failure. `other`: the thread that makes changes for this one. */
+export function fencedFileSystem(inner: FileSystem, fence: Fence, other: Delegate | undefined = inner.delegate): FileSystem {
   const checked = (): FileSystem => {
     fence.check();
     return inner;
@@ -17,14 +17,22 @@ export function fencedFileSystem(inner: FileSystem, fence: Fence): FileSystem {
     return inner;
   };
   const reads = (mode: OpenMode): boolean => mode.access === 'read';
+  const delegate: Delegate | undefined = other && ((change, outer) => other(change, fence.forOtherThread(outer))?.catch((error: unknown) => {
+    fence.adopt(error);
+    throw error;
+  }));
+  const openToWrite = async (path: string, wanted: OpenMode): Promise<FileHandle> => {
+    // A worker's descriptors end with it, so it only creates the file.
+    const create = (): ReturnType<Delegate> => delegate?.({ type: 'create', path, mode: wanted });
+    const mode: OpenMode = wanted.access === 'create' && (await withDescriptor(create)) === true ? { ...wanted, access: 'write' } : wanted;
+    // Each attempt is checked: the directory may be swapped during a wait for descriptors.
+    return fencedHandle(await withDescriptor(() => checked().openSync(path, mode)), fence, mode);
+  };
   return {
+    delegate,
     openSync: (path, mode) =>
       reads(mode) ? inner.openSync(path, mode) : fencedHandle(checked().openSync(path, mode), fence, mode),
-    // Each attempt is checked: the directory may be swapped during a wait for descriptors.
-    open: async (path, mode) =>
-      reads(mode)
-        ? inner.open(path, mode)
-        : fencedHandle(await withDescriptor(() => checked().openSync(path, mode)), fence, mode),
+    open: async (path, mode) => (reads(mode) ? inner.open(path, mode) : openToWrite(path, mode)),
     statSync: (path) => inner.statSync(path),
     listSync: (path) => inner.listSync(path),
     makeDirectorySync: (path) => checked().makeDirectorySync(path),
@@ -51,6 +59,7 @@ function fencedHandle(file: FileHandle, fence: Fence, { isHandedOver }: OpenMode
   if (!path.endsWith(TEMPORARY_SUFFIX)) fence.watch(path);
   return {
     path,
+    descriptor: file.descriptor,
     readSync: (...range) => file.readSync(...range),
     read: (...range) => file.read(...range),
     sizeSync: () => file.sizeSync(),

@@ -5,10 +5,13 @@
  * Blocking calls (`...Sync`) belong to worker threads and to `open`; the thread of the application uses the
  * asynchronous ones, except for short reads that the page cache is likely to answer. Paths are absolute.
  */
+import type { FenceData } from './fence.ts';
 
 /** An open file. A handle is used by one owner at a time. */
 export interface FileHandle {
   readonly path: string;
+  /** @internal Of a real file, for other threads. */
+  readonly descriptor?: number | undefined;
   /**
    * Writes `length` bytes of `source`, from `offset`, at `position`. Returns the number of bytes written, which may be
    * short WITHOUT an error (a disk that fills up midway): every caller compares it with what it asked for.
@@ -89,4 +92,33 @@ export interface FileSystem {
   syncDirectorySync(path: string): void;
   /** Durably gives a file or directory the owner, group and mode of another. Absent where files have none. */
   copyAccessSync?(from: string, to: string): void;
+  /** @internal Absent where no other thread can reach the files. */
+  readonly delegate?: Delegate | undefined;
 }
+
+/** A change that must directly follow the check of its fence. Plain data: it crosses a thread. */
+export type FileChange = { readonly path: string } & (
+  | { readonly type: 'create'; readonly mode: OpenMode }
+  | { readonly type: 'remove' | 'syncDirectory' }
+  | { readonly type: 'rename'; readonly to: string }
+  | { readonly type: 'truncate'; readonly size: number }
+  /** Writes at the start of a file, which it creates if need be. */
+  | { readonly type: 'overwrite'; readonly bytes: Uint8Array; readonly syncs: boolean }
+  /** Makes a small file or replaces it, whole and durably. */
+  | { readonly type: 'replace'; readonly bytes: Uint8Array }
+);
+
+/** A write to an open file, and its sync. */
+export interface FileCommit {
+  readonly type: 'commit';
+  readonly path: string;
+  readonly descriptor: number;
+  readonly bytes: Uint8Array;
+  readonly position: number;
+}
+
+/**
+ * Has another thread make a change behind `fence`, in the order of the calls. `undefined` or false: no thread
+ * has begun it, and it is left to the caller.
+ */
+export type Delegate = (change: FileChange | FileCommit, fence?: FenceData) => Promise<boolean> | undefined;

@@ -66,7 +66,7 @@ function refuseFlag(name: string): never {
 }
 
 /** Plain descriptors rather than `fs.promises` handles: the same one serves blocking and asynchronous calls. */
-class NodeFileHandle implements FileHandle {
+export class NodeFileHandle implements FileHandle {
   readonly path: string;
   readonly #descriptor: number;
   /** Asking the journal changes the file's ctime, and fails on a read-only mount. */

@@ -35,30 +35,6 @@ export function replaceFileSync(fileSystem: FileSystem, path: string, bytes: Uin
   fileSystem.syncDirectorySync(dirname(path));
 }
 
-/**
- * Makes a file of what `write` writes, or replaces it; `direct` as in `OpenMode`. The name is durable once the caller
- * has synced the directory: several files share that.
- */
-export async function replaceFile<Result>(
-  fileSystem: FileSystem,
-  path: string,
-  write: (handle: FileHandle) => Promise<Result>,
-  { direct = false }: { readonly direct?: boolean } = {},
-): Promise<Result> {
-  const temporary = path + TEMPORARY_SUFFIX;
-  fileSystem.removeSync(temporary);
-  const handle = await fileSystem.open(temporary, { access: 'create', direct });
-  let result: Result;
-  try {
-    result = await write(handle);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-  fileSystem.renameSync(temporary, path);
-  return result;
-}
-
 /** Fills `target` with what the file holds from `position` on. Returns the count, less than its length at the end. */
 export function readFileAtSync(fileSystem: FileSystem, path: string, target: Uint8Array, position = 0): number {
   const handle = fileSystem.openSync(path, { access: 'read' });

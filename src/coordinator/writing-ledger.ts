@@ -6,6 +6,7 @@
  * waits for it too. When the sync fails, the state is read back from what is durable, and nothing more is accepted.
  */
 import { join } from 'node:path';
+import { changeFile } from '../base/file-changes.ts';
 import { isError } from '../base/any-error.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
 import type { Clock } from '../base/clock.ts';
@@ -215,11 +216,11 @@ export class WritingLedger implements Ledger {
   /** The state is durable already, so a lack of room or descriptors only leaves this to the next close. */
   async #rotateAtClose(): Promise<void> {
     try {
-      if (this.#swapUnsynced) this.#syncSwap();
+      if (this.#swapUnsynced) await this.#syncSwap();
       await this.#rotate();
       await this.#markEnd(this.#generation.log);
     } catch (error) {
-      if (!isRefusal(error) && !this.#gaveUpSnapshot(error) && !isDiskFull(error)) throw error;
+      if (!isRefusal(error) && !(await this.#gaveUpSnapshot(error)) && !isDiskFull(error)) throw error;
     }
   }
 
@@ -367,8 +368,8 @@ export class WritingLedger implements Ledger {
     await this.#gate.open();
   }
 
-  #syncSwap(): void {
-    this.#options.fileSystem.syncDirectorySync(this.#options.directory);
+  async #syncSwap(): Promise<void> {
+    await changeFile(this.#options.fileSystem, { type: 'syncDirectory', path: this.#options.directory });
     this.#swapUnsynced = false;
   }
 
@@ -385,12 +386,12 @@ export class WritingLedger implements Ledger {
   }
 
   /** A rotation that does not fit must not keep a full disk from being trimmed. CURRENT still names the old files. */
-  #gaveUpSnapshot(error: unknown): boolean {
+  async #gaveUpSnapshot(error: unknown): Promise<boolean> {
     const names = (['snapshot', 'log'] as const).map((kind) => manifestFileName(this.#fileNumber + 1, kind));
     const paths = [...names, CURRENT_NAME].map((name) => join(this.#options.directory, name));
     if (!isDiskFull(error) || !paths.some((path) => String(error.details['file']).startsWith(path))) return false;
     try {
-      removeOthers(this.#options, this.#fileNumber);
+      await removeOthers(this.#options, this.#fileNumber);
       return true;
     } catch {
       return false;
@@ -440,7 +441,7 @@ export class WritingLedger implements Ledger {
   async #rotate(meanwhile?: Meanwhile): Promise<void> {
     const { log } = this.#generation;
     // What a refused attempt has left is in the way. Without descriptors this fails at once, and no commit waits.
-    removeOthers(this.#options, this.#fileNumber);
+    await removeOthers(this.#options, this.#fileNumber);
     const next = await swapGeneration(this.#options, this.#fileNumber + 1, this.#state, meanwhile);
     this.#generation = next;
     this.revised = next.revised;
@@ -449,8 +450,8 @@ export class WritingLedger implements Ledger {
     this.#fileNumber += 1;
     this.#swapUnsynced = true;
     await log.close();
-    this.#syncSwap();
-    removeOthers(this.#options, this.#fileNumber);
+    await this.#syncSwap();
+    await removeOthers(this.#options, this.#fileNumber);
   }
 
   /** Once the log outweighs the snapshot, a new snapshot is cheaper to open than the log is to replay. */
@@ -472,7 +473,7 @@ export class WritingLedger implements Ledger {
       const isSwapped = this.#generation.log !== log;
       if (!isSwapped && undo !== undefined) await this.#exclusively(undo);
       this.#shrinksFrom = this.#options.clock.monotonic() + SHRINK_PAUSE;
-      if (isRefusal(error) || this.#gaveUpSnapshot(error)) return;
+      if (isRefusal(error) || (await this.#gaveUpSnapshot(error))) return;
       // Any other snapshot can wait for room, and must not block the trim that makes it.
       if (!isSwapped && !isLong && isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) return;
       // All of the state is durable in the old files or the new ones: only what comes next has no place to go.

@@ -1,6 +1,6 @@
 /** A directory as an object store that has been chosen and not opened. Processes of one machine may share it. */
 import { resolve, sep } from 'node:path';
-import { NodeFileSystem } from '../base/node-file-system.ts';
+import { NodeFileSystem, syncDirectory } from '../base/node-file-system.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from './directory-object-store.ts';
 import type { ObjectStoreComponent } from './object-store.ts';
 
@@ -15,7 +15,7 @@ export function describeDirectory(path: string, readOnly = false): ObjectStoreCo
       const isLinked = (): boolean =>
         fileSystem.statSync(root)?.kind === 'other' && fileSystem.statSync(root + sep + '.') !== undefined;
       if (!readOnly && !isLinked()) fileSystem.makeDirectorySync(root);
-      return Promise.resolve(new DirectoryObjectStore({ root, fileSystem }));
+      return Promise.resolve(new DirectoryObjectStore({ root, fileSystem, syncDirectory }));
     },
   };
 }

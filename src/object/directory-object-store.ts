@@ -57,7 +57,7 @@ export interface DirectoryObjectStoreOptions {
   readonly maxOpenFiles?: number;
   /** Bypass the page cache in writes and large reads, where the file system offers it. Default true. */
   readonly direct?: boolean;
-  /** @internal With it, no write or sync of a writer blocks. */
+  /** @internal With it, no write or sync blocks. */
   readonly syncDirectory?: SyncDirectory | undefined;
 }
 
@@ -160,7 +160,7 @@ export class DirectoryObjectStore implements ObjectStore {
     }
     const gone: string[] = [];
     for (const [directory, siblings] of removed) {
-      if (this.#syncDirectory(directory)) gone.push(...siblings);
+      if (await this.#syncIfThere(directory)) gone.push(...siblings);
     }
     return gone;
   }
@@ -189,7 +189,7 @@ export class DirectoryObjectStore implements ObjectStore {
       this.#fileSystem.removeSync(path);
       directories.add(dirname(path));
     }
-    for (const directory of directories) this.#fileSystem.syncDirectorySync(directory);
+    for (const directory of directories) await this.#syncDirectory(directory);
     return count;
   }
 
@@ -285,9 +285,14 @@ export class DirectoryObjectStore implements ObjectStore {
     }
   }
 
-  #syncDirectory(directory: string): boolean {
+  async #syncDirectory(directory: string): Promise<void> {
+    if (this.#syncOffThread === undefined) this.#fileSystem.syncDirectorySync(directory);
+    else await this.#syncOffThread(directory);
+  }
+
+  async #syncIfThere(directory: string): Promise<boolean> {
     try {
-      if (this.#fileSystem.statSync(directory) !== undefined) this.#fileSystem.syncDirectorySync(directory);
+      if (this.#fileSystem.statSync(directory) !== undefined) await this.#syncDirectory(directory);
       return true;
     } catch {
       return false;

@@ -22,6 +22,7 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep)
     },
     async () => parts.replica?.departure.sendRest(),
     closePool,
+    async () => parts.fileThread?.stop(),
     () => coordinator.close(),
     // After all upkeep: a successor that waits for this may use the same objects.
     async () => parts.replica?.departure.close(),

@@ -14,7 +14,7 @@ import { type FeedIndex, storedIndex } from '../stream/feed/feed-index.ts';
 import { Feed } from '../stream/feed/feed.ts';
 import { JournaledIndex } from '../stream/feed/journaled-index.ts';
 import { checkStreamName } from '../stream/name.ts';
-import type { StreamOptions } from '../stream/stream-options.ts';
+import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { backfill } from './feed-backfill.ts';
 import { checkFeedName, checkSamePrefix, type FeedOptions, prefixOf, warnOfPattern } from './feed-rules.ts';
@@ -86,7 +86,7 @@ export class OpenFeeds {
   }
 
   /** As `OpenStreams.hand`, unless the stream is in a feed: two lanes have no common order. */
-  async hand<Taken>(name: string, options: StreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
+  async hand<Taken>(name: string, options: OpenStreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
     this.#context.check();
     checkStreamName(name);
     this.#checkOutside(name);

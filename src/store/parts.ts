@@ -71,6 +71,8 @@ export interface StoreParts {
   readonly shared: boolean;
   readonly lock: StoreLock | undefined;
   readonly room: Room;
+  /** Writes the manifest of a store without a WAL. */
+  readonly fileThread?: { stop(): Promise<void> } | undefined;
   readonly closePool: () => Promise<void>;
   /** Absent in a read-only store. */
   readonly compaction: CompactionAgent | undefined;

@@ -14,11 +14,12 @@
  * ```
  */
 import { join } from 'node:path';
+import { changeFile } from '../base/file-changes.ts';
 import { assert } from '../base/assert.ts';
 import { bytesEqual, PAGE_BYTES, readUint64, viewOf, writeUint64 } from '../base/bytes.ts';
 import { SINGLE_VERSIONS } from '../base/format-versions.ts';
 import { isSystemError } from '../base/system-error.ts';
-import { readFileAtSync, replaceFileSync } from '../base/whole-file.ts';
+import { readFileAtSync } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, slotIndexOf } from '../ring/geometry.ts';
@@ -53,7 +54,7 @@ export function isCleanMarkName(name: string): boolean {
 }
 
 /** Writes the mark whole and durably. Nothing may be written to the lane's log afterwards. */
-export function writeCleanMark({ fileSystem, directory, storeId, lane }: LanePlace, mark: CleanMark): void {
+export function writeCleanMark({ fileSystem, directory, storeId, lane }: LanePlace, mark: CleanMark): Promise<void> {
   const bytes = new Uint8Array(CLEAN_BYTES);
   const view = viewOf(bytes);
   view.setUint32(0, CLEAN_MAGIC, true);
@@ -63,7 +64,7 @@ export function writeCleanMark({ fileSystem, directory, storeId, lane }: LanePla
   writeSequences(view, START, mark.start);
   writeSequences(view, FLUSHED, mark.flushed);
   view.setBigUint64(CHECKED_BYTES, xxh64(bytes.subarray(0, CHECKED_BYTES)), true);
-  replaceFileSync(fileSystem, join(directory, cleanMarkName(lane)), bytes);
+  return changeFile(fileSystem, { type: 'replace', path: join(directory, cleanMarkName(lane)), bytes });
 }
 
 /**
@@ -155,14 +156,14 @@ function matchingMark(place: LanePlace, flushed: LaneStart): CleanMark | undefin
 }
 
 /** Takes the mark away, durably, and returns it as `readCleanMark` does. */
-export function takeCleanMark(place: MarkPlace, flushed: LaneStart): CleanMark | undefined {
+export async function takeCleanMark(place: MarkPlace, flushed: LaneStart): Promise<CleanMark | undefined> {
   const { fileSystem, directory, lane } = place;
   const path = join(directory, cleanMarkName(lane));
   if (fileSystem.statSync(path) === undefined) return undefined;
   const mark = readCleanMark(place, flushed);
-  fileSystem.removeSync(path);
+  await changeFile(fileSystem, { type: 'remove', path });
   // Until the removal is durable, a power loss could bring the mark back in front of a log with records.
-  fileSystem.syncDirectorySync(directory);
+  await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
   return mark;
 }
 

@@ -1,4 +1,6 @@
 /** Every message to and from the WAL worker. Types only: importing this runs nothing. */
+import type { FenceData } from '../base/fence.ts';
+import type { FileChange, FileCommit } from '../base/file-system.ts';
 import type { ErrorData } from '../errors/millrace-error.ts';
 import type { CompressionState } from './compression-state.ts';
 import type { LaneErasure } from './eraser.ts';
@@ -22,8 +24,23 @@ export interface CompressorWorkerData {
   readonly state: CompressionState;
 }
 
+/** Change a file that is not the WAL's. */
+export interface ChangeRequest {
+  readonly type: 'change';
+  readonly change: FileChange | FileCommit;
+  readonly fence: FenceData;
+}
+
+/** The oldest `change` has ended. The worker goes on after an error. */
+export interface ChangeReply {
+  readonly type: 'changed';
+  readonly error?: ErrorData;
+  readonly systemError?: Omit<NodeJS.ErrnoException, 'name'>;
+}
+
 /** To the WAL worker. It looks for messages whenever the doorbell wakes it. */
 export type WalRequest =
+  | ChangeRequest
   /** Serve one more lane. */
   | { readonly type: 'add-lane'; readonly lane: LaneAssignment }
   /** Erase what is flushed. One at a time. */
@@ -33,6 +50,7 @@ export type WalRequest =
 
 /** From the WAL worker. */
 export type WalReply =
+  | ChangeReply
   /** Slot files are open; `mode` says how writes become durable. */
   | { readonly type: 'ready'; readonly mode: 'direct' | 'buffered' }
   /** No descriptors for the lane of an `add-lane`, which may be sent again. The other lanes go on. */

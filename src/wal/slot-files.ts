@@ -1,11 +1,12 @@
 /** The slot files of a lane: their names, their birth, and how they are opened for writing. */
 import { join } from 'node:path';
+import { changeFile, replaceFile } from '../base/file-changes.ts';
 import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { allocatePages } from '../base/page-memory.ts';
 import { sideBySide } from '../base/side-by-side.ts';
-import { readFileAtSync, replaceFile, writeWhole } from '../base/whole-file.ts';
+import { readFileAtSync, writeWhole } from '../base/whole-file.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { isDiskFull, shortWrite, writeFailure } from '../errors/write-failure.ts';
 import { KIB, MIB } from '../limits/limits.ts';
@@ -130,7 +131,7 @@ export async function createSlotFiles(
     return writeSlotFile(fileSystem, path, fileBytes, (at) => (at === 0 ? head : zeros));
   };
   await sideBySide(missing, create, FILES_AT_ONCE);
-  fileSystem.syncDirectorySync(directory);
+  await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
 }
 
 /** As `createSlotFiles`, for a lane whose mark says that it holds nothing. A full disk leaves it without files. */
@@ -143,7 +144,7 @@ export async function createEmptyLane(place: LanePlace, geometry: RingGeometry, 
     for (const name of fileSystem.listSync(directory)) {
       if (parseSlotFileName(name)?.lane === lane) fileSystem.removeSync(join(directory, name));
     }
-    fileSystem.syncDirectorySync(directory);
+    await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
     throw error;
   }
 }

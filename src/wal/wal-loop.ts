@@ -10,6 +10,7 @@ import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { packError } from '../errors/millrace-error.ts';
 import { Doorbell } from '../ring/doorbell.ts';
+import { makeChange } from './delegated-changes.ts';
 import type { LaneErasure } from './eraser.ts';
 import type { CompressorLink } from './handover.ts';
 import type { WalReply, WalRequest, WalWorkerData } from './messages.ts';
@@ -19,8 +20,6 @@ import { fencedFileSystem } from '../base/fenced-file-system.ts';
 
 /** How long the worker sleeps at most before it looks for messages. */
 const SLEEP_MAX = 1_000;
-/** Writes after which the worker looks for messages though there is more to write. */
-const BUSY_STEPS_MAX = 64;
 
 export interface WalPort {
   /** The next waiting message; `undefined` when there is none. */
@@ -158,15 +157,14 @@ export async function runWal(
   const files = fence ? fencedFileSystem(fileSystem, fence) : fileSystem;
   const service = new WalService(files, data.directory, send, clock, compressor);
   for (const lane of data.lanes) service.add(lane);
-  for (let busy = 0; !service.ended;) {
+  if (data.lanes.length === 0) send({ type: 'ready', mode: 'buffered' });
+  while (!service.ended) {
     const seen = doorbell.read();
     if (fence !== undefined) service.check(fence);
     const wrote = service.step();
     const wait = service.closeParked();
     // The compressor may have the lane.
     if (wait === 0) doorbell.ring();
-    busy = wrote ? busy + 1 : 0;
-    if (wrote && busy % BUSY_STEPS_MAX !== 0) continue;
     const request = service.ended ? undefined : port.receive();
     if (request === undefined) {
       if (wrote || service.ended) continue;
@@ -174,6 +172,7 @@ export async function runWal(
       else doorbell.rest(seen, wait);
     } else if (request.type === 'add-lane') service.add(request.lane, true);
     else if (request.type === 'erase') service.erase(request.lanes);
+    else if (request.type === 'change') send(makeChange(fileSystem, request));
     else service.stop();
   }
   return isStopped;

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { replaceFile, replaceFileSync, readFileAtSync, writeWhole } from '../../src/base/whole-file.ts';
+import { replaceFile } from '../../src/base/file-changes.ts';
+import { replaceFileSync, readFileAtSync, writeWhole } from '../../src/base/whole-file.ts';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';

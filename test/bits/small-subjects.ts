@@ -46,20 +46,20 @@ async function cleanMarkSubject(store: string): Promise<Subject> {
   const [flushed] = await coordinator.flushedSlots();
   await coordinator.close();
   assert.ok(flushed !== undefined);
-  const take = (content: Uint8Array): unknown => {
+  const take = (content: Uint8Array): Promise<unknown> => {
     const disk = new SimulatedDisk();
     disk.put(path, content);
     return takeCleanMark({ fileSystem: disk, directory: wal, storeId, lane: 0 }, flushed);
   };
-  const mark = take(bytes);
+  const mark = await take(bytes);
   assert.ok(mark !== undefined);
   return {
     name: `${store}/wal/lane-000.clean`,
     bytes,
     donors: [goldenFile(store === 'clean' ? 'compacted' : 'clean', 'wal/lane-000.clean')],
     // A mark that does not hold costs the reading of the log, and is no error.
-    check: (damaged) => {
-      assert.deepEqual(take(damaged), differs(bytes, damaged, 0, bytes.length) ? undefined : mark);
+    check: async (damaged) => {
+      assert.deepEqual(await take(damaged), differs(bytes, damaged, 0, bytes.length) ? undefined : mark);
     },
   };
 }

@@ -66,7 +66,7 @@ export class PartRecovery {
       // As a snapshot, which is all that there is to know.
       const scratch = new SimulatedDisk();
       const handle = scratch.openSync('/snapshot', { access: 'create' });
-      await writeSnapshot(handle, { kind: BLOCK_KIND.snapshot, storeId, fileNumber }, state);
+      await writeSnapshot(scratch, handle, { kind: BLOCK_KIND.snapshot, storeId, fileNumber }, state);
       const answer = scratch.digest();
       const log = this.#logs.get(answer) ?? new LogRecovery(storeId, state, this.#told);
       this.#logs.set(answer, log);

@@ -38,69 +38,69 @@ async function withTemporaryDirectory(use: (directory: string) => void | Promise
   }
 }
 
-test('a mark is taken once, and tells where the lane goes on', () =>
-  withTemporaryDirectory((directory) => {
+test('a mark is taken once, and tells where the lane goes on', async () =>
+  withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
-    writeCleanMark(place, { start, flushed });
-    assert.deepEqual(takeCleanMark(place, flushed)?.start, start);
-    assert.equal(takeCleanMark(place, flushed), undefined);
+    await writeCleanMark(place, { start, flushed });
+    assert.deepEqual((await takeCleanMark(place, flushed))?.start, start);
+    assert.equal((await takeCleanMark(place, flushed)), undefined);
   }));
 
-test('a mark of another store, lane or time is taken away and not believed', () =>
-  withTemporaryDirectory((directory) => {
+test('a mark of another store, lane or time is taken away and not believed', async () =>
+  withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
     const write = (): void => {
-      writeCleanMark(place, { start, flushed });
+      await writeCleanMark(place, { start, flushed });
     };
     write();
-    assert.equal(takeCleanMark({ ...place, storeId: new Uint8Array(16) }, flushed), undefined);
+    assert.equal((await takeCleanMark({ ...place, storeId: new Uint8Array(16) }, flushed)), undefined);
     write();
     const later = { slotSequence: 12, blockSequence: 95 };
-    assert.equal(takeCleanMark(place, later), undefined);
+    assert.equal((await takeCleanMark(place, later)), undefined);
     assert.equal(existsSync(join(directory, cleanMarkName(0))), false);
   }));
 
-test('a mark that does not go on with the block after the flushed one is not believed', () =>
-  withTemporaryDirectory((directory) => {
+test('a mark that does not go on with the block after the flushed one is not believed', async () =>
+  withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
     for (const blockSequence of [89, 91, 2 ** 60]) {
-      writeCleanMark(place, { start: { ...start, blockSequence }, flushed });
-      assert.equal(takeCleanMark(place, flushed), undefined, `block ${blockSequence}`);
+      await writeCleanMark(place, { start: { ...start, blockSequence }, flushed });
+      assert.equal((await takeCleanMark(place, flushed)), undefined, `block ${blockSequence}`);
     }
   }));
 
-test('a mark with any bit flipped, or cut at any length, is not believed', () =>
-  withTemporaryDirectory((directory) => {
+test('a mark with any bit flipped, or cut at any length, is not believed', async () =>
+  withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
     const path = join(directory, cleanMarkName(0));
-    writeCleanMark(place, { start, flushed });
+    await writeCleanMark(place, { start, flushed });
     const whole = readFileSync(path);
     for (let bit = 0; bit < whole.length * 8; bit += 1) {
       const damaged = Buffer.from(whole);
       damaged[bit >>> 3] = (damaged[bit >>> 3] as number) ^ (1 << (bit & 7));
       writeFileSync(path, damaged);
-      assert.equal(takeCleanMark(place, flushed), undefined, `bit ${bit}`);
+      assert.equal((await takeCleanMark(place, flushed)), undefined, `bit ${bit}`);
     }
     for (let length = 0; length < whole.length; length += 1) {
       writeFileSync(path, whole.subarray(0, length));
-      assert.equal(takeCleanMark(place, flushed), undefined, `length ${length}`);
+      assert.equal((await takeCleanMark(place, flushed)), undefined, `length ${length}`);
     }
   }));
 
-test('a mark that was taken stays away after a power loss, and one that was written stays', () => {
+test('a mark that was taken stays away after a power loss, and one that was written stays', async () => {
   const disk = new SimulatedDisk({ directories: ['lane'] });
   const cutPower = (live: SimulatedDisk): SimulatedDisk =>
     SimulatedDisk.afterPowerLoss(live.snapshot(), { ...survivingPages(() => true), name: () => false });
   const laneOn = (fileSystem: SimulatedDisk): LanePlace => ({ ...placeIn('lane'), fileSystem });
-  writeCleanMark(laneOn(disk), { start, flushed });
+  await writeCleanMark(laneOn(disk), { start, flushed });
   const written = cutPower(disk);
-  assert.deepEqual(takeCleanMark(laneOn(written), flushed)?.start, start);
+  assert.deepEqual((await takeCleanMark(laneOn(written), flushed))?.start, start);
   assert.equal(readCleanMark(laneOn(cutPower(written)), flushed), undefined);
 });
 
-test('the page of the WAL format names every field of a mark, where it is written', () =>
-  withTemporaryDirectory((directory) => {
-    writeCleanMark({ ...placeIn(directory), lane: 3 }, { start, flushed });
+test('the page of the WAL format names every field of a mark, where it is written', async () =>
+  withTemporaryDirectory(async (directory) => {
+    await writeCleanMark({ ...placeIn(directory), lane: 3 }, { start, flushed });
     const bytes = readFileSync(join(directory, cleanMarkName(3)));
     const page = new FormatPage(
       readFileSync(new URL('../../../docs/internals/formats/wal.md', import.meta.url), 'utf8'),
@@ -125,7 +125,7 @@ test('the page of the WAL format names every field of a mark, where it is writte
     assert.equal(page.table('Clean mark').end, bytes.length);
   }));
 
-test('closing leaves a mark, opening takes it, and what is appended then survives without another close', () =>
+test('closing leaves a mark, opening takes it, and what is appended then survives without another close', async () =>
   withTemporaryDirectory(async (directory) => {
     const options = { wal: { slots: 2, slotBytes: 65_536 } };
     const live = join(directory, 'live');

@@ -112,7 +112,7 @@ export class Departure {
 
   async #leave(): Promise<void> {
     const { task, progress, tenure, target, background } = this.#parts;
-    progress.record();
+    await progress.record();
     const leave = async (): Promise<unknown> => progress.hasUnsentEdits || tenure.leave(target);
     if (tenure.isPresent) await background.finish(() => task.turns.take(leave), LEAVE_PATIENCE);
   }

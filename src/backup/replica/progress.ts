@@ -32,22 +32,22 @@ export class Progress {
     const { environment, paths, ledger } = this.#source;
     const standing = await ledger.read((state) => standingOf(this.#source, state));
     const mark = (this.#written = readSentMark(environment.fileSystem, paths.root));
-    if (isNew) this.sent(standing);
+    if (isNew) await this.sent(standing);
     else if (mark !== undefined && isAt(mark, standing.position)) this.#sent = { ...standing, mark };
   }
 
   /** A point is confirmed. */
-  sent({ revision, edits, position }: Standing, head?: PointHead, history?: string): void {
+  sent({ revision, edits, position }: Standing, head?: PointHead, history?: string): Promise<void> {
     const writer = identityOf(this.#source.environment, this.#source.paths.root);
     const mark = { ...position, history, number: head?.number ?? 0, point: head?.point, writer };
     this.#sent = { revision, edits, position, mark };
-    this.record();
+    return this.record();
   }
 
   /** Another writer has gone on. */
   fellBehind(): void {
     this.#sent &&= { ...this.#sent, mark: { ...this.#sent.mark, isBehind: true } };
-    markBehind(this.#source.environment.fileSystem, this.#source.paths.root);
+    void markBehind(this.#source.environment.fileSystem, this.#source.paths.root, this.#written);
   }
 
   /** The target has turned out to lack the marked point. */
@@ -55,8 +55,8 @@ export class Progress {
     this.#sent = undefined;
   }
 
-  /** Moves the mark past upkeep. Never throws: without it, the directory only seems to have changes of its own. */
-  record(): void {
+  /** Moves the mark past upkeep. Never rejects: without it, the directory only seems to have changes of its own. */
+  async record(): Promise<void> {
     const { environment, paths, ledger } = this.#source;
     if (this.#sent === undefined) return;
     if (this.#sent.mark.manifest !== String(ledger.revised) && !this.hasUnsentEdits)
@@ -64,7 +64,7 @@ export class Progress {
     if (this.#sent.mark === this.#written) return;
     this.#written = this.#sent.mark;
     try {
-      writeSentMark(environment.fileSystem, paths.root, this.#written);
+      await writeSentMark(environment.fileSystem, paths.root, this.#written);
     } catch {
       // As on a full disk.
     }

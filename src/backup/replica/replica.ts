@@ -216,7 +216,7 @@ export class Replica {
 
   /** A newcomer takes a quiet writer for gone, so it must learn of the next edit before it has one of its own. */
   #look(): void {
-    this.#progress.record();
+    void this.#progress.record();
     const isEager = this.#isEager && this.#failures === 0 && this.#task.turns.isIdle;
     if (!(this.#isQuiet || isEager) || !this.#progress.hasUnsentEdits) return;
     this.#isQuiet = false;
@@ -332,9 +332,9 @@ export class Replica {
       this.#shipper = await Shipper.open({ ...parts, retain: this.#settings.retain }, survey, this.#shipper);
     }
     const [standing, head, history] = await this.#shipper.ship();
-    this.#progress.sent(standing, head, history);
     this.#point = head.number;
     this.#counters.points += 1;
+    await this.#progress.sent(standing, head, history);
   }
 
   #fail(cause: unknown, waiters: readonly Waiter[]): never {

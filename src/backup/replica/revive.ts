@@ -83,7 +83,7 @@ async function catchUp(revival: Revival, lineage: Lineage, wasMissing: boolean, 
     refuseOtherKind(sight.latest, revival.settings);
     if (!wasMissing) {
       await refuseOwnChanges(revival, target, sight.latest);
-      markBehind(environment.fileSystem, root);
+      await markBehind(environment.fileSystem, root);
     }
     await tenure.standBy(target);
   }

@@ -9,9 +9,10 @@
  * ```
  */
 import { join } from 'node:path';
+import { replaceFile } from '../../base/file-changes.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
-import { replaceFile, TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
+import { TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
 import { readBlock } from './block-reader.ts';

@@ -1,18 +1,20 @@
 /** Appends batches of events to a log: one block, one write and one sync each. */
-import type { FileHandle } from '../../base/file-system.ts';
-import { writeWhole } from '../../base/whole-file.ts';
+import { commitTo } from '../../base/file-changes.ts';
+import type { FileHandle, FileSystem } from '../../base/file-system.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { StateEvent } from '../state/event.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
 import { stateEvent } from './event-codec.ts';
 
 export class LogWriter {
+  readonly #fileSystem: FileSystem;
   readonly #handle: FileHandle;
   readonly #blocks: BlockWriter;
   #durableBytes: number;
 
   /** `end` is behind the last block that is durable. */
-  constructor(handle: FileHandle, identity: FileIdentity, end: ChainEnd) {
+  constructor(fileSystem: FileSystem, handle: FileHandle, identity: FileIdentity, end: ChainEnd) {
+    this.#fileSystem = fileSystem;
     this.#handle = handle;
     this.#blocks = new BlockWriter(identity, end);
     this.#durableBytes = end.position;
@@ -54,8 +56,7 @@ export class LogWriter {
   /** Makes the batch durable. After an error nothing is known, and the log takes no other batch. */
   async append(): Promise<void> {
     const { position } = this.#blocks.end;
-    await writeWhole(this.#handle, this.#blocks.seal(), position);
-    await this.#handle.sync();
+    await commitTo(this.#fileSystem, this.#handle, this.#blocks.seal(), position);
     this.#durableBytes = this.#blocks.end.position;
     this.#blocks.payload.reset();
   }

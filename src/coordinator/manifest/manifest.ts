@@ -3,10 +3,11 @@
  * before CURRENT is swapped, and the old pair goes after: whenever power fails, CURRENT names a whole one.
  */
 import { dirname, join } from 'node:path';
+import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileHandle } from '../../base/file-system.ts';
 import { inSlices, visit } from '../../base/slices.ts';
 import { isSystemError } from '../../base/system-error.ts';
-import { TEMPORARY_SUFFIX, replaceFile, writeWhole } from '../../base/whole-file.ts';
+import { TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
 import { oldSpaceBytes } from '../../limits/heap.ts';
@@ -142,12 +143,12 @@ export async function openManifest(
     await settleTail(logHandle, replay);
     // A swap may have come as far as CURRENT and no further: make it durable before its predecessor goes.
     fileSystem.syncDirectorySync(directory);
-    removeOthers(place, fileNumber);
+    await removeOthers(place, fileNumber);
   } catch (error) {
     await logHandle.close();
     throw writeFailure(logHandle.path, error);
   }
-  const log = new LogWriter(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), replay.end);
+  const log = new LogWriter(place.fileSystem, logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), replay.end);
   return { state, fileNumber, snapshotBytes, log, revised: replay.revised };
 }
 
@@ -157,7 +158,7 @@ async function createManifest(place: ManifestPlace): Promise<Generation & { stat
     fileSystem.makeDirectorySync(directory);
     fileSystem.syncDirectorySync(dirname(directory));
     refuseLostCurrent(place);
-    removeOthers(place, 0);
+    await removeOthers(place, 0);
     const state = new State(place.heapBytes ?? oldSpaceBytes());
     return { state, fileNumber: 1, ...(await writeGeneration(place, 1, state)) };
   } catch (error) {
@@ -216,13 +217,13 @@ export async function swapGeneration(
   try {
     const identity = identityOf(place, BLOCK_KIND.snapshot, fileNumber);
     const end = await replaceFile(fileSystem, snapshotPath, (handle) =>
-      writeSnapshot(handle, identity, state, meanwhile?.commit),
+      writeSnapshot(fileSystem, handle, identity, state, meanwhile?.commit),
     );
     step = join(directory, manifestFileName(fileNumber, 'log'));
     const { log, revised } = await startLog(place, fileNumber, end, state.now, meanwhile?.events ?? []);
     try {
       step = directory;
-      fileSystem.syncDirectorySync(directory);
+      await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
       step = join(directory, CURRENT_NAME);
       await swapCurrent(place, fileNumber, end);
     } catch (error) {
@@ -251,7 +252,7 @@ async function startLog(
   const path = join(place.directory, manifestFileName(fileNumber, 'log'));
   const handle = await place.fileSystem.open(path, { access: 'create', isHandedOver: true });
   const start = { ...after, sequence: 0, position: 0 };
-  const log = new LogWriter(handle, identityOf(place, BLOCK_KIND.log, fileNumber), start);
+  const log = new LogWriter(place.fileSystem, handle, identityOf(place, BLOCK_KIND.log, fileNumber), start);
   try {
     log.begin(now);
     await log.append();
@@ -278,7 +279,7 @@ async function swapCurrent(place: ManifestPlace, fileNumber: number, snapshot: C
 }
 
 /** Removes every manifest file that is not of `fileNumber`, which is 0 for none; names that are not ours stay. */
-export function removeOthers({ fileSystem, directory }: ManifestPlace, fileNumber: number): void {
+export async function removeOthers({ fileSystem, directory }: ManifestPlace, fileNumber: number): Promise<void> {
   for (const name of fileSystem.listSync(directory)) {
     const temporary = name.endsWith(TEMPORARY_SUFFIX);
     const plain = temporary ? name.slice(0, -TEMPORARY_SUFFIX.length) : name;
@@ -286,7 +287,7 @@ export function removeOthers({ fileSystem, directory }: ManifestPlace, fileNumbe
     const single = plain === CURRENT_NAME || (plain === CLOSE_MARK_NAME && fileNumber > 0);
     const ours = parsed !== undefined || plain === CURRENT_NAME || plain === CLOSE_MARK_NAME;
     const kept = !temporary && (single || parsed?.fileNumber === fileNumber);
-    if (ours && !kept) fileSystem.removeSync(join(directory, name));
+    if (ours && !kept) await changeFile(fileSystem, { type: 'remove', path: join(directory, name) });
   }
 }
 

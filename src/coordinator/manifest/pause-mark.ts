@@ -3,6 +3,7 @@
  * directory can pause the process that holds the lock.
  */
 import { join } from 'node:path';
+import { changeFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
@@ -23,11 +24,11 @@ export class PauseMark {
     return this.#fileSystem.statSync(this.#path) !== undefined;
   }
 
-  set(paused: boolean): void {
+  async set(paused: boolean): Promise<void> {
     try {
-      if (paused) this.#make();
-      else this.#fileSystem.removeSync(this.#path);
-      this.#fileSystem.syncDirectorySync(this.#directory);
+      if (paused) await this.#make();
+      else await changeFile(this.#fileSystem, { type: 'remove', path: this.#path });
+      await changeFile(this.#fileSystem, { type: 'syncDirectory', path: this.#directory });
     } catch (error) {
       throw writeFailure(this.#path, error);
     }
@@ -37,9 +38,9 @@ export class PauseMark {
     return join(this.#directory, PAUSE_MARK_NAME);
   }
 
-  #make(): void {
+  async #make(): Promise<void> {
     try {
-      this.#fileSystem.openSync(this.#path, { access: 'create' }).closeSync();
+      await changeFile(this.#fileSystem, { type: 'create', path: this.#path, mode: { access: 'create' } });
     } catch (error) {
       if (!isSystemError(error, 'EEXIST')) throw error;
     }

@@ -1,5 +1,5 @@
 /** Writes the whole state as a chain of blocks. Until it is done, the state may only gain streams. */
-import type { FileHandle } from '../../base/file-system.ts';
+import type { FileHandle, FileSystem } from '../../base/file-system.ts';
 import { writeWhole } from '../../base/whole-file.ts';
 import { keptRunOf, RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
@@ -21,6 +21,7 @@ type Between = (makeRoom: MakeRoom) => Promise<void>;
 
 /** Returns where the file ends; it is written, and not yet synced. It lacks the streams that `between` creates. */
 export async function writeSnapshot(
+  fileSystem: FileSystem,
   handle: FileHandle,
   identity: FileIdentity,
   state: State,
@@ -28,7 +29,7 @@ export async function writeSnapshot(
 ): Promise<ChainEnd> {
   let end = FILE_START;
   for (const block of snapshotBlocks(identity, FILE_START, rowsOf(state))) {
-    if (between !== undefined && end !== FILE_START) await giveWay(handle, end.position, between);
+    if (between !== undefined && end !== FILE_START) await giveWay(fileSystem, handle, end.position, between);
     await writeWhole(handle, block.bytes, end.position);
     end = block.end;
   }
@@ -36,7 +37,7 @@ export async function writeSnapshot(
 }
 
 /** Only a write tells of a quota, so the room is tried in this file, which can be given up as a log cannot. */
-async function giveWay(handle: FileHandle, position: number, between: Between): Promise<void> {
+async function giveWay(fileSystem: FileSystem, handle: FileHandle, position: number, between: Between): Promise<void> {
   let failure: { readonly error: unknown } | undefined;
   await between(async (bytes) => {
     try {
@@ -44,7 +45,10 @@ async function giveWay(handle: FileHandle, position: number, between: Between): 
     } catch (error) {
       failure = { error };
     }
-    handle.truncateSync(failure === undefined ? position : 0);
+    const size = failure === undefined ? position : 0;
+    // The other thread may lack a descriptor, which must not fail the commit.
+    const isCut = await fileSystem.delegate?.({ type: 'truncate', path: handle.path, size })?.catch(() => false);
+    if (isCut !== true) handle.truncateSync(size);
   });
   if (failure !== undefined) throw failure.error;
 }

@@ -51,7 +51,7 @@ export class StreamLoader {
     if (isPlainName(reader, length)) {
       reader.position += length;
       state.streams.addEncoded(streamId, reader.bytes, from, length, this.#readConfig(reader));
-      state.grow(heapBytesOf(length));
+      state.grow(heapBytesOf({ length }));
     } else {
       reader.position = start;
       state.addStream(streamId, streamName.read(reader), this.#readConfig(reader));

@@ -119,7 +119,7 @@ export class State {
       if (isIndexName(name)) this.feeds.row(streamId);
       else this.consumerNames.add(name);
     }
-    this.grow(heapBytesOf(name.length));
+    this.grow(heapBytesOf(name));
     return stream;
   }
 
@@ -130,7 +130,7 @@ export class State {
     this.feeds.delete(stream.streamId);
     if (isConsumerName(stream.name)) this.consumerNames.delete(stream.name);
     this.hidden.delete(stream.streamId);
-    this.catalogueBytes -= heapBytesOf(stream.name.length) + metadataHeapBytes(stream.metadata);
+    this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
     for (const reference of stream.consumers.keys()) if (isDateMarker(reference)) this.dateMarkers -= 1;
     this.hasErasedStream ||= stream.config.deletionDeadline !== undefined;
     this.deadMetadata.deleted(stream, this.now);

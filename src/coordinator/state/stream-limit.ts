@@ -25,8 +25,8 @@ interface Catalogue {
 }
 
 /** What a stream counts against the heap. */
-export function heapBytesOf(nameLength: number): number {
-  return ROW_HEAP_BYTES + 2 * nameLength;
+export function heapBytesOf(name: Pick<string, 'length'>): number {
+  return ROW_HEAP_BYTES + 2 * name.length;
 }
 
 /** What a stream's metadata, as JSON text, counts on top. */
@@ -41,7 +41,7 @@ export function checkRoomToCreate(
   metadata?: string,
 ): number {
   const isAtMaximum = streams.size >= STREAMS_MAX;
-  const growth = heapBytesOf(name.length) + metadataHeapBytes(metadata);
+  const growth = heapBytesOf(name) + metadataHeapBytes(metadata);
   if (!isAtMaximum && catalogueBytes + growth <= heapBytes * CREATE_SHARE) return growth;
   const problem = isAtMaximum
     ? 'which is the maximum: delete streams, or use another store'

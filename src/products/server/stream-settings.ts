@@ -16,6 +16,7 @@ const SIZE = { read: readSize, judge: bareSizeWarning };
 const DURATION = { read: readDuration, judge: bareDurationWarning };
 
 export function settingsOf(body: Readonly<Record<string, unknown>>): Settings {
+  if ('ifNew' in body) throw invalid('stream has no option ifNew here: send PUT with If-None-Match: *');
   const warnings: string[] = [];
   const limit = (name: string, value: unknown, { read, judge }: typeof SIZE, none?: null): unknown => {
     if (typeof value !== 'string' && typeof value !== 'number') return value;

@@ -86,7 +86,7 @@ export async function withLockedDirectory<T>(
   try {
     findStore(fileSystem, paths);
     lock = await takeLock(environment, paths);
-    if (lock.fence !== undefined) fenced = { ...environment, fileSystem: fencedFileSystem(fileSystem, lock.fence) };
+    if (lock.fence !== undefined) fenced = { ...environment, fileSystem: fencedFileSystem(fileSystem, lock.fence, environment.fileThread?.delegate) };
     await refuseLostIdentity(environment, paths);
     mayClear = true;
     const known = findStore(fenced.fileSystem, paths);
@@ -96,8 +96,11 @@ export async function withLockedDirectory<T>(
     else checkExisting(fenced.fileSystem, paths, hasWal);
     const keepsFirstFormat = hasWal && !isNew && hasFixedFiles(fenced.fileSystem, paths.wal, LANE);
     const found = { paths, storeId, hasWal, isNew, keepsFirstFormat };
-    const store = await use(fenced, { ...found, lock, reserve: reserveOf(fenced, paths) });
+    const reserve = reserveOf(fenced, paths);
+    const store = await use(fenced, { ...found, lock, reserve });
     if (lock.fence?.holdsLock !== false) environment.keepReserve?.(paths.root);
+    // The first look tries a write, which blocks.
+    reserve?.isFull();
     return store;
   } catch (error) {
     // Without the lock, whatever lies in the directory may be another process's birth by now.

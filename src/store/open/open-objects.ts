@@ -43,8 +43,8 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
     return { objects, guard, cache: objects.counters, blocks: objects, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
-  const { fileSystem, random, clock } = parts.environment;
-  const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock });
+  const { fileSystem, random, clock, syncDirectory } = parts.environment;
+  const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock, syncDirectory });
   const durable = describeDirectoryStore({ root: paths.objects });
   const descriptor = isTemporary ? { ...durable, options: { ...durable.options, isTemporary } } : durable;
   const guard = ownerGuard(parts, directory, descriptor);

@@ -10,6 +10,7 @@ import { snapshotsOfCuts } from '../../tracking/cut-tracking.ts';
 import { recordBytesMax } from '../config/geometry.ts';
 import type { JobContext } from '../config/job-context.ts';
 import { writeIdentity } from '../directory/identity.ts';
+import { attempt } from '../directory/reserve-file.ts';
 import { beginSession, blocksOf, forgetSessions, readSessions } from '../directory/sessions.ts';
 import { removeUnfinished } from '../maintenance/janitor.ts';
 import type { StoreParts } from '../parts.ts';
@@ -19,13 +20,15 @@ import { codecsOf, LANE, openLog } from '../recovery/open-log.ts';
 import { recoveredMemtable } from '../recovery/recovered-memtable.ts';
 import { type RecoveredStream, recoveredStreams } from '../recovery/recovered-streams.ts';
 import { hasThreadDescriptors } from '../threads/thread-shortage.ts';
+import type { WalRunner } from '../threads/wal-runner.ts';
+import { NOBODY } from '../threads/wal-thread.ts';
 import { DisklessWriter } from '../writer/diskless-writer.ts';
 import { LocalWriter } from '../writer/local-writer.ts';
 import type { ErasureStart } from '../writer/wal-erasure.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
 
-type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered' | 'endSession'>;
+type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered' | 'endSession' | 'fileThread'>;
 type LocalStore = StoreDirectory & OpenedManifest;
 
 /** Of a read-only store. */
@@ -48,7 +51,14 @@ export async function openWriter(
   const segments = new SegmentAccess(objects, jobs.storeId, 0, { isShared: true });
   const writer = new DisklessWriter({ ...jobs, compression: () => compression, followers, segments });
   local?.lock?.fence?.onLost((error) => writer.fail(error));
-  return { writer, compression, recovery: undefined, recovered: new Map() };
+  return { writer, compression, recovery: undefined, recovered: new Map(), fileThread: startFileThread(jobs) };
+}
+
+/** Without a WAL, the worker has only the manifest to write. The store can do that itself if no thread starts. */
+function startFileThread({ environment: { fileThread } }: JobContext): WalRunner | undefined {
+  if (fileThread?.delegate === undefined) return undefined;
+  if (hasThreadDescriptors()) attempt(() => fileThread.start('', [], NOBODY));
+  return fileThread;
 }
 
 async function openLocalWriter(

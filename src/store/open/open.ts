@@ -1,6 +1,7 @@
 /** Assembles every kind of store, in the order that recovery needs: directory, coordinator, objects, pool, writer. */
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
+import { syncDirectory } from '../../base/node-file-system.ts';
 import { assert, required } from '../../base/assert.ts';
 import { Background } from '../../base/background.ts';
 import { backoff } from '../../base/backoff.ts';
@@ -136,14 +137,17 @@ async function openPatiently(environment: StoreEnvironment, settings: Settings):
 }
 
 /** The WAL worker takes about as long to load as a small store to open, so both happen at once. */
-function openBesideWal(environment: StoreEnvironment, settings: Settings): Promise<Store> {
-  const hasWal = !settings.readOnly && settings.diskless === undefined;
-  if (!hasWal || environment.preloadsWal !== true) return openStore(environment, settings);
+function openBesideWal(given: StoreEnvironment, settings: Settings): Promise<Store> {
+  // Other threads would bypass any other file system.
+  const isSystem = given.fileSystem === systemEnvironment.fileSystem;
+  const environment = isSystem ? { ...given, syncDirectory } : given;
+  const hasWork = settings.diskless === undefined || (isSystem && settings.coordinator === undefined);
+  if (settings.readOnly || !hasWork || environment.preloadsWal !== true) return openStore(environment, settings);
   return closingOnFailure((opened) => {
     const wal = environment.makeWal();
     wal.preload?.();
     opened.push(() => wal.stop());
-    return openStore({ ...environment, makeWal: () => wal }, settings);
+    return openStore({ ...environment, makeWal: () => wal, fileThread: isSystem ? wal : undefined }, settings);
   });
 }
 

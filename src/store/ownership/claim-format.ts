@@ -3,11 +3,12 @@
  * a directory keeps its latest one in the file `OWNER`. See `docs/internals/formats/store.md`.
  */
 import { join } from 'node:path';
+import { changeFile } from '../../base/file-changes.ts';
 import type { Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import type { Random } from '../../base/random.ts';
-import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
+import { readFileAtSync } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OWNER_FILE } from '../directory/paths.ts';
 
@@ -101,6 +102,6 @@ export function readOwnerFile(fileSystem: FileSystem, directory: string, prefix:
   return claim?.key.startsWith(prefix) === true ? claim : undefined;
 }
 
-export function writeOwnerFile(fileSystem: FileSystem, directory: string, claim: Claim): void {
-  replaceFileSync(fileSystem, join(directory, OWNER_FILE), encodeClaim(claim));
+export function writeOwnerFile(fileSystem: FileSystem, directory: string, claim: Claim): Promise<void> {
+  return changeFile(fileSystem, { type: 'replace', path: join(directory, OWNER_FILE), bytes: encodeClaim(claim) });
 }

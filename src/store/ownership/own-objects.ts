@@ -3,8 +3,9 @@
  * ones from a number on, and a note tells that number to later processes. See `docs/internals/formats/store.md`.
  */
 import { join } from 'node:path';
+import { changeFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
+import { readFileAtSync } from '../../base/whole-file.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -86,7 +87,7 @@ export class OwnObjects {
   async #write(note: string): Promise<void> {
     const { fileSystem, directory, objects, prefix } = this.#parts;
     const replaced = [...this.#notes];
-    if (directory !== undefined) replaceFileSync(fileSystem, join(directory, WRITTEN_FILE), Buffer.from(note));
+    if (directory !== undefined) await changeFile(fileSystem, { type: 'replace', path: join(directory, WRITTEN_FILE), bytes: Buffer.from(note) });
     this.#notes.add(note);
     // So that a trial which only compacts as it closes leaves no note there.
     if (directory !== undefined && replaced.length === 0) return;

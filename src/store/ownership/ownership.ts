@@ -149,7 +149,7 @@ export class Ownership {
       if (directory === undefined || listing?.claims.length !== 0 || !mayBeRefusal(error)) throw error;
     }
     // The location keeps no claims, so only `OWNER` stands in the way.
-    this.#recordOnly(owner);
+    await this.#recordOnly(owner);
   }
 
   /**
@@ -164,20 +164,20 @@ export class Ownership {
     if (latest === undefined || latest.key === this.#recorded?.key) return true;
     // A bucket gives whole seconds.
     if (latest.modifiedAt > closedAt + (closedAt % 1_000 === 0 ? 999 : 0)) return false;
-    this.#record({ key: latest.key, owner: await owner(), location: location(0) });
+    await this.#record({ key: latest.key, owner: await owner(), location: location(0) });
     return true;
   }
 
   /** Gives a founder's directory an `OWNER`, which is its proof until the location has a claim. */
   async record(): Promise<void> {
     const owner = await this.#parts.owner();
-    if (this.#isFounder === true && this.#recorded === undefined) this.#recordOnly(owner);
+    if (this.#isFounder === true && this.#recorded === undefined) await this.#recordOnly(owner);
   }
 
-  #recordOnly(owner: Facts): void {
+  async #recordOnly(owner: Facts): Promise<void> {
     const { random, location } = this.#parts;
     const key = claimKey(this.#prefix, generationOf(this.#recorded?.key) + 1, random);
-    this.#record({ key, owner, location: location(0) });
+    await this.#record({ key, owner, location: location(0) });
   }
 
   /** Throws the failure of a listing, unless the writer cannot list at all and has only `OWNER` to go by. */
@@ -256,7 +256,7 @@ export class Ownership {
       owner,
       location: location(anchor?.modifiedAt ?? 0),
     };
-    this.#record(claim);
+    await this.#record(claim);
     await putOnce(objects, claim.key, encodeClaim(claim));
     this.#held = this.#seen = claim;
     // Writes may be unconditional: of two copies that claim at once, the listing names the winner.
@@ -269,10 +269,10 @@ export class Ownership {
     if (replaced.length > 0) await objects.delete(replaced).catch(() => []);
   }
 
-  #record(claim: Claim): void {
+  async #record(claim: Claim): Promise<void> {
     const { fileSystem, directory } = this.#parts;
     if (directory === undefined) return;
-    writeOwnerFile(fileSystem, directory, claim);
+    await writeOwnerFile(fileSystem, directory, claim);
     this.#recorded = claim;
   }
 }

@@ -28,7 +28,7 @@ import type { Publisher } from '../../tracking/publisher.ts';
 import { PublisherHandles } from '../../tracking/publisher-handles.ts';
 import { checkReference } from '../../tracking/reference.ts';
 import { refusalsOf } from '../../append/refused-ids.ts';
-import { copyOptions, type StreamOptions, warnOfUnapplied } from '../../stream/stream-options.ts';
+import { copyOptions, openingOf, type OpenStreamOptions, warnOfUnapplied } from '../../stream/stream-options.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import { HeldPublishers } from './held-publishers.ts';
 import type {
@@ -79,7 +79,7 @@ export class Producer {
   readonly #named = new Map<string, ProducerStream>();
   readonly #opening = new Map<string, Promise<ProducerStream>>();
   /** What each stream was opened with, by name. */
-  readonly #options = new Map<string, StreamOptions>();
+  readonly #options = new Map<string, OpenStreamOptions>();
   #closing: Promise<void> | undefined;
 
   static {
@@ -126,7 +126,7 @@ export class Producer {
    * The stream of that name, for appends of this thread alone; made, with `options`, when there is none.
    * `ERR_MILLRACE_STREAM_HELD`: another producer has it.
    */
-  async stream(name: string, options: StreamOptions = {}): Promise<ProducerStream> {
+  async stream(name: string, options: OpenStreamOptions = {}): Promise<ProducerStream> {
     checkStreamName(name);
     this.#check();
     const open = this.#named.get(name);
@@ -154,8 +154,10 @@ export class Producer {
     return this.close();
   }
 
-  async #open(name: string, options: StreamOptions): Promise<ProducerStream> {
-    const granted = (await this.#ask({ type: 'stream', name, options: copyOptions(options) })) as GrantedStream;
+  async #open(name: string, options: OpenStreamOptions): Promise<ProducerStream> {
+    const { config, changes } = openingOf(options);
+    const copy = { ...changes, ifNew: copyOptions(config) };
+    const granted = (await this.#ask({ type: 'stream', name, options: copy })) as GrantedStream;
     const stream = new ProducerStream(granted, this.#host);
     this.#streams.set(granted.streamId, stream);
     this.#named.set(name, stream);

@@ -7,7 +7,7 @@ import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
 import type { PublisherMark } from '../../record/tracking-state.ts';
 import type { IdRange, RefusalState } from '../../append/refused-ids.ts';
-import type { StreamOptions } from '../../stream/stream-options.ts';
+import type { OpenStreamOptions } from '../../stream/stream-options.ts';
 
 /** The ring of a producer. */
 export interface ProducerOptions {
@@ -64,7 +64,7 @@ export type ProducerRequest =
   /** A filling ended. Told. */
   | { readonly type: 'sealed' }
   /** Asks for a stream; answered with `GrantedStream`. */
-  | { readonly type: 'stream'; readonly name: string; readonly options: StreamOptions }
+  | { readonly type: 'stream'; readonly name: string; readonly options: OpenStreamOptions }
   /** Asks for the latest record of a publisher of a stream that it has; answered with `KnownPublisher`. */
   | { readonly type: 'publisher'; readonly streamId: number; readonly reference: string }
   /** By publisher, the ids that were refused and those that were left out, before a stream is given back. Told. */

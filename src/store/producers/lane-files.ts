@@ -46,9 +46,9 @@ async function make(files: LaneFiles): Promise<ServedLane> {
   const start = files.start ?? { slotSequence: slotSequence + 1, blockSequence: blockSequence + 1 };
   if (files.start === undefined) {
     // Says, should a crash come between the files, that those that are there hold nothing and the rest can be made.
-    writeCleanMark(place, { start, flushed });
+    await writeCleanMark(place, { start, flushed });
     await createEmptyLane(place, geometry, files.preallocate ? geometry.slotBytes : undefined);
-    takeCleanMark(place, flushed);
+    await takeCleanMark(place, flushed);
   }
   const ring = files.environment.allocateRing(geometry, files.hasAreas);
   // Reads and judges the headers alone: the log is known to hold nothing.

@@ -13,7 +13,7 @@ import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
 import type { Lane } from '../../append/lane.ts';
-import type { StreamOptions } from '../../stream/stream-options.ts';
+import type { OpenStreamOptions } from '../../stream/stream-options.ts';
 import { resized, sameGeometry } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
 import { sourceOf } from './guest.ts';
@@ -83,7 +83,7 @@ export class Producers {
   readonly #holders = new Map<number, Holder>();
   /** Opens a stream for a producer, which `take` gives it before it can be deleted. The store sets it. */
   openStream:
-    | (<Taken>(name: string, options: StreamOptions, take: (state: WritableStreamState) => Taken) => Promise<Taken>)
+    | (<Taken>(name: string, options: OpenStreamOptions, take: (state: WritableStreamState) => Taken) => Promise<Taken>)
     | undefined;
   #closed: MillraceError | undefined;
   /** Lanes are made one after the other. */

@@ -88,7 +88,7 @@ export async function recoverLog(
   const input = { ...place, geometry, flushed, stored, salvage: settings.salvage };
   if (hasStaleMark(input, flushed))
     await dropStrayBlocks({ ...input, ring: environment.allocateRing(geometry, false) });
-  const clean = takeCleanMark(input, flushed)?.start ?? (isNew ? NEW_LOG : undefined);
+  const clean = (await takeCleanMark(input, flushed))?.start ?? (isNew ? NEW_LOG : undefined);
   const { lastWrite, ...recovered } = await recoverLane({ ...input, ring, clean });
   const failure = lastWrite && (await repeatWrite(place, lastWrite));
   await rebuildSlotFiles(fileSystem, paths.wal, lane, geometry, ring, recovered.unusableFiles);

@@ -3,9 +3,9 @@
  * that has filled its disk would not have. It is lent for the time of such a write, and what is left is taken back.
  */
 import { join } from 'node:path';
+import { changeFile } from '../../base/file-changes.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { Slicer } from '../../base/slices.ts';
 import { Turns } from '../../base/turns.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import { attempt, extend, RESERVE_BYTES, RESERVE_FILE, resize } from '../directory/reserve-file.ts';
@@ -193,21 +193,23 @@ export class Reserve {
       const length = Math.min(GROW_STEP_BYTES, bytes - this.bytes, this.freeBytes() - spareBytes - this.#lentBytes);
       if (length <= 0) return true;
       zeros ??= new Uint8Array(GROW_STEP_BYTES);
-      this.#writing = extend(this.#fileSystem, this.#path, zeros.subarray(0, length));
-      const isWritten = await this.#writing;
-      this.#writing = undefined;
-      if (this.#borrowers === 0 && this.#lentBytes > 0) this.#takeBack();
-      if (!isWritten) return false;
+      if (!(await this.#step(extend(this.#fileSystem, this.#path, zeros.subarray(0, length))))) return false;
     }
   }
 
   async #cut(bytes: number): Promise<void> {
-    const slicer = new Slicer();
     for (let excess = this.bytes - bytes; excess > 0; excess -= SHRINK_STEP_BYTES) {
-      const step = Math.min(excess, SHRINK_STEP_BYTES);
-      this.#resize((size) => Math.max(0, size - step));
-      await slicer.spend(step / (4 * KIB));
+      const size = Math.max(0, this.bytes - Math.min(excess, SHRINK_STEP_BYTES));
+      const cut = changeFile(this.#fileSystem, { type: 'truncate', path: this.#path, size });
+      await this.#step(cut.then(() => true, () => false));
     }
+  }
+
+  async #step(writing: Promise<boolean>): Promise<boolean> {
+    const isWritten = await (this.#writing = writing);
+    this.#writing = undefined;
+    if (this.#borrowers === 0 && this.#lentBytes > 0) this.#takeBack();
+    return isWritten;
   }
 
   /** Whether the file can grow by so much. */

@@ -9,6 +9,7 @@ import {
   shortageError,
   withDescriptor,
 } from '../../base/descriptors.ts';
+import type { Delegate } from '../../base/file-system.ts';
 import { Signal } from '../../base/signal.ts';
 import type { Timers } from '../../base/timers.ts';
 import { type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
@@ -83,6 +84,8 @@ export class PatientWal implements WalRunner {
     await this.#whenStarted();
     await this.#runner.erase?.(lanes);
   }
+
+  readonly delegate: Delegate = (change, fence) => this.#runner.delegate?.(change, fence);
 
   keepAlive(waiting: boolean): void {
     this.#waiting = waiting;

@@ -1,4 +1,5 @@
 /** Where the WAL is written: a worker thread in production, in place in a simulation. */
+import type { Delegate } from '../../base/file-system.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { Doorbell } from '../../ring/doorbell.ts';
 import type { WaitDurable } from '../../append/durability.ts';
@@ -35,6 +36,8 @@ export interface WalRunner {
   addLane(lane: LaneAssignment): Promise<void>;
   /** Durably erases what is flushed of the lanes, served or not. One call at a time. Default: nothing is erased. */
   erase?(lanes: readonly LaneErasure[]): Promise<void>;
+  /** @internal Changes the store's other files between `start` and `stop`. */
+  readonly delegate?: Delegate;
   /** Keeps the process alive while an append waits, and lets it end otherwise. */
   keepAlive(waiting: boolean): void;
   /** Everything closed so far is durable when this resolves. */

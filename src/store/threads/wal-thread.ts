@@ -3,13 +3,14 @@ import { fileURLToPath } from 'node:url';
 import { limitedAddressSpace } from '../../base/address-space.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
+import type { Delegate } from '../../base/file-system.ts';
 import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
-import type { WalReply, WalRequest } from '../../wal/messages.ts';
+import type { ChangeReply, WalReply, WalRequest } from '../../wal/messages.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { CompressorThread } from './compressor-thread.ts';
 import { hasThreadDescriptors } from './thread-shortage.ts';
@@ -19,10 +20,13 @@ import { WalWorker } from './wal-workers.ts';
 /** For the lock, the manifest and the slot files, which are opened while the worker loads. */
 const RECOVERY_DESCRIPTORS = 12;
 
-const NOBODY: WalObserver = { ready: () => undefined, failed: () => undefined };
+/** Deno's descriptors are those of one thread. */
+const SHARES_DESCRIPTORS: boolean = !('Deno' in globalThis);
 
-interface Waiting {
-  readonly resolve: () => void;
+export const NOBODY: WalObserver = { ready: () => undefined, failed: () => undefined };
+
+interface Waiting<Result = void> {
+  readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -42,6 +46,7 @@ export class WalThread implements WalRunner {
   #starting = 0;
   readonly #adding: Waiting[] = [];
   readonly #erasing: Waiting[] = [];
+  readonly #changing: Waiting<boolean>[] = [];
 
   constructor(bell: SharedArrayBuffer = allocateDoorbell()) {
     this.bell = bell;
@@ -65,7 +70,7 @@ export class WalThread implements WalRunner {
     compression?: CompressionState,
   ): void {
     this.#observer = observer;
-    this.#starting = lanes.length;
+    this.#starting = Math.max(1, lanes.length);
     if (this.#worker === undefined && !hasDescriptors(LOOP_DESCRIPTORS)) {
       queueMicrotask(() => this.#fail(shortageError('the WAL worker cannot start')));
       return;
@@ -106,7 +111,7 @@ export class WalThread implements WalRunner {
 
   #keepAlive(): void {
     if (this.#ended) return;
-    const isAsked = this.#adding.length + this.#erasing.length > 0;
+    const isAsked = this.#adding.length + this.#erasing.length + this.#changing.length > 0;
     if (this.#waiting || isAsked || this.#onEnd !== undefined) this.#worker?.thread.ref();
     else this.#worker?.thread.unref();
   }
@@ -120,7 +125,22 @@ export class WalThread implements WalRunner {
     return this.#ask({ type: 'erase', lanes }, this.#erasing);
   }
 
-  #ask(request: WalRequest, waiting: Waiting[]): Promise<void> {
+  readonly delegate: Delegate = (change, fence) => {
+    if (fence === undefined || this.#observer === undefined || this.#worker === undefined || this.#ended) return undefined;
+    if (change.type === 'commit' && !SHARES_DESCRIPTORS) return undefined;
+    // The caller must not overtake the changes that the worker still has.
+    return this.#stopping?.then(() => false) ?? this.#ask({ type: 'change', change, fence }, this.#changing);
+  };
+
+  #changed({ error, systemError }: ChangeReply): void {
+    const waiting = this.#changing.shift();
+    if (error !== undefined) waiting?.reject(unpackError(error));
+    else if (systemError === undefined) waiting?.resolve(true);
+    else waiting?.reject(Object.assign(new Error(systemError.message), systemError));
+    this.#keepAlive();
+  }
+
+  #ask<Result>(request: WalRequest, waiting: Waiting<Result>[]): Promise<Result> {
     return new Promise((resolve, reject) => {
       // A request behind `stop` would reach the worker's next store.
       if (this.#ended || this.#stopping !== undefined) {
@@ -156,6 +176,7 @@ export class WalThread implements WalRunner {
   }
 
   #receive(reply: WalReply): void {
+    if (reply.type === 'changed') this.#changed(reply);
     if (reply.type === 'ready') {
       this.#observer?.ready(reply.mode);
       if (this.#starting > 0) this.#starting -= 1;
@@ -172,16 +193,21 @@ export class WalThread implements WalRunner {
       this.#keepAlive();
     }
     if (reply.type === 'backlog') this.#compressor?.start();
-    if (reply.type === 'failed') this.#fail(unpackError(reply.error));
+    if (reply.type === 'failed') this.#fail(unpackError(reply.error), true);
     if (reply.type === 'stopped') this.#ended = true;
   }
 
-  #fail(error: MillraceError): void {
+  /** `isBetweenChanges`: none was begun. Otherwise its sync may have failed, and it must not be repeated. */
+  #fail(error: MillraceError, isBetweenChanges: boolean = this.#starting > 0): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#failure = error;
     void this.#compressor?.stop();
     for (const { reject } of [...this.#adding.splice(0), ...this.#erasing.splice(0)]) reject(error);
+    for (const { resolve, reject } of this.#changing.splice(0)) {
+      if (isBetweenChanges) resolve(false);
+      else reject(error);
+    }
     this.#observer?.failed(error);
   }
 }

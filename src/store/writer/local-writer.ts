@@ -360,20 +360,20 @@ export class LocalWriter implements WalStoreWriter {
     const { coordinator } = this.#options;
     const flushedSlots = await coordinator.flushedSlots();
     for (const { lane, start } of this.producers.cleanLanes()) {
-      this.#markLane(lane, start, flushedSlots.find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED);
+      await this.#markLane(lane, start, flushedSlots.find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED);
     }
     const flushed = flushedSlots.find(({ lane }) => lane === LANE);
     if (flushed === undefined || producer.slotsInUse > 0 || producer.hasOpenBlock) return;
     const start = { slotSequence: producer.slotSequence, blockSequence: producer.blockSequence };
-    this.#markLane(LANE, start, flushed);
+    await this.#markLane(LANE, start, flushed);
   }
 
-  #markLane(lane: number, start: LaneStart, flushed: LaneStart): void {
+  async #markLane(lane: number, start: LaneStart, flushed: LaneStart): Promise<void> {
     const { walDirectory, storeId } = this.#options;
     if (flushed.blockSequence !== start.blockSequence - 1) return;
     const place = { fileSystem: this.#walFileSystem, directory: walDirectory, storeId, lane };
     try {
-      writeCleanMark(place, { start, flushed });
+      await writeCleanMark(place, { start, flushed });
     } catch {
       // All of the log is in segments: without the mark the next opening reads the slot files in vain, no more.
     }
