@@ -19,7 +19,8 @@ export class Sealer implements LaneState {
   readonly heapBytes: number = HEAP_BYTES;
   asked: FlushReason | undefined;
   hasSingle = false;
-  lastFlushTime = 0;
+  /** Set by the constructor: a field that starts as an integer changes its shape at the first fraction. */
+  lastFlushTime: number;
   age = -1;
   newStreams = 0;
   readonly #producer: RingProducer;
@@ -36,6 +37,7 @@ export class Sealer implements LaneState {
   #endDelay: (() => void) | undefined;
 
   constructor(producer: RingProducer, memtable: StreamCounts, options: SealerOptions, observer: SealerObserver) {
+    this.lastFlushTime = 0;
     this.policy = options.policy;
     this.hasWal = options.role !== undefined;
     this.#producer = producer;

@@ -13,9 +13,9 @@ export const NO_BLOCK: number = -1;
 
 export class NumberPool {
   /** Each holds blocks of one capacity. A block of a page's size or more has a page to itself. */
-  #pages: Float64Array[] = [];
-  #capacities: number[] = [];
-  #freePages: number[] = [];
+  readonly #pages: Float64Array[] = [];
+  readonly #capacities: number[] = [];
+  readonly #freePages: number[] = [];
   /** By capacity. Each free block names the next in its first number. */
   readonly #firstFree: Map<number, number> = new Map();
   /** By capacity, in the newest page. A pool that lives for one transaction touches only the blocks that it uses. */
@@ -83,7 +83,7 @@ export class NumberPool {
     this.#blocks -= 1;
     const capacity = this.capacity(block);
     if (this.#blocks === 0) {
-      [this.#pages, this.#capacities, this.#freePages] = [[], [], []];
+      this.#pages.length = this.#capacities.length = this.#freePages.length = 0;
       this.#firstFree.clear();
       this.#firstUnused.clear();
     } else if (capacity < PAGE_NUMBERS) {

@@ -80,7 +80,7 @@ export class StreamTable<Row> {
     assert(slots[at] === 0, 'a name belongs to one stream');
     const number = Math.floor(streamId / PAGE_STREAMS);
     let page = this.#pages.get(number);
-    if (page === undefined) this.#pages.set(number, (page = new Array<Row | undefined>(PAGE_STREAMS)));
+    if (page === undefined) this.#pages.set(number, (page = new Array<Row | undefined>(PAGE_STREAMS).fill(undefined)));
     assert(page[streamId % PAGE_STREAMS] === undefined, 'an id belongs to one stream');
     page[streamId % PAGE_STREAMS] = stream;
     slots[at] = hash;

@@ -10,10 +10,10 @@ import { asOutOfMemory } from '../errors/out-of-memory.ts';
 
 /**
  * Larger input is hashed piece by piece: the piece copied into WebAssembly memory stays in the processor's cache, and
- * that memory, which never shrinks, stays small.
+ * that memory keeps its one page. Growing it detaches a buffer, at which V8 discards all code that uses typed arrays.
  */
-const PIECE_BYTES = 256 * 1024;
-const PIECE_WORK = 64;
+const PIECE_BYTES = 63 * 1024;
+const PIECE_WORK = 16;
 
 let loading: Promise<void> | undefined;
 let xxhash: Xxhash64 | undefined;

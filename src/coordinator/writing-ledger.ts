@@ -35,7 +35,7 @@ import {
 import type { ManifestPlace } from './manifest/place.ts';
 import type { MakeRoom } from './manifest/snapshot-writer.ts';
 import { type Answers, type Queued, QueuedCommand, QueuedCreations } from './queued-commands.ts';
-import { advanceTime, applySliced, applySmall } from './state/apply.ts';
+import { advanceTime, applySliced, applySmall, type SmallEvent } from './state/apply.ts';
 import { isBookkeeping, type StateEvent } from './state/event.ts';
 import { callAll, StateGate } from './state-gate.ts';
 import { setTimeBack } from './state/set-time-back.ts';
@@ -265,19 +265,17 @@ export class WritingLedger implements Ledger {
       gate.edits += 1;
     }
     const { log } = this.#generation;
-    let work = 0;
+    if (command instanceof QueuedCreations) {
+      yield addAll(log, this.#state, events as readonly SmallEvent[]);
+      applied?.push(...events);
+      this.revision += events.length;
+      return answer;
+    }
     for (const event of events) {
-      if (event.type === 'streamCreated') {
-        log.addSmall(event);
-        work += applySmall(this.#state, event);
-      } else {
-        yield* log.add(event);
-        yield* applySliced(this.#state, event);
-      }
-      applied?.push(event);
+      yield* log.add(event);
+      yield* applySliced(this.#state, event);
       if (!isBookkeeping(event)) this.revision += 1;
     }
-    yield work;
     return answer;
   }
 
@@ -482,6 +480,16 @@ export class WritingLedger implements Ledger {
       this.#queue = [];
     }
   }
+}
+
+/** Returns the work done. */
+function addAll(log: LogWriter, state: State, events: readonly SmallEvent[]): number {
+  let work = 0;
+  for (const event of events) {
+    log.addSmall(event);
+    work += applySmall(state, event);
+  }
+  return work;
 }
 
 function warnOfVersion(directory: string): void {

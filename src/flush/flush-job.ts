@@ -161,6 +161,7 @@ function flushedRun(run: SegmentRun, trackingSnapshot: boolean, localOffset: num
 
 /** Streams of which there is a snapshot and no frame are written too. */
 function withSnapshots(groups: readonly StreamFrames[], snapshots: FlushJob['snapshots']): readonly StreamFrames[] {
+  if (snapshots.size === 0) return groups;
   const held = new Set(groups.map(({ streamId }) => streamId));
   const added = [...snapshots.keys()].filter((streamId) => !held.has(streamId));
   if (added.length === 0) return groups;

@@ -137,6 +137,7 @@ export class FlushScheduler {
   readonly #hurry = new Signal();
   /** By stream id, of recovered fillings. */
   readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
+  #lastRuns: WeakRef<FlushedRun[]> | undefined;
 
   constructor(options: FlushOptions) {
     this.#options = options;
@@ -295,7 +296,7 @@ export class FlushScheduler {
     let refusals = 0;
     for (let written = first; ; written = await this.#write(lane, slots, snapshots)) {
       try {
-        const segment = await inSlices(unpackSegment(written.segment));
+        const segment = await inSlices(unpackSegment(written.segment, this.#spareRuns()));
         const answer = await this.#commit(lane, slot, segment, written);
         this.#options.inline?.answered(segment.objectKey);
         if (local === undefined || (await this.#persist(() => local.settle(segment.runs, answer)))) {
@@ -312,6 +313,13 @@ export class FlushScheduler {
         this.#options.inline?.keys.discard();
       }
     }
+  }
+
+  /** Runs outlive the young generation while their commit is synced. A manifest keeps none, so they are used again. */
+  #spareRuns(): FlushedRun[] {
+    const runs = this.#lastRuns?.deref() ?? [];
+    if (!this.#options.relative) this.#lastRuns = new WeakRef(runs);
+    return runs;
   }
 
   /** Reservations end by themselves: an answer that does not come changes nothing. */
@@ -347,11 +355,8 @@ export class FlushScheduler {
       batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
     const answer = await this.#persist(committing);
     this.counters.segments += 1;
-    const taken = runs.filter((_, index) => answer.runs[index]?.refused !== true);
-    for (const run of taken) if (run.records > 0) this.grown.add(run.streamId);
-    this.counters.refusedRuns += runs.length - taken.length;
     this.counters.storedBytes += bytes;
-    const records = taken.reduce((sum, run) => sum + run.records, 0) - (segment.pages ?? 0);
+    const records = this.#countRuns(runs, answer) - (segment.pages ?? 0);
     this.counters.records += records;
     this.#options.announcer?.tell('flush', () => {
       const duration = this.#options.clock.monotonic() - written.startedAt;
@@ -359,6 +364,19 @@ export class FlushScheduler {
       return { objectKey: key, runs: runs.length, records, bytes, duration, reason };
     });
     return answer;
+  }
+
+  /** Returns the records of those that were taken. */
+  #countRuns(runs: readonly FlushedRun[], answer: CommitAnswer): number {
+    let sum = 0;
+    runs.forEach(({ streamId, records }, index) => {
+      if (answer.runs[index]?.refused === true) this.counters.refusedRuns += 1;
+      else if (records > 0) {
+        this.grown.add(streamId);
+        sum += records;
+      }
+    });
+    return sum;
   }
 
   /**

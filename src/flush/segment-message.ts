@@ -9,6 +9,7 @@ export interface PackedSegment extends Omit<FlushedSegment, 'runs'> {
 
 /** Numbers of a run. */
 const COLUMNS: number = RUN_COLUMNS + 1;
+const STEP_RUNS = 256;
 
 export function packSegment(segment: FlushedSegment): PackedSegment {
   const runs = new Float64Array(segment.runs.length * COLUMNS);
@@ -21,16 +22,25 @@ export function packSegment(segment: FlushedSegment): PackedSegment {
   return { ...segment, runs };
 }
 
-/** A segment stays packed until it is committed: the runs of all that wait would not fit on the heap. */
-export function* unpackSegment(segment: FlushedSegment | PackedSegment): Sliced<FlushedSegment> {
+/**
+ * A segment stays packed until it is committed: the runs of all that wait would not fit on the heap. Its runs go to
+ * `runs`, and overwrite the objects there.
+ */
+export function* unpackSegment(segment: FlushedSegment | PackedSegment, runs: FlushedRun[] = []): Sliced<FlushedSegment> {
   const numbers = segment.runs;
   if (!ArrayBuffer.isView(numbers)) return { ...segment, runs: numbers };
-  const runs: FlushedRun[] = [];
-  for (let at = 0; at < numbers.length; at += COLUMNS) {
-    const run = unpackRun(numbers, at) as Mutable<FlushedRun>;
-    run.localOffset = numberAt(numbers, at + RUN_COLUMNS);
-    runs.push(run);
-    yield 1;
-  }
+  const count = numbers.length / COLUMNS;
+  for (let from = 0; from < count; from += STEP_RUNS) yield unpackRuns(numbers, runs, from, Math.min(count, from + STEP_RUNS));
+  runs.length = count;
   return { ...segment, runs };
+}
+
+/** Returns how many. */
+function unpackRuns(numbers: Float64Array, runs: FlushedRun[], from: number, to: number): number {
+  for (let index = from; index < to; index += 1) {
+    const run = unpackRun(numbers, index * COLUMNS, runs[index]) as Mutable<FlushedRun>;
+    run.localOffset = numberAt(numbers, index * COLUMNS + RUN_COLUMNS);
+    runs[index] = run;
+  }
+  return to - from;
 }

@@ -58,6 +58,10 @@ export class Memtable {
   /** Frames before this log position are flushed. While a sweep is under way, an index may still have some. */
   #flushedEnd: number = -Infinity;
   #sweeps: number = 0;
+  /** Indexes that the last flush has emptied. They stay in `#streams` until the next, for streams that go on. */
+  #emptied: StreamIndex[] = [];
+  /** Those in `#streams` that are not idle. */
+  #active: number = 0;
   /** Of the durable frames that `totals` has walked since the last flush, by log position. */
   readonly #times = new Map<number, TimeRange>();
 
@@ -71,10 +75,10 @@ export class Memtable {
   /** Streams with unflushed frames. */
   get streamCount(): number {
     this.#indexRecent();
-    if (this.#sweeps === 0) return this.#streams.size;
+    if (this.#sweeps === 0) return this.#active;
     // Until the sweep ends, a stream may count once for each unflushed filling.
     return Math.min(
-      this.#streams.size,
+      this.#active,
       [...this.#slots.values()].reduce((sum, { length }) => sum + length, 0),
     );
   }
@@ -171,7 +175,8 @@ export class Memtable {
 
   #find(streamId: number): StreamIndex | undefined {
     const index = this.#streams.get(streamId);
-    return index === undefined || this.#sweeps === 0 ? index : this.#dropFlushed(index);
+    if (index === undefined || index.isIdle) return undefined;
+    return this.#sweeps === 0 ? index : this.#dropFlushed(index);
   }
 
   /** Returns the index if it has frames left. */
@@ -179,8 +184,27 @@ export class Memtable {
     index.dropBefore(this.#flushedEnd);
     if (index.length > 0) return index;
     // It may have been replaced since it became empty, while a filling still lists it.
-    if (this.#streams.get(index.streamId) === index) this.#streams.delete(index.streamId);
+    if (index.isIdle || this.#streams.get(index.streamId) !== index) return undefined;
+    index.isIdle = true;
+    this.#active -= 1;
+    this.#emptied.push(index);
     return undefined;
+  }
+
+  #activate(streamId: number): StreamIndex {
+    let index = this.#streams.get(streamId);
+    if (index === undefined) this.#streams.set(streamId, (index = new StreamIndex(streamId, this.#pool)));
+    index.isIdle = false;
+    index.latestSlot = -1;
+    index.logStart = 0;
+    this.#active += 1;
+    return index;
+  }
+
+  #forgetIdle(): void {
+    const forget = ({ streamId }: StreamIndex): boolean => this.#streams.get(streamId)?.isIdle === true && this.#streams.delete(streamId);
+    void startSlices(visit(this.#emptied, 0.25, forget), () => undefined);
+    this.#emptied = [];
   }
 
   #indexRecent(): void {
@@ -190,12 +214,8 @@ export class Memtable {
     for (let at = 0; at < end; at += 3) {
       const streamId = numberAt(recent, at);
       const position = recent[at + 2] as number;
-      let index = this.#find(streamId);
-      if (index === undefined) {
-        index = new StreamIndex(streamId, this.#pool);
-        this.#streams.set(streamId, index);
-      }
-      index.add(recent[at + 1] as number, position);
+      const index = this.#find(streamId) ?? this.#activate(streamId);
+      index.add(numberAt(recent, at + 1), position);
       const slotSequence = this.#positions.slotOf(position);
       if (index.latestSlot !== slotSequence) this.#enlist(index, slotSequence);
     }
@@ -212,6 +232,7 @@ export class Memtable {
   dropThrough(slotSequence: number): void {
     this.#indexRecent();
     this.#times.clear();
+    this.#forgetIdle();
     this.#flushedEnd = Math.max(this.#flushedEnd, this.#positions.of(slotSequence + 1, 0));
     for (const [sequence, members] of this.#slots) {
       if (sequence > slotSequence) continue;
@@ -226,6 +247,7 @@ export class Memtable {
   /** Forgets a deleted stream. */
   dropStream(streamId: number): void {
     this.#indexRecent();
+    if (this.#streams.get(streamId)?.isIdle === false) this.#active -= 1;
     this.#streams.delete(streamId);
     this.#truncated.delete(streamId);
     this.#untold.delete(streamId);

@@ -12,6 +12,8 @@ export class StreamIndex {
   readonly streamId: number;
   /** The last filling that a frame was added in. */
   latestSlot = -1;
+  /** All its frames were flushed, and it only waits to be used again. */
+  isIdle = true;
   /** Records below it are trimmed; their frames stay until they are flushed. */
   logStart = 0;
   /** First offset of the oldest frame, if there is one. Every read asks for it, and the pool would be a cache miss. */

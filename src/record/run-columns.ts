@@ -31,23 +31,26 @@ export function packRun(numbers: Float64Array, at: number, run: SegmentRun, trac
   numbers[at + 12] = trackingSnapshot ? 1 : 0;
 }
 
-/** The run from `at` on, a new object, to which callers add what they need: spreading it takes forty times as long. */
-export function unpackRun(numbers: Float64Array, at: number): TrackedRun {
-  return {
-    streamId: numberAt(numbers, at),
-    firstOffset: numberAt(numbers, at + 1),
-    nextOffset: numberAt(numbers, at + 2),
-    records: numberAt(numbers, at + 3),
-    userBytes: numberAt(numbers, at + 4),
-    trackingBytes: numberAt(numbers, at + 5),
-    firstTimestamp: numberAt(numbers, at + 6),
-    lastTimestamp: numberAt(numbers, at + 7),
-    epoch: numberAt(numbers, at + 8),
-    byteOffset: numberAt(numbers, at + 9),
-    byteLength: numberAt(numbers, at + 10),
-    chunks: numberAt(numbers, at + 11),
-    trackingSnapshot: numberAt(numbers, at + 12) === 1,
-  };
+/** The run from `at` on, in `run`. Callers add what they need to it: spreading it takes forty times as long. */
+export function unpackRun(numbers: Float64Array, at: number, run: Mutable<TrackedRun> = blankRun()): TrackedRun {
+  run.streamId = numberAt(numbers, at);
+  run.firstOffset = numberAt(numbers, at + 1);
+  run.nextOffset = numberAt(numbers, at + 2);
+  run.records = numberAt(numbers, at + 3);
+  run.userBytes = numberAt(numbers, at + 4);
+  run.trackingBytes = numberAt(numbers, at + 5);
+  run.firstTimestamp = numberAt(numbers, at + 6);
+  run.lastTimestamp = numberAt(numbers, at + 7);
+  run.epoch = numberAt(numbers, at + 8);
+  run.byteOffset = numberAt(numbers, at + 9);
+  run.byteLength = numberAt(numbers, at + 10);
+  run.chunks = numberAt(numbers, at + 11);
+  run.trackingSnapshot = numbers[at + 12] === 1;
+  return run;
+}
+
+function blankRun(): TrackedRun {
+  return { streamId: 0, firstOffset: 0, nextOffset: 0, records: 0, userBytes: 0, trackingBytes: 0, firstTimestamp: 0, lastTimestamp: 0, epoch: 0, byteOffset: 0, byteLength: 0, chunks: 0, trackingSnapshot: false };
 }
 
 /** The number at `at`, as `small` makes it. */

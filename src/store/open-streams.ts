@@ -40,7 +40,6 @@ const CONFIGS_AT_ONCE = 8_192;
 const DELETION_PATIENCE = 1_000;
 
 const EMPTY = { firstOffset: 0, nextOffset: 0, epoch: 0 };
-const NO_TURN: Promise<void> = Promise.resolve();
 
 type Parts = Pick<
   StoreParts,
@@ -107,7 +106,7 @@ export class OpenStreams {
   async #openWith(name: string, opening: Opening, settled?: OpenStream): Promise<Stream> {
     const { config, changes } = opening;
     const outcome = { isNew: false };
-    const { handle } = settled ?? (await this.#inTurn(name, () => this.#open(name, config, outcome)));
+    const { handle } = settled ?? (await this.#inTurn(name, () => this.#open(name, config, outcome), true));
     if (outcome.isNew || changes === undefined) return handle;
     if (this.#parts.writer === undefined) {
       warnOfUnapplied(changes, handle.config, 'in a read-only store');
@@ -361,10 +360,14 @@ export class OpenStreams {
     }
   }
 
-  /** Openings and deletions of one name happen one after the other: a handle must not outlive its stream unnoticed. */
-  #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    this.#finds.delete(name);
-    const turn = (this.#turns.get(name) ?? NO_TURN).then(work);
+  /**
+   * Openings and deletions of one name happen one after the other: a handle must not outlive its stream unnoticed.
+   * With `isEager`, work that is first in line begins within the call.
+   */
+  #inTurn<T>(name: string, work: () => Promise<T>, isEager: boolean = false): Promise<T> {
+    if (this.#finds.size > 0) this.#finds.delete(name);
+    const before = this.#turns.get(name);
+    const turn = before === undefined && isEager ? work() : Promise.resolve(before).then(work);
     const leave = (): void => {
       if (this.#turns.get(name) !== end) return;
       // The outgrown tables of an old map keep their young entries alive until a full collection.
@@ -381,9 +384,17 @@ export class OpenStreams {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
-    if (known === undefined && this.#streams.size >= RECENT_STREAMS) await this.#makeRoom(name);
-    // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
     const isMissing = config !== undefined && this.#parts.lacksStream?.(name) === true;
+    if (known === undefined && this.#streams.size >= RECENT_STREAMS) {
+      // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
+      if (!isMissing) await this.#context.loopShare.pause(READ_COST);
+      if (writer?.lane.failure === undefined && needsFlush(writer?.lane.holds.size ?? 0, this.#heapBytes)) {
+        // A failed flush stops appends, but not the opening of streams.
+        await this.#parts.wal?.flushOwn('offsets').catch(() => undefined);
+      }
+      checkRoomToOpen(name, { streams: this.#streams.size, trackers: writer?.trackers.size ?? 0 }, this.#heapBytes);
+    }
+    // Looked for first: a store that has stopped takes no commands, and its streams can still be read.
     let description = isMissing ? undefined : await coordinator.findStream(name);
     if (description === undefined && writer !== undefined && config !== undefined) {
       const { stream, created } = await coordinator.createStream(name, config);
@@ -405,18 +416,6 @@ export class OpenStreams {
     if (description.config.retention.deleteWhenEmpty !== true) return this.#make(description);
     // The retention of another process may delete it just now.
     return (await unlessGone(this.#make(description), undefined)) ?? this.#open(name, config);
-  }
-
-  async #makeRoom(name: string): Promise<void> {
-    // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
-    await this.#context.loopShare.pause(READ_COST);
-    const { writer, wal } = this.#parts;
-    if (writer?.lane.failure === undefined && needsFlush(writer?.lane.holds.size ?? 0, this.#heapBytes)) {
-      // A failed flush stops appends, but not the opening of streams.
-      await wal?.flushOwn('offsets').catch(() => undefined);
-    }
-    const trackers = writer?.trackers.size ?? 0;
-    checkRoomToOpen(name, { streams: this.#streams.size, trackers }, this.#heapBytes);
   }
 
   /** A stream that its only writer has just created has nothing to look up. */

@@ -174,9 +174,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    * The stream of that name; a writable store makes it, with `options`, when there is none. An existing stream keeps
    * what `options` leave out and takes over what they give, except for `ifNew`; in a read-only store it stays as it is.
    */
-  async stream(name: string, options?: OpenStreamOptions): Promise<Stream> {
-    this.#check();
-    return this.#streams.open(name, options);
+  stream(name: string, options?: OpenStreamOptions): Promise<Stream> {
+    try {
+      this.#check();
+      return Promise.resolve(this.#streams.open(name, options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /** The stream of that name, as it is; `undefined` when there is none, and for the `feed/<name>` of an event. */

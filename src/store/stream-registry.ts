@@ -2,8 +2,6 @@
  * Finds open streams by name and id without keeping them alive. The garbage collector decides when a stream is
  * released, so there is never a second state while anything can still reach the first.
  */
-import type { LRUCache } from 'lru-cache';
-import { lru } from '../base/lru.ts';
 import { Slicer } from '../base/slices.ts';
 import { type Named, StreamTable } from '../base/stream-table.ts';
 import { KIB } from '../limits/limits.ts';
@@ -19,50 +17,54 @@ export function keptStreams(heapBytes: number): number {
   return Math.max(RECENT_STREAMS, Math.min(KEPT_STREAMS_MAX, Math.floor(heapBytes / KEPT_HEAP_BYTES)));
 }
 
-/** A weak reference that still knows its stream's name and id when that is gone. */
-export interface WeakStream<Open> extends Named {
-  deref(): Open | undefined;
-}
+type Weak<Open> = { deref(): Open | undefined };
 
-/** Makes weak references, and calls `collected` with each some time after its stream is gone. */
-export type Weakener<Open> = (collected: (weak: WeakStream<Open>) => void) => (open: Open) => WeakStream<Open>;
+/** Makes weak references, and calls `collected` with the `token` of each some time after its stream is gone. */
+export type Weakener<Open> = <Token>(collected: (token: Token) => void) => (open: Open, token: Token) => Weak<Open>;
 
-class NamedRef<Open extends Named> extends WeakRef<Open> {
-  readonly name: string;
-  readonly streamId: number;
-
-  constructor(open: Open) {
-    super(open);
-    this.name = open.name;
-    this.streamId = open.streamId;
-  }
-}
-
-function byCollector<Open extends Named>(collected: (weak: WeakStream<Open>) => void): (open: Open) => NamedRef<Open> {
+function byCollector<Open extends Named, Token>(collected: (token: Token) => void): (open: Open, token: Token) => Weak<Open> {
   const finalization = new FinalizationRegistry(collected);
-  return (open) => {
-    const weak = new NamedRef(open);
-    finalization.register(open, weak);
-    return weak;
+  return (open, token) => {
+    finalization.register(open, token);
+    return new WeakRef(open);
   };
 }
 
+/** The entries of the kept streams form a ring, in the order of their last use. */
+class Entry<Open> {
+  readonly name: string;
+  readonly streamId: number;
+  kept: Open | undefined;
+  /** Made when the stream first leaves the ring. */
+  weak: Weak<Open> | undefined;
+  older: Entry<Open> = this;
+  newer: Entry<Open> = this;
+
+  constructor(name: string, streamId: number) {
+    this.name = name;
+    this.streamId = streamId;
+  }
+}
+
 export class StreamRegistry<Open extends Named> {
-  readonly #table = new StreamTable<WeakStream<Open>>(({ name }) => name);
-  readonly #recent: LRUCache<string, Open>;
-  readonly #weaken: (open: Open) => WeakStream<Open>;
+  readonly #table = new StreamTable<Entry<Open>>(({ name }) => name);
+  /** Lies between the newest entry and the oldest. */
+  readonly #ring = new Entry<Open>('', 0);
+  /** How many more streams can be kept. */
+  #room: number;
+  readonly #weaken: (open: Open, entry: Entry<Open>) => Weak<Open>;
   readonly #released: (streamId: number) => void;
   /** The collector reports all that it has found in one task, which may be hundreds of thousands. */
-  readonly #collected: WeakStream<Open>[] = [];
+  readonly #collected: Entry<Open>[] = [];
   readonly #slicer = new Slicer();
   #cursor: Iterator<Named, undefined> | undefined;
 
   /** `released` is called once for a stream that was collected, before it can be added again. */
   constructor(kept: number, released: (streamId: number) => void, weakener: Weakener<Open> = byCollector) {
-    this.#recent = lru(kept);
+    this.#room = kept;
     this.#released = released;
-    this.#weaken = weakener((weak) => {
-      if (this.#collected.push(weak) === 1) void this.#releaseCollected();
+    this.#weaken = weakener((entry: Entry<Open>) => {
+      if (this.#collected.push(entry) === 1) void this.#releaseCollected();
     });
   }
 
@@ -73,42 +75,41 @@ export class StreamRegistry<Open extends Named> {
 
   /** The open stream of that name, which counts as recently used from now on. */
   use(name: string): Open | undefined {
-    const recent = this.#recent.get(name);
-    if (recent !== undefined) return recent;
-    const weak = this.#table.named(name);
-    if (weak === undefined) return undefined;
-    const open = weak.deref();
-    if (open === undefined) this.#release(weak);
-    else this.#recent.set(open.name, open);
+    const entry = this.#table.named(name);
+    if (entry === undefined) return undefined;
+    const open = entry.kept ?? entry.weak?.deref();
+    if (open === undefined) this.#release(entry);
+    else this.#keep(entry, open);
     return open;
   }
 
   find(streamId: number): Open | undefined {
-    const weak = this.#table.get(streamId);
-    return weak && (this.#recent.peek(weak.name) ?? weak.deref());
+    const entry = this.#table.get(streamId);
+    return entry?.kept ?? entry?.weak?.deref();
   }
 
   /** `use` has found none of its name. */
   add(open: Open): void {
     // A coordinator that was rolled back gives ids out again.
     this.remove(open);
-    this.#table.add(open.streamId, this.#weaken(open));
-    this.#recent.set(open.name, open);
+    const entry = new Entry<Open>(open.name, open.streamId);
+    this.#table.add(open.streamId, entry);
+    this.#keep(entry, open);
   }
 
   remove({ streamId }: Named): void {
-    const weak = this.#table.get(streamId);
-    if (weak === undefined) return;
-    this.#table.delete(weak);
-    this.#recent.delete(weak.name);
+    const entry = this.#table.get(streamId);
+    if (entry === undefined) return;
+    this.#table.delete(entry);
+    this.#unlink(entry);
   }
 
-  *recent(): Iterable<Open> {
-    let left = RECENT_STREAMS;
-    for (const open of this.#recent.values()) {
-      yield open;
-      if (--left === 0) return;
+  recent(): Open[] {
+    const recent: Open[] = [];
+    for (let entry = this.#ring.older; entry.kept !== undefined && recent.length < RECENT_STREAMS; entry = entry.older) {
+      recent.push(entry.kept);
     }
+    return recent;
   }
 
   /** Ids of the recently used streams and of up to `limit` more. Successive calls go round all streams. */
@@ -125,17 +126,39 @@ export class StreamRegistry<Open extends Named> {
     return [...ids];
   }
 
+  #keep(entry: Entry<Open>, open: Open): void {
+    const ring = this.#ring;
+    this.#unlink(entry);
+    entry.kept = open;
+    entry.older = ring.older;
+    entry.newer = ring;
+    ring.older = entry.older.newer = entry;
+    if (--this.#room >= 0) return;
+    const oldest = ring.newer;
+    oldest.weak ??= this.#weaken(oldest.kept as Open, oldest);
+    this.#unlink(oldest);
+  }
+
+  #unlink(entry: Entry<Open>): void {
+    if (entry.kept === undefined) return;
+    entry.older.newer = entry.newer;
+    entry.newer.older = entry.older;
+    entry.older = entry.newer = entry;
+    entry.kept = undefined;
+    this.#room += 1;
+  }
+
   async #releaseCollected(): Promise<void> {
-    for (const weak of this.#collected) {
-      if (this.#table.get(weak.streamId) === weak) this.#release(weak);
+    for (const entry of this.#collected) {
+      if (this.#table.get(entry.streamId) === entry) this.#release(entry);
       const pause = this.#slicer.spend(4);
       if (pause !== undefined) await pause;
     }
     this.#collected.length = 0;
   }
 
-  #release(weak: WeakStream<Open>): void {
-    this.remove(weak);
-    this.#released(weak.streamId);
+  #release(entry: Entry<Open>): void {
+    this.#table.delete(entry);
+    this.#released(entry.streamId);
   }
 }

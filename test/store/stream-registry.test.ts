@@ -18,12 +18,12 @@ class Subject {
     this.registry = new StreamRegistry<Open>(
       kept,
       (streamId) => this.released.push(streamId),
-      (collected) => (open) => {
+      (collected) => (open, token) => {
         let target: Open | undefined = open;
-        const weak = { ...open, deref: () => target };
+        const weak = { deref: () => target };
         this.#collectors.set(open.streamId, () => {
           target = undefined;
-          return () => collected(weak);
+          return () => collected(token);
         });
         return weak;
       },
@@ -61,10 +61,10 @@ test('a late report does not release the stream that was opened again meanwhile'
 });
 
 test('the report of a deleted stream does not release its successor of the same name', () => {
-  const subject = new Subject(1);
+  const subject = new Subject(2, 1);
   const { registry } = subject;
   registry.remove({ name: 's1', streamId: 1 });
-  const successor = { name: 's1', streamId: 2 };
+  const successor = { name: 's1', streamId: 3 };
   registry.add(successor);
   subject.collect(1)();
   assert.equal(registry.use('s1'), successor);

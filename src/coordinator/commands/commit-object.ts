@@ -123,6 +123,8 @@ export function placedRun(run: CommitRun, shift: number): CommitRun {
 export class Watermarks {
   readonly #state: State;
   readonly #streams: Map<number, StreamPlace> = new Map();
+  /** The place that was found last. It enters `#streams` only if another is asked for before it is finished. */
+  #current: StreamPlace | undefined;
   readonly #journals: CommitJournals;
 
   constructor(state: State) {
@@ -189,11 +191,12 @@ export class Watermarks {
 
   /** No further run of the stream follows. A flush has too many streams to remember them all. */
   finish(streamId: number): void {
-    if (this.#streams.get(streamId)?.publishers === undefined) this.#streams.delete(streamId);
+    if (this.#current?.row.streamId === streamId && this.#current.publishers === undefined) this.#current = undefined;
   }
 
   /** What the runs placed so far change about feeds and publishers. */
   *events(): Sliced<StateEvent[]> {
+    this.#remember();
     const events: StateEvent[] = this.#journals.events();
     yield* visit(this.#streams.values(), 3, ({ publishers }) =>
       events.push(...(publishers?.events(this.#state.now) ?? [])),
@@ -203,6 +206,8 @@ export class Watermarks {
 
   /** `undefined` for a deleted stream. */
   #find(streamId: number): StreamPlace | undefined {
+    if (this.#current?.row.streamId === streamId) return this.#current;
+    this.#remember();
     const known = this.#streams.get(streamId);
     if (known !== undefined) return known;
     const row = this.#state.streams.get(streamId);
@@ -213,8 +218,11 @@ export class Watermarks {
         details: { streamId },
       });
     }
-    const stream = { row, publishers: undefined, next: row.nextOffset, epoch: row.epoch };
-    this.#streams.set(streamId, stream);
-    return stream;
+    return (this.#current = { row, publishers: undefined, next: row.nextOffset, epoch: row.epoch });
+  }
+
+  #remember(): void {
+    if (this.#current !== undefined) this.#streams.set(this.#current.row.streamId, this.#current);
+    this.#current = undefined;
   }
 }

@@ -1,5 +1,5 @@
 /** The creation of streams, of which one command takes many. */
-import { metadataTextOf, type StreamConfig, type StreamDescription, withMetadata } from '../../record/stream-config.ts';
+import { haveSameSettings, metadataTextOf, type StreamConfig, type StreamDescription, withMetadata } from '../../record/stream-config.ts';
 import { describeStream } from '../queries/stream-queries.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { State } from '../state/state.ts';
@@ -23,6 +23,8 @@ export class NewStreams {
   readonly #state: State;
   readonly #made: Map<string, StreamDescription> = new Map();
   readonly #catalogue: { readonly streams: { size: number }; catalogueBytes: number; readonly heapBytes: number };
+  /** Of the last stream. The handles of those that are alike share it. */
+  #config: StreamConfig | undefined;
 
   constructor(state: State) {
     const { streams, catalogueBytes, heapBytes } = state;
@@ -36,7 +38,8 @@ export class NewStreams {
     const row = this.#state.streams.named(name);
     const existing = row === undefined ? this.#made.get(name) : describeStream(row);
     if (existing !== undefined) return { stream: existing, created: false };
-    const config = checkConfig(wanted.config);
+    const isLikeLast = this.#config !== undefined && haveSameSettings(this.#config, wanted.config);
+    const config = (this.#config = isLikeLast ? (this.#config as StreamConfig) : checkConfig(wanted.config));
     const metadata = metadataTextOf(wanted.config);
     this.#catalogue.catalogueBytes += checkRoomToCreate(this.#catalogue, name, metadata);
     this.#catalogue.streams.size += 1;

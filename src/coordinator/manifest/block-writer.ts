@@ -57,13 +57,17 @@ export class BlockWriter {
   /** Adds an event or a row to the payload. */
   add<Value>(codec: VariantCodec<Value>, value: Value): void {
     codec.write(this.payload, value);
-    this.#version = Math.max(this.#version, codec.versionOf(value));
+    this.needVersion(codec.versionOf(value));
   }
 
   /** As `add`, for a value of any size. */
   addSliced<Value>(codec: VariantCodec<Value>, value: Value): Sliced<void> {
-    this.#version = Math.max(this.#version, codec.versionOf(value));
+    this.needVersion(codec.versionOf(value));
     return writeSliced(codec, this.payload, value);
+  }
+
+  needVersion(version: number): void {
+    this.#version = Math.max(this.#version, version);
   }
 
   /** Seals what `payload` holds. The returned bytes are valid until the payload is written or reset. */

@@ -70,6 +70,15 @@ export class ByteWriter {
     if (rest > 0) this.unsigned(rest);
   }
 
+  /** The reverse of `ByteReader.numbers`. */
+  numbers(source: Float64Array, columns: Int8Array): void {
+    for (let index = 0; index < columns.length; index += 1) {
+      const column = columns[index] as number;
+      if (column < 0) this.signed(source[~column] as number);
+      else this.unsigned(source[column] as number);
+    }
+  }
+
   byte(value: number): void {
     this.#ensure(1);
     this.#bytes[this.#position++] = value;
@@ -98,7 +107,10 @@ export class ByteWriter {
 
   #ensure(count: number): void {
     const needed = this.#position + count;
-    if (needed <= this.#bytes.length) return;
+    if (needed > this.#bytes.length) this.#grow(needed);
+  }
+
+  #grow(needed: number): void {
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#position));
     this.#bytes = grown;

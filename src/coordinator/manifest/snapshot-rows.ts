@@ -11,6 +11,7 @@ import {
   type PendingTrim,
   type StreamRow,
 } from '../state/rows.ts';
+import { RUN } from '../state/run-table.ts';
 import {
   bytes,
   checksum,
@@ -160,7 +161,7 @@ const objectChecksum: Codec<string> = {
 };
 
 /** Written out by hand, as runs are. */
-const streamRow: Codec<StreamFacts> = {
+export const streamRow: Codec<StreamFacts> = {
   write: (writer, stream) => {
     writer.unsigned(stream.streamId);
     streamName.write(writer, stream.name);
@@ -193,9 +194,11 @@ const runRow: Codec<Omit<RunSnapshotRow, 'type'>> = {
   },
 };
 
-/** `StreamLoader` reads the rows of these two by itself. */
+/** `StreamLoader` and `StreamWriter` handle these two rows without objects. */
 export const STREAM_TAG = 4;
 export const RUN_TAG = 5;
+/** `runRow` as columns. In place of `endOffset`, `nextOffset` and `records` it has differences. */
+export const RUN_FIELDS: Int8Array = Int8Array.of(RUN.objectNumber, RUN.endOffset, RUN.snapshot, RUN.streamId, RUN.firstOffset, RUN.nextOffset, RUN.records, RUN.userBytes, RUN.trackingBytes, ~RUN.firstTimestamp, ~RUN.lastTimestamp, RUN.epoch, RUN.byteOffset, RUN.byteLength, RUN.chunks);
 
 export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   head: {

@@ -1,10 +1,10 @@
 /** Writes the whole state as a chain of blocks. Until it is done, the state may only gain streams. */
 import type { FileHandle, FileSystem } from '../../base/file-system.ts';
 import { writeWhole } from '../../base/whole-file.ts';
-import { keptRunOf, RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
-import { snapshotRow, type RunSnapshotRow, type SnapshotRow } from './snapshot-rows.ts';
+import { snapshotRow, type SnapshotRow } from './snapshot-rows.ts';
+import { StreamWriter } from './stream-writer.ts';
 
 /** The thread is given back between blocks: one of this size takes a few milliseconds to encode. */
 const BLOCK_PAYLOAD_BYTES_TARGET = 128 * 1024;
@@ -64,65 +64,45 @@ interface SealedBlock {
 export function* snapshotBlocks(
   identity: FileIdentity,
   start: ChainEnd,
-  content: Iterable<SnapshotRow>,
+  content: Iterable<SnapshotRow | StreamWriter>,
 ): Generator<SealedBlock> {
   const blocks = new BlockWriter(identity, start);
   let rows = 0;
-  for (const row of content) {
-    blocks.add(snapshotRow, row);
-    rows += 1;
-    if (blocks.payload.length < BLOCK_PAYLOAD_BYTES_TARGET) continue;
-    yield { bytes: blocks.seal(), end: blocks.end };
-    blocks.payload.reset();
+  for (const part of content) {
+    do {
+      if (part instanceof StreamWriter) rows += part.fill(blocks, BLOCK_PAYLOAD_BYTES_TARGET);
+      else {
+        blocks.add(snapshotRow, part);
+        rows += 1;
+      }
+      if (blocks.payload.length < BLOCK_PAYLOAD_BYTES_TARGET) break;
+      yield { bytes: blocks.seal(), end: blocks.end };
+      blocks.payload.reset();
+    } while (part instanceof StreamWriter);
   }
   blocks.add(snapshotRow, { type: 'end', rows });
   yield { bytes: blocks.seal(true), end: blocks.end };
 }
 
-function* rowsOf(state: State): Generator<SnapshotRow> {
-  const { nextStreamId } = state;
+function* rowsOf(state: State): Generator<SnapshotRow | StreamWriter> {
+  const streams = new StreamWriter(state, { hasPendingTrims: true });
   yield headOf(state);
   for (const slot of state.lanes.values()) yield { type: 'lane', ...slot };
   for (const object of state.objects.values()) yield { type: 'object', ...object };
-  yield* streamRowsOf(state, nextStreamId);
+  yield streams;
   for (const job of state.jobs.values()) yield { type: 'job', ...job };
   for (const job of state.finishedJobs.values()) yield { type: 'finishedJob', ...job };
 }
 
 /** What the state says of streams and the objects they live in: neither of its log, nor of work under way or done. */
-export function* settledRowsOf(state: State): Generator<SnapshotRow> {
+export function* settledRowsOf(state: State): Generator<SnapshotRow | StreamWriter> {
   yield headOf(state);
   for (const object of state.objects.values()) {
     if (object.state === 'committed') yield { type: 'object', ...object };
   }
-  for (const row of streamRowsOf(state)) if (row.type !== 'pendingTrim') yield row;
+  yield new StreamWriter(state, { hasPendingTrims: false });
 }
 
 function headOf({ now, nextStreamId, nextObjectNumber, nextJobId }: State): SnapshotRow {
   return { type: 'head', now, nextStreamId, nextObjectNumber, nextJobId };
-}
-
-function* streamRowsOf(state: State, nextStreamId: number = Infinity): Generator<SnapshotRow> {
-  for (const stream of state.streams.values()) {
-    const { streamId, name, config, firstOffset, nextOffset, epoch } = stream;
-    if (streamId >= nextStreamId) continue;
-    yield { type: 'stream', streamId, name, config, firstOffset, nextOffset, epoch };
-    for (let index = 0; index < stream.runs.length; index += 1) yield runRowOf(state, stream.runs.at(index));
-    if (stream.extras === undefined) continue;
-    if (stream.metadata !== undefined) yield { type: 'metadata', metadata: stream.metadata };
-    if (stream.lastRecordAt !== undefined) yield { type: 'emptied', lastRecordAt: stream.lastRecordAt };
-    for (const [reference, offset] of stream.consumers) yield { type: 'consumer', reference, offset };
-    for (const [reference, mark] of stream.publishers) yield { type: 'publisher', reference, ...mark };
-    for (const trim of stream.pendingTrims) yield { type: 'pendingTrim', ...trim };
-    for (const page of state.feeds.get(streamId)?.pages ?? []) yield { type: 'journal', ...page };
-  }
-}
-
-function runRowOf({ runs }: State, row: number): RunSnapshotRow {
-  return {
-    type: 'run',
-    objectNumber: runs.get(row, RUN.objectNumber),
-    endOffset: runs.get(row, RUN.endOffset),
-    run: keptRunOf(runs, row),
-  };
 }

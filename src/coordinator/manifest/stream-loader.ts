@@ -12,11 +12,10 @@ import type { State } from '../state/state.ts';
 import { heapBytesOf } from '../state/stream-limit.ts';
 import { type ByteReader, PayloadError } from './byte-reader.ts';
 import { streamConfig, streamName } from './shared-codecs.ts';
+import { RUN_FIELDS } from './snapshot-rows.ts';
 
 /** The numbers that end a stream row. */
 const STREAM_FIELDS: Int8Array = Int8Array.of(STREAM.firstOffset, STREAM.nextOffset, STREAM.epoch);
-/** Those of a run row. In place of `endOffset`, `nextOffset` and `records` it has differences. */
-const RUN_FIELDS: Int8Array = Int8Array.of(RUN.objectNumber, RUN.endOffset, RUN.snapshot, RUN.streamId, RUN.firstOffset, RUN.nextOffset, RUN.records, RUN.userBytes, RUN.trackingBytes, ~RUN.firstTimestamp, ~RUN.lastTimestamp, RUN.epoch, RUN.byteOffset, RUN.byteLength, RUN.chunks);
 const SLASH = 0x2f;
 /** So many of the latest configs are known by their bytes. */
 const KNOWN_CONFIGS = 8;

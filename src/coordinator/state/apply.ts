@@ -18,6 +18,7 @@ import { appendRun, dropRuns, trimRuns, truncateRuns, wantObjectRewrite } from '
 type EventOf<Type extends StateEvent['type']> = Extract<StateEvent, { readonly type: Type }>;
 
 type SmallType = Exclude<StateEvent['type'], 'objectCommitted' | 'jobCommitted' | 'rangeCommitted'>;
+export type SmallEvent = EventOf<SmallType>;
 
 const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Type>) => void } = {
   streamCreated: createStream,
@@ -55,7 +56,7 @@ export function* applySliced(state: State, event: StateEvent): Sliced<void> {
 }
 
 /** Returns the work done. */
-export function applySmall(state: State, event: EventOf<SmallType>): number {
+export function applySmall(state: State, event: SmallEvent): number {
   const runsBefore = state.runs.count;
   const change = CHANGES[event.type] as (state: State, event: StateEvent) => void;
   change(state, event);

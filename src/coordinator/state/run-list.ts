@@ -55,6 +55,7 @@ export class RunList {
 
   push(row: number): void {
     const { length } = this;
+    if (length === 0) return setConsecutive(this.#numbers, this.#at, row, 1);
     this.fit(1);
     this.#pool.set(this.block, this.start + length, row);
     this.set(LENGTH, length + 1);

@@ -87,7 +87,7 @@ export class RunTable {
     const larger = new Float64Array(COLUMNS * (index > 0 ? PAGE_ROWS : Math.max(FIRST_ROWS, 4 * rows)));
     if (page !== undefined) larger.set(page);
     this.#pages[index] = larger;
-    this.#capacity = index * PAGE_ROWS + larger.length / COLUMNS;
+    this.#capacity = small(index * PAGE_ROWS + larger.length / COLUMNS);
   }
 
   /** Gives the row back; the caller has unlinked it everywhere. */

@@ -7,10 +7,13 @@ const KNOWN_MAX = 1024;
 export class SharedConfigs {
   readonly #known: Map<string, StreamConfig> = new Map();
   #latest: StreamConfig = copyConfig(STREAM_CONFIG_DEFAULT);
+  #given: StreamConfig | undefined;
 
   /** An equal config that nobody else can change. */
   share(config: StreamConfig): StreamConfig {
-    if (config === this.#latest || isSame(config, this.#latest)) return this.#latest;
+    const isAsBefore = config === this.#given;
+    this.#given = config;
+    if (haveSameSettings(config, this.#latest) && (isAsBefore || haveSameOrder(config, this.#latest))) return this.#latest;
     const key = JSON.stringify(config);
     let shared = this.#known.get(key);
     if (shared === undefined) {
@@ -29,6 +32,6 @@ export function copyConfig(config: StreamConfig): StreamConfig {
 }
 
 /** Key order shows in JSON, so it counts: only a decoded config has `cleanup` second. */
-function isSame(left: StreamConfig, right: StreamConfig): boolean {
-  return haveSameSettings(left, right) && Object.keys(left)[1] === Object.keys(right)[1];
+function haveSameOrder(left: StreamConfig, right: StreamConfig): boolean {
+  return Object.keys(left)[1] === Object.keys(right)[1];
 }

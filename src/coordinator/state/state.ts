@@ -50,10 +50,10 @@ export class State {
   /** By lane. */
   readonly lanes: Map<number, FlushedSlot> = new Map();
   committedBytes = 0;
-  liveBytes = 0;
+  liveBytes: number;
   deletingBytes = 0;
   /** The sum of the streams' `records`. */
-  records = 0;
+  records: number;
   /** Derived from the rows, and in no snapshot. */
   readonly indexes: Map<StreamKey, StreamIndex> = new Map();
   reconfigurations = 0;
@@ -85,6 +85,8 @@ export class State {
    * `grown` is called whenever the catalogue has grown by another `GROWTH_SHARE` of the heap.
    */
   constructor(heapBytes: number = Infinity, grown?: () => void) {
+    // These start as `undefined`, or their first sum out of a page would change the shape of the state.
+    this.liveBytes = this.records = 0;
     this.#grown = grown;
     this.heapBytes = heapBytes;
   }

@@ -35,6 +35,7 @@ export class StreamIndex {
   readonly #blocks = new Map<number, Block>();
 
   set(streamId: number, key: number): void {
+    if (key === Infinity && this.#blocks.size === 0) return;
     const place = streamId % BLOCK_STREAMS;
     let block = this.#blocks.get(streamId - place);
     if (block === undefined) {

@@ -161,8 +161,8 @@ export class StreamRows {
 
 function newPage(lists: NumberPool): StreamPage {
   const numbers = new Float64Array(PAGE_STREAMS * STREAM_NUMBERS);
-  const configs = new Array<undefined>(PAGE_STREAMS);
-  return { numbers, names: [], text: NO_TEXT, textBytes: 0, configs, configured: 0, extras: [], lists };
+  const configs = new Array<undefined>(PAGE_STREAMS).fill(undefined);
+  return { numbers, names: [undefined], text: NO_TEXT, textBytes: 0, configs, configured: 0, extras: [undefined], lists };
 }
 
 /** Returns the work done. */

@@ -49,6 +49,7 @@ export class GarbageWatch implements Room {
   /** The coordinator through which the store makes its changes. */
   watched<Inner extends Coordinator>(inner: Inner): Inner {
     const { collector } = this;
+    const isAlone = this.#parts.settings.coordinator === undefined;
     const prompt = async (): Promise<void> => {
       const deletion = collector.prompt();
       // Whoever frees room on a disk that is nearly full has it on return.
@@ -61,7 +62,7 @@ export class GarbageWatch implements Room {
     };
     const committing = <T>(call: () => Promise<T>, commit: Flushed): Promise<T> =>
       // Asking a service for its totals at every commit is too much: there the rounds do.
-      (this.#parts.settings.coordinator === undefined ? prompting(() => this.#commit(call, commit)) : call()).catch(
+      (isAlone ? prompting(() => this.#commit(call, commit)) : call()).catch(
         async (error: unknown) => {
           // Its key may have been collected before the object was written.
           if (isReservationEnded(error) && !isInlineKey(commit.key))
@@ -86,11 +87,10 @@ export class GarbageWatch implements Room {
         if (this.#isTight()) await collector.prompt();
         return this.#parts.guard?.reserve(call) ?? call();
       },
-      createStream: async (call) => {
-        const answer = await call();
+      createStream: (call, _, { deletionDeadline }) => deletionDeadline === undefined && isAlone ? call() : call().then((answer) => {
         collector.heed(answer.stream.config);
         return answer;
-      },
+      }),
       configureStream: async (call) => {
         const stream = await call();
         collector.heed(stream.config);
