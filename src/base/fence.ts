@@ -167,7 +167,8 @@ export class Fence {
   adopt(error: unknown): void {
     if (this.#failure !== undefined || !isMillraceError(error) || error.details['reason'] !== 'fenced') return;
     const own = this.data.lock.map(([path, identity]) => (identity === TOKEN ? dirname(path) : path));
-    if ([...own, ...this.#watched.keys(), this.#objects?.[0]].includes(String(error.details['file']))) this.#fail(error);
+    if ([...own, ...this.#watched.keys(), this.#objects?.[0]].includes(String(error.details['file'])))
+      this.#fail(error);
   }
 
   #fail(failure: MillraceError): MillraceError {

@@ -5,7 +5,11 @@ import type { Delegate, FileHandle, FileSystem, OpenMode } from './file-system.t
 import { TEMPORARY_SUFFIX } from './whole-file.ts';
 
 /** Reads are not checked: they go on after a failure. `other`: the thread that makes changes for this one. */
-export function fencedFileSystem(inner: FileSystem, fence: Fence, other: Delegate | undefined = inner.delegate): FileSystem {
+export function fencedFileSystem(
+  inner: FileSystem,
+  fence: Fence,
+  other: Delegate | undefined = inner.delegate,
+): FileSystem {
   const checked = (): FileSystem => {
     fence.check();
     return inner;
@@ -17,14 +21,18 @@ export function fencedFileSystem(inner: FileSystem, fence: Fence, other: Delegat
     return inner;
   };
   const reads = (mode: OpenMode): boolean => mode.access === 'read';
-  const delegate: Delegate | undefined = other && ((change, outer) => other(change, fence.forOtherThread(outer))?.catch((error: unknown) => {
-    fence.adopt(error);
-    throw error;
-  }));
+  const delegate: Delegate | undefined =
+    other &&
+    ((change, outer) =>
+      other(change, fence.forOtherThread(outer))?.catch((error: unknown) => {
+        fence.adopt(error);
+        throw error;
+      }));
   const openToWrite = async (path: string, wanted: OpenMode): Promise<FileHandle> => {
     // A worker's descriptors end with it, so it only creates the file.
     const create = (): ReturnType<Delegate> => delegate?.({ type: 'create', path, mode: wanted });
-    const mode: OpenMode = wanted.access === 'create' && (await withDescriptor(create)) === true ? { ...wanted, access: 'write' } : wanted;
+    const mode: OpenMode =
+      wanted.access === 'create' && (await withDescriptor(create)) === true ? { ...wanted, access: 'write' } : wanted;
     // Each attempt is checked: the directory may be swapped during a wait for descriptors.
     return fencedHandle(await withDescriptor(() => checked().openSync(path, mode)), fence, mode);
   };

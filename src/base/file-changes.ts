@@ -43,10 +43,18 @@ function withFile(file: FileHandle, use: (file: FileHandle) => void): void {
 }
 
 /** Writes to a file that was opened with `isHandedOver`, and syncs it. */
-export async function commitTo(fileSystem: FileSystem, file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
+export async function commitTo(
+  fileSystem: FileSystem,
+  file: FileHandle,
+  bytes: Uint8Array,
+  position: number,
+): Promise<void> {
   const { path, descriptor } = file;
   // A copy, because a message would carry all the memory behind a view.
-  const delegated = descriptor === undefined ? undefined : fileSystem.delegate?.({ type: 'commit', path, descriptor, bytes: new Uint8Array(bytes), position });
+  const delegated =
+    descriptor === undefined
+      ? undefined
+      : fileSystem.delegate?.({ type: 'commit', path, descriptor, bytes: new Uint8Array(bytes), position });
   if (delegated !== undefined && (await delegated)) return;
   await writeWhole(file, bytes, position);
   await file.sync();
@@ -75,4 +83,3 @@ export async function replaceFile<Result>(
   await changeFile(fileSystem, { type: 'rename', path: temporary, to: path });
   return result;
 }
-

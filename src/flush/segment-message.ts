@@ -26,11 +26,15 @@ export function packSegment(segment: FlushedSegment): PackedSegment {
  * A segment stays packed until it is committed: the runs of all that wait would not fit on the heap. Its runs go to
  * `runs`, and overwrite the objects there.
  */
-export function* unpackSegment(segment: FlushedSegment | PackedSegment, runs: FlushedRun[] = []): Sliced<FlushedSegment> {
+export function* unpackSegment(
+  segment: FlushedSegment | PackedSegment,
+  runs: FlushedRun[] = [],
+): Sliced<FlushedSegment> {
   const numbers = segment.runs;
   if (!ArrayBuffer.isView(numbers)) return { ...segment, runs: numbers };
   const count = numbers.length / COLUMNS;
-  for (let from = 0; from < count; from += STEP_RUNS) yield unpackRuns(numbers, runs, from, Math.min(count, from + STEP_RUNS));
+  for (let from = 0; from < count; from += STEP_RUNS)
+    yield unpackRuns(numbers, runs, from, Math.min(count, from + STEP_RUNS));
   runs.length = count;
   return { ...segment, runs };
 }

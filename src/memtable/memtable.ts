@@ -202,7 +202,8 @@ export class Memtable {
   }
 
   #forgetIdle(): void {
-    const forget = ({ streamId }: StreamIndex): boolean => this.#streams.get(streamId)?.isIdle === true && this.#streams.delete(streamId);
+    const forget = ({ streamId }: StreamIndex): boolean =>
+      this.#streams.get(streamId)?.isIdle === true && this.#streams.delete(streamId);
     void startSlices(visit(this.#emptied, 0.25, forget), () => undefined);
     this.#emptied = [];
   }

@@ -50,7 +50,21 @@ export function unpackRun(numbers: Float64Array, at: number, run: Mutable<Tracke
 }
 
 function blankRun(): TrackedRun {
-  return { streamId: 0, firstOffset: 0, nextOffset: 0, records: 0, userBytes: 0, trackingBytes: 0, firstTimestamp: 0, lastTimestamp: 0, epoch: 0, byteOffset: 0, byteLength: 0, chunks: 0, trackingSnapshot: false };
+  return {
+    streamId: 0,
+    firstOffset: 0,
+    nextOffset: 0,
+    records: 0,
+    userBytes: 0,
+    trackingBytes: 0,
+    firstTimestamp: 0,
+    lastTimestamp: 0,
+    epoch: 0,
+    byteOffset: 0,
+    byteLength: 0,
+    chunks: 0,
+    trackingSnapshot: false,
+  };
 }
 
 /** The number at `at`, as `small` makes it. */

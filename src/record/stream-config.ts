@@ -100,7 +100,11 @@ export function plainRetention({ maxBytes, maxAge, deleteWhenEmpty }: RetentionI
 }
 
 /** Adds those of the two settings to `config` that are set. */
-export function withLimits(config: Mutable<StreamConfig>, deletionDeadline: number | undefined, keyCompaction: KeyCompaction | undefined): StreamConfig {
+export function withLimits(
+  config: Mutable<StreamConfig>,
+  deletionDeadline: number | undefined,
+  keyCompaction: KeyCompaction | undefined,
+): StreamConfig {
   if (deletionDeadline !== undefined) config.deletionDeadline = deletionDeadline;
   if (keyCompaction !== undefined) config.keyCompaction = keyCompaction;
   return config;

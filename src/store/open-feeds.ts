@@ -86,7 +86,11 @@ export class OpenFeeds {
   }
 
   /** As `OpenStreams.hand`, unless the stream is in a feed: two lanes have no common order. */
-  async hand<Taken>(name: string, options: OpenStreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
+  async hand<Taken>(
+    name: string,
+    options: OpenStreamOptions,
+    take: (state: WritableStreamState) => Taken,
+  ): Promise<Taken> {
     this.#context.check();
     checkStreamName(name);
     this.#checkOutside(name);

@@ -100,7 +100,9 @@ export class OpenStreams {
     }
     checkStreamName(name);
     const settled = this.#settled(name);
-    return settled !== undefined && opening.changes === undefined ? settled.handle : this.#openWith(name, opening, settled);
+    return settled !== undefined && opening.changes === undefined
+      ? settled.handle
+      : this.#openWith(name, opening, settled);
   }
 
   async #openWith(name: string, opening: Opening, settled?: OpenStream): Promise<Stream> {
@@ -236,7 +238,11 @@ export class OpenStreams {
   }
 
   /** Opens the stream for a producer, which goes on where it ends; `take` is called before it can be deleted. */
-  async hand<Taken>(name: string, options: OpenStreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken> {
+  async hand<Taken>(
+    name: string,
+    options: OpenStreamOptions,
+    take: (state: WritableStreamState) => Taken,
+  ): Promise<Taken> {
     await this.open(name, options);
     return this.#inTurn(name, async () => take(await this.#open(name, openingOf(options).config)));
   }

@@ -172,7 +172,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /**
    * The stream of that name; a writable store makes it, with `options`, when there is none. An existing stream keeps
-   * what `options` leave out and takes over what they give, except for `ifNew`; in a read-only store it stays as it is.
+   * what `options` leave out and takes over what they give, except for `ifNew`; in a read-only store it stays as it
+   * is.
    */
   stream(name: string, options?: OpenStreamOptions): Promise<Stream> {
     try {
@@ -184,9 +185,13 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   }
 
   /** The stream of that name, as it is; `undefined` when there is none, and for the `feed/<name>` of an event. */
-  async findStream(name: string): Promise<Stream | undefined> {
-    this.#check();
-    return namesFeed(name) ? undefined : this.#streams.find(name);
+  findStream(name: string): Promise<Stream | undefined> {
+    try {
+      this.#check();
+      return namesFeed(name) ? Promise.resolve(undefined) : this.#streams.find(name);
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**

@@ -22,7 +22,9 @@ type Weak<Open> = { deref(): Open | undefined };
 /** Makes weak references, and calls `collected` with the `token` of each some time after its stream is gone. */
 export type Weakener<Open> = <Token>(collected: (token: Token) => void) => (open: Open, token: Token) => Weak<Open>;
 
-function byCollector<Open extends Named, Token>(collected: (token: Token) => void): (open: Open, token: Token) => Weak<Open> {
+function byCollector<Open extends Named, Token>(
+  collected: (token: Token) => void,
+): (open: Open, token: Token) => Weak<Open> {
   const finalization = new FinalizationRegistry(collected);
   return (open, token) => {
     finalization.register(open, token);
@@ -106,7 +108,11 @@ export class StreamRegistry<Open extends Named> {
 
   recent(): Open[] {
     const recent: Open[] = [];
-    for (let entry = this.#ring.older; entry.kept !== undefined && recent.length < RECENT_STREAMS; entry = entry.older) {
+    for (
+      let entry = this.#ring.older;
+      entry.kept !== undefined && recent.length < RECENT_STREAMS;
+      entry = entry.older
+    ) {
       recent.push(entry.kept);
     }
     return recent;

@@ -75,7 +75,14 @@ export function openingOf(options: OpenStreamOptions | undefined): Opening {
   return { config, changes: givenOf(options, config) };
 }
 
-function setsAny({ compression, retention, cleanup, deletionDeadline, keyCompaction, metadata }: StreamOptions): boolean {
+function setsAny({
+  compression,
+  retention,
+  cleanup,
+  deletionDeadline,
+  keyCompaction,
+  metadata,
+}: StreamOptions): boolean {
   return [compression, retention, cleanup, deletionDeadline, keyCompaction, metadata].some((set) => set !== undefined);
 }
 

@@ -119,6 +119,8 @@ suite('following a manifest', () => {
       if (path.endsWith('.snapshot') && swaps < 3) {
         swaps += 1;
         await makeStream(writer, `swap ${swaps}`);
+        // The old files go after the answer.
+        await new Promise(setImmediate);
       }
     });
     const reader = await openOver(watched, { readOnly: true });

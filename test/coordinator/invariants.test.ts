@@ -61,7 +61,7 @@ const faults: [string, RegExp, (state: State, row: number) => void][] = [
   [
     'a name that leads elsewhere',
     /its name maps to another stream/,
-    (state) => Object.assign(state.stream(1), { name: 'b' }),
+    (state) => (state.streams.named = () => state.stream(2)),
   ],
 ];
 

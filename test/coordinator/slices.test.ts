@@ -101,7 +101,6 @@ test('questions about all streams are sliced, and no change comes between their 
       IDS.map(nameOf).sort().slice(0, 3),
     );
   for (const unit of ['runs', 'records'] as const) assert.deepEqual(await sliced(() => writer.dueStreams(unit)), IDS);
-  await sliced(() => writer.streamRules());
   await sliced(() => writer.objectRuns(key));
   let streams = STREAMS;
   const deleteLast = (): Promise<boolean> => writer.deleteStream(streams--);

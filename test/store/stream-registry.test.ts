@@ -33,7 +33,7 @@ class Subject {
 
   /** Clears the weak reference, and returns what reports that. */
   collect(streamId: number): () => void {
-    return (this.#collectors.get(streamId) ?? assert.fail('never added'))();
+    return (this.#collectors.get(streamId) ?? assert.fail('still kept'))();
   }
 }
 
@@ -111,7 +111,7 @@ test('a larger heap keeps more streams open, but periodic work looks at no more 
   for (const count of [2_000, 20_000]) {
     const subject = new Subject(count, 32_768);
     const { registry } = subject;
-    subject.collect(1);
+    assert.throws(() => subject.collect(1), /still kept/);
     assert.equal(registry.use('s1')?.streamId, 1);
     assert.deepEqual([[...registry.recent()].length, registry.nextIds(0).length], [RECENT_STREAMS, RECENT_STREAMS]);
   }

@@ -43,20 +43,20 @@ test('a mark is taken once, and tells where the lane goes on', async () =>
     const place = placeIn(directory);
     await writeCleanMark(place, { start, flushed });
     assert.deepEqual((await takeCleanMark(place, flushed))?.start, start);
-    assert.equal((await takeCleanMark(place, flushed)), undefined);
+    assert.equal(await takeCleanMark(place, flushed), undefined);
   }));
 
 test('a mark of another store, lane or time is taken away and not believed', async () =>
   withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
-    const write = (): void => {
+    const write = async (): Promise<void> => {
       await writeCleanMark(place, { start, flushed });
     };
-    write();
-    assert.equal((await takeCleanMark({ ...place, storeId: new Uint8Array(16) }, flushed)), undefined);
-    write();
+    await write();
+    assert.equal(await takeCleanMark({ ...place, storeId: new Uint8Array(16) }, flushed), undefined);
+    await write();
     const later = { slotSequence: 12, blockSequence: 95 };
-    assert.equal((await takeCleanMark(place, later)), undefined);
+    assert.equal(await takeCleanMark(place, later), undefined);
     assert.equal(existsSync(join(directory, cleanMarkName(0))), false);
   }));
 
@@ -65,7 +65,7 @@ test('a mark that does not go on with the block after the flushed one is not bel
     const place = placeIn(directory);
     for (const blockSequence of [89, 91, 2 ** 60]) {
       await writeCleanMark(place, { start: { ...start, blockSequence }, flushed });
-      assert.equal((await takeCleanMark(place, flushed)), undefined, `block ${blockSequence}`);
+      assert.equal(await takeCleanMark(place, flushed), undefined, `block ${blockSequence}`);
     }
   }));
 
@@ -79,11 +79,11 @@ test('a mark with any bit flipped, or cut at any length, is not believed', async
       const damaged = Buffer.from(whole);
       damaged[bit >>> 3] = (damaged[bit >>> 3] as number) ^ (1 << (bit & 7));
       writeFileSync(path, damaged);
-      assert.equal((await takeCleanMark(place, flushed)), undefined, `bit ${bit}`);
+      assert.equal(await takeCleanMark(place, flushed), undefined, `bit ${bit}`);
     }
     for (let length = 0; length < whole.length; length += 1) {
       writeFileSync(path, whole.subarray(0, length));
-      assert.equal((await takeCleanMark(place, flushed)), undefined, `length ${length}`);
+      assert.equal(await takeCleanMark(place, flushed), undefined, `length ${length}`);
     }
   }));
 

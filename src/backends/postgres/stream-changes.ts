@@ -3,11 +3,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import type { Decision } from '../../coordinator/commands/decision.ts';
 import { deleteEmptied } from '../../coordinator/commands/emptied-streams.ts';
-import {
-  configureStream,
-  deleteStream,
-  truncateStream,
-} from '../../coordinator/commands/stream-commands.ts';
+import { configureStream, deleteStream, truncateStream } from '../../coordinator/commands/stream-commands.ts';
 import type { Truncation } from '../../coordinator/coordinator.ts';
 import { describeDeadline, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { type Created, type NewStream, NewStreams } from '../../coordinator/commands/create-streams.ts';

@@ -1,5 +1,11 @@
 /** The creation of streams, of which one command takes many. */
-import { haveSameSettings, metadataTextOf, type StreamConfig, type StreamDescription, withMetadata } from '../../record/stream-config.ts';
+import {
+  haveSameSettings,
+  metadataTextOf,
+  type StreamConfig,
+  type StreamDescription,
+  withMetadata,
+} from '../../record/stream-config.ts';
 import { describeStream } from '../queries/stream-queries.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { State } from '../state/state.ts';

@@ -53,7 +53,11 @@ export function* streamsWithExcessRuns(
   limits: RetentionLimits = {},
 ): Sliced<Iterable<number>> {
   const keyOf = limits.sparesTables === true ? firstExcessSparingTables : firstExcess;
-  const index = yield* buildIndex(state, keyOf, ({ retention }) => (retention.maxAge ?? retention.maxBytes) !== undefined);
+  const index = yield* buildIndex(
+    state,
+    keyOf,
+    ({ retention }) => (retention.maxAge ?? retention.maxBytes) !== undefined,
+  );
   return index.below(now);
 }
 

@@ -36,7 +36,8 @@ export class ByteReader {
   /** Whether these bytes come next, in which case they are read. */
   skipIfNext(expected: Uint8Array): boolean {
     const { bytes, position } = this;
-    for (let index = 0; index < expected.length; index += 1) if (bytes[position + index] !== expected[index]) return false;
+    for (let index = 0; index < expected.length; index += 1)
+      if (bytes[position + index] !== expected[index]) return false;
     this.position += expected.length;
     return true;
   }

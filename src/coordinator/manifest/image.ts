@@ -96,7 +96,10 @@ export async function visitImage(
   place: ImagePlace,
   add: (row: SnapshotRow) => void,
 ): Promise<void> {
-  await readRows(new FileWindow(source, size), identityOf(place), place.position, { read: (reader) => add(snapshotRow.read(reader)), finish: () => undefined });
+  await readRows(new FileWindow(source, size), identityOf(place), place.position, {
+    read: (reader) => add(snapshotRow.read(reader)),
+    finish: () => undefined,
+  });
 }
 
 /** Reads an image back. Throws `ERR_MILLRACE_MANIFEST_CORRUPT`, `ERR_MILLRACE_FORMAT_TOO_NEW`. */

@@ -198,7 +198,23 @@ const runRow: Codec<Omit<RunSnapshotRow, 'type'>> = {
 export const STREAM_TAG = 4;
 export const RUN_TAG = 5;
 /** `runRow` as columns. In place of `endOffset`, `nextOffset` and `records` it has differences. */
-export const RUN_FIELDS: Int8Array = Int8Array.of(RUN.objectNumber, RUN.endOffset, RUN.snapshot, RUN.streamId, RUN.firstOffset, RUN.nextOffset, RUN.records, RUN.userBytes, RUN.trackingBytes, ~RUN.firstTimestamp, ~RUN.lastTimestamp, RUN.epoch, RUN.byteOffset, RUN.byteLength, RUN.chunks);
+export const RUN_FIELDS: Int8Array = Int8Array.of(
+  RUN.objectNumber,
+  RUN.endOffset,
+  RUN.snapshot,
+  RUN.streamId,
+  RUN.firstOffset,
+  RUN.nextOffset,
+  RUN.records,
+  RUN.userBytes,
+  RUN.trackingBytes,
+  ~RUN.firstTimestamp,
+  ~RUN.lastTimestamp,
+  RUN.epoch,
+  RUN.byteOffset,
+  RUN.byteLength,
+  RUN.chunks,
+);
 
 export const snapshotRow: VariantCodec<SnapshotRow> = variants<SnapshotRow>({
   head: {

@@ -43,7 +43,8 @@ export class StreamLoader {
     this.checkWatermark();
     const state = this.#state;
     const streamId = reader.unsigned();
-    if (streamId === 0 || streamId >= state.nextStreamId) throw new PayloadError(`stream ${streamId} was never created`);
+    if (streamId === 0 || streamId >= state.nextStreamId)
+      throw new PayloadError(`stream ${streamId} was never created`);
     const start = reader.position;
     const length = reader.unsigned();
     const from = reader.position;
@@ -78,8 +79,10 @@ export class StreamLoader {
     run[from + RUN.records] = span - missing;
     const snapshot = run[from + RUN.snapshot] as number;
     const object = state.objects.get(run[from + RUN.objectNumber] as number);
-    if (snapshot > 1 || missing > span || first + span > Number.MAX_SAFE_INTEGER) throw this.#badRun(row, 'is impossible');
-    if (run[from + RUN.streamId] !== this.#streamId || object?.state !== 'committed') throw this.#badRun(row, 'is out of place');
+    if (snapshot > 1 || missing > span || first + span > Number.MAX_SAFE_INTEGER)
+      throw this.#badRun(row, 'is impossible');
+    if (run[from + RUN.streamId] !== this.#streamId || object?.state !== 'committed')
+      throw this.#badRun(row, 'is out of place');
     if (end < first || (first !== this.#end && this.#runs > 0)) throw this.#badRun(row, 'leaves a gap');
     linkToObject(state, object, row);
     const { numbers, at } = state.streams.latest;

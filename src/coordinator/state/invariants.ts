@@ -53,8 +53,10 @@ function* checkStream(state: State, stream: StreamRow, inStreams: RowMarks, foun
     found.push(`${where}: a pending trim is not applied to its runs`);
   }
   if (stream.streamId >= state.nextStreamId) found.push(`${where}: its id was never assigned`);
-  if (state.streams.named(stream.name)?.streamId !== stream.streamId) found.push(`${where}: its name maps to another stream`);
-  if (state.trimming.has(stream.streamId) !== stream.pendingTrims.length > 0) found.push(`${where}: its trims are not indexed`);
+  if (state.streams.named(stream.name)?.streamId !== stream.streamId)
+    found.push(`${where}: its name maps to another stream`);
+  if (state.trimming.has(stream.streamId) !== stream.pendingTrims.length > 0)
+    found.push(`${where}: its trims are not indexed`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };
   const marks = { snapshotRuns: 0, trackingRuns: 0, publisherCount: stream.publishers.size };
   const objects = new Set<number>();

@@ -99,7 +99,8 @@ export class RunList {
     const firstRow = ~this.get(BLOCK);
     const capacity = Math.max(needed, Math.ceil(length * 1.5));
     const moved = this.#pool.resize(block, start, firstRow < 0 ? start + length : start, capacity);
-    for (let index = 0; firstRow >= 0 && index < length; index += 1) this.#pool.set(moved, index, firstRow + start + index);
+    for (let index = 0; firstRow >= 0 && index < length; index += 1)
+      this.#pool.set(moved, index, firstRow + start + index);
     this.set(BLOCK, moved - NO_BLOCK);
     this.set(START, 0);
     this.set(UNCHANGED, 0);

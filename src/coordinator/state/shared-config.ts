@@ -13,7 +13,8 @@ export class SharedConfigs {
   share(config: StreamConfig): StreamConfig {
     const isAsBefore = config === this.#given;
     this.#given = config;
-    if (haveSameSettings(config, this.#latest) && (isAsBefore || haveSameOrder(config, this.#latest))) return this.#latest;
+    if (haveSameSettings(config, this.#latest) && (isAsBefore || haveSameOrder(config, this.#latest)))
+      return this.#latest;
     const key = JSON.stringify(config);
     let shared = this.#known.get(key);
     if (shared === undefined) {

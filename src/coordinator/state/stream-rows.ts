@@ -24,9 +24,7 @@ export class StreamRows {
   readonly #pages: StreamPage[] = [];
   readonly #lists: NumberPool = new NumberPool();
   /** A slot is the number of a page, and an index in it. */
-  readonly #slots: StreamTable<number> = new StreamTable(
-    (slot) => nameIn(this.#pageOf(slot), slot & PAGE_MASK),
-  );
+  readonly #slots: StreamTable<number> = new StreamTable((slot) => nameIn(this.#pageOf(slot), slot & PAGE_MASK));
   readonly #freeSlots: number[] = [];
   readonly #uses: Map<StreamConfig, { streams: number; readonly isConfigured: boolean }> = new Map();
 
@@ -162,7 +160,16 @@ export class StreamRows {
 function newPage(lists: NumberPool): StreamPage {
   const numbers = new Float64Array(PAGE_STREAMS * STREAM_NUMBERS);
   const configs = new Array<undefined>(PAGE_STREAMS).fill(undefined);
-  return { numbers, names: [undefined], text: NO_TEXT, textBytes: 0, configs, configured: 0, extras: [undefined], lists };
+  return {
+    numbers,
+    names: [undefined],
+    text: NO_TEXT,
+    textBytes: 0,
+    configs,
+    configured: 0,
+    extras: [undefined],
+    lists,
+  };
 }
 
 /** Returns the work done. */

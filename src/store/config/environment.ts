@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { fileIdentity, freeBytes, NodeFileSystem, type SyncDirectory } from '../../base/node-file-system.ts';
+import { fileIdentity, freeBytes, NodeFileSystem } from '../../base/node-file-system.ts';
 import { type Random, systemRandom } from '../../base/random.ts';
 import { systemTimers, type Timers } from '../../base/timers.ts';
 import type { GivenLimits } from '../../compaction/common/job-limits.ts';
@@ -54,8 +54,6 @@ export interface StoreEnvironment {
   readonly preloadsWal?: boolean;
   /** @internal Of one store: the WAL runner, where it can change the files of `fileSystem`. */
   readonly fileThread?: WalRunner | undefined;
-  /** @internal Syncs a directory of `fileSystem` off this thread. Default: such a sync blocks. */
-  readonly syncDirectory?: SyncDirectory | undefined;
   makePool(size: PoolSize): JobPool;
   /** @internal Default: threads. */
   readonly makeCopyPool?: (...replica: ConstructorParameters<typeof CopyPool>) => Copiers;

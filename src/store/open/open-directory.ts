@@ -86,7 +86,11 @@ export async function withLockedDirectory<T>(
   try {
     findStore(fileSystem, paths);
     lock = await takeLock(environment, paths);
-    if (lock.fence !== undefined) fenced = { ...environment, fileSystem: fencedFileSystem(fileSystem, lock.fence, environment.fileThread?.delegate) };
+    if (lock.fence !== undefined)
+      fenced = {
+        ...environment,
+        fileSystem: fencedFileSystem(fileSystem, lock.fence, environment.fileThread?.delegate),
+      };
     await refuseLostIdentity(environment, paths);
     mayClear = true;
     const known = findStore(fenced.fileSystem, paths);

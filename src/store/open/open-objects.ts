@@ -1,8 +1,10 @@
 /** Opens the object store that the settings choose, for this thread and as a descriptor for the pool. */
 import { assert } from '../../base/assert.ts';
+import { syncDirectory } from '../../base/node-file-system.ts';
 import { type CacheCounters, CachingObjectStore } from '../../object/caching-object-store.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
+import { systemEnvironment } from '../config/environment.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
 import { InlineReads } from './inline-reads.ts';
@@ -43,8 +45,15 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
     return { objects, guard, cache: objects.counters, blocks: objects, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
-  const { fileSystem, random, clock, syncDirectory } = parts.environment;
-  const directory = new DirectoryObjectStore({ root: paths.objects, fileSystem, random, clock, syncDirectory });
+  const { fileSystem, random, clock, fileThread } = parts.environment;
+  const isSystem = fileThread !== undefined || fileSystem === systemEnvironment.fileSystem;
+  const directory = new DirectoryObjectStore({
+    root: paths.objects,
+    fileSystem,
+    random,
+    clock,
+    syncDirectory: isSystem ? syncDirectory : undefined,
+  });
   const durable = describeDirectoryStore({ root: paths.objects });
   const descriptor = isTemporary ? { ...durable, options: { ...durable.options, isTemporary } } : durable;
   const guard = ownerGuard(parts, directory, descriptor);

@@ -28,7 +28,10 @@ import type { ErasureStart } from '../writer/wal-erasure.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
 
-type OpenedWriter = Pick<StoreParts, 'writer' | 'wal' | 'compression' | 'recovery' | 'recovered' | 'endSession' | 'fileThread'>;
+type OpenedWriter = Pick<
+  StoreParts,
+  'writer' | 'wal' | 'compression' | 'recovery' | 'recovered' | 'endSession' | 'fileThread'
+>;
 type LocalStore = StoreDirectory & OpenedManifest;
 
 /** Of a read-only store. */

@@ -1,7 +1,6 @@
 /** Assembles every kind of store, in the order that recovery needs: directory, coordinator, objects, pool, writer. */
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
-import { syncDirectory } from '../../base/node-file-system.ts';
 import { assert, required } from '../../base/assert.ts';
 import { Background } from '../../base/background.ts';
 import { backoff } from '../../base/backoff.ts';
@@ -137,10 +136,9 @@ async function openPatiently(environment: StoreEnvironment, settings: Settings):
 }
 
 /** The WAL worker takes about as long to load as a small store to open, so both happen at once. */
-function openBesideWal(given: StoreEnvironment, settings: Settings): Promise<Store> {
+function openBesideWal(environment: StoreEnvironment, settings: Settings): Promise<Store> {
   // Other threads would bypass any other file system.
-  const isSystem = given.fileSystem === systemEnvironment.fileSystem;
-  const environment = isSystem ? { ...given, syncDirectory } : given;
+  const isSystem = environment.fileSystem === systemEnvironment.fileSystem;
   const hasWork = settings.diskless === undefined || (isSystem && settings.coordinator === undefined);
   if (settings.readOnly || !hasWork || environment.preloadsWal !== true) return openStore(environment, settings);
   return closingOnFailure((opened) => {
@@ -201,7 +199,6 @@ function assemble(
     const compaction = jobs && makeCompactionAgent(jobs, segments, clockTrust);
     const inline = jobs && (await openInline(jobs, location, compaction));
     const log = local && logOf(fileSystem, local);
-    const backupSource = local && { environment, coordinator: local.coordinator, objects: descriptor, log };
     const writing =
       jobs === undefined
         ? noWriter()
@@ -221,7 +218,7 @@ function assemble(
       segments,
       spillPlace: spillPlaceOf(environment, settings),
       usage: { timings, cache, pool: pool?.requests ?? {} },
-      backupSource,
+      backupSource: local && { environment, coordinator: local.coordinator, objects: descriptor, log },
       clock,
       timers,
       shared: local === undefined,

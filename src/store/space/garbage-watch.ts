@@ -62,14 +62,12 @@ export class GarbageWatch implements Room {
     };
     const committing = <T>(call: () => Promise<T>, commit: Flushed): Promise<T> =>
       // Asking a service for its totals at every commit is too much: there the rounds do.
-      (isAlone ? prompting(() => this.#commit(call, commit)) : call()).catch(
-        async (error: unknown) => {
-          // Its key may have been collected before the object was written.
-          if (isReservationEnded(error) && !isInlineKey(commit.key))
-            await this.#parts.objects.delete([commit.key]).catch(() => []);
-          throw error;
-        },
-      );
+      (isAlone ? prompting(() => this.#commit(call, commit)) : call()).catch(async (error: unknown) => {
+        // Its key may have been collected before the object was written.
+        if (isReservationEnded(error) && !isInlineKey(commit.key))
+          await this.#parts.objects.delete([commit.key]).catch(() => []);
+        throw error;
+      });
     return intercepted(inner, {
       trim: prompting,
       trimUnflushed: prompting,
@@ -87,10 +85,13 @@ export class GarbageWatch implements Room {
         if (this.#isTight()) await collector.prompt();
         return this.#parts.guard?.reserve(call) ?? call();
       },
-      createStream: (call, _, { deletionDeadline }) => deletionDeadline === undefined && isAlone ? call() : call().then((answer) => {
-        collector.heed(answer.stream.config);
-        return answer;
-      }),
+      createStream: (call, _, { deletionDeadline }) =>
+        deletionDeadline === undefined && isAlone
+          ? call()
+          : call().then((answer) => {
+              collector.heed(answer.stream.config);
+              return answer;
+            }),
       configureStream: async (call) => {
         const stream = await call();
         collector.heed(stream.config);

@@ -201,7 +201,12 @@ export class Reserve {
     for (let excess = this.bytes - bytes; excess > 0; excess -= SHRINK_STEP_BYTES) {
       const size = Math.max(0, this.bytes - Math.min(excess, SHRINK_STEP_BYTES));
       const cut = changeFile(this.#fileSystem, { type: 'truncate', path: this.#path, size });
-      await this.#step(cut.then(() => true, () => false));
+      await this.#step(
+        cut.then(
+          () => true,
+          () => false,
+        ),
+      );
     }
   }
 

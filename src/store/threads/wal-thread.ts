@@ -126,7 +126,8 @@ export class WalThread implements WalRunner {
   }
 
   readonly delegate: Delegate = (change, fence) => {
-    if (fence === undefined || this.#observer === undefined || this.#worker === undefined || this.#ended) return undefined;
+    if (fence === undefined || this.#observer === undefined || this.#worker === undefined || this.#ended)
+      return undefined;
     if (change.type === 'commit' && !SHARES_DESCRIPTORS) return undefined;
     // The caller must not overtake the changes that the worker still has.
     return this.#stopping?.then(() => false) ?? this.#ask({ type: 'change', change, fence }, this.#changing);

@@ -60,7 +60,7 @@ test('an opening that fails lets the worker finish loading, which leaks no descr
     throw new Error('no lock');
   });
   await assert.rejects(opening, /no lock/);
-  assert.deepEqual(replies, [{ type: 'stopped' }, { type: 'idle' }]);
+  assert.deepEqual(replies, [{ type: 'ready', mode: 'buffered' }, { type: 'stopped' }, { type: 'idle' }]);
 });
 
 test('a worker that ends during the opening is replaced', async (t) => {
@@ -83,13 +83,13 @@ test('a worker that ends during the opening is replaced', async (t) => {
   assert.equal(workers.length, 2);
 });
 
-test('stores that write no WAL start no worker', async (t) => {
+test('only the writer of a store without a WAL starts a worker, for its manifest', async (t) => {
   const folder = new StoreFolder(t);
   const workers = watchWorkers(t);
-  await (await folder.open({ wal: false })).close();
+  await folder.open({ wal: false });
   await folder.open({ readOnly: true });
   await new Promise(setImmediate);
-  assert.equal(workers.length, 0);
+  assert.equal(workers.length, 1);
 });
 
 test('the next store reuses the worker, which knows nothing of the last one', async (t) => {
