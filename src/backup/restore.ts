@@ -202,7 +202,11 @@ async function fill(filling: Filling): Promise<void> {
   if (filling.options.objects === undefined) return;
   const owner = fileIdentity(join(paths.root, STORE_FILE));
   const location = locationOf(destinationOf(filling).descriptor, fileIdentity, 0);
-  writeOwnerFile(fileSystem, paths.root, { key: claimKey(claimPrefix(storeId), 1, systemRandom), owner, location });
+  await writeOwnerFile(fileSystem, paths.root, {
+    key: claimKey(claimPrefix(storeId), 1, systemRandom),
+    owner,
+    location,
+  });
 }
 
 function destinationOf({ options, paths }: Filling): ObjectStoreComponent {

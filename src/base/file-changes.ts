@@ -3,42 +3,37 @@
  * its fence until that writer has begun. So one thread checks and then blocks: another one while the store runs, and
  * the calling one while it opens or closes.
  */
+import { closeIdleFiles, isShortage } from './descriptors.ts';
 import type { FileChange, FileHandle, FileSystem } from './file-system.ts';
 import { replaceFileSync, TEMPORARY_SUFFIX, writeWhole, writeWholeSync } from './whole-file.ts';
 
 export async function changeFile(fileSystem: FileSystem, change: FileChange): Promise<void> {
-  const delegated = fileSystem.delegate?.(change);
+  const delegated = fileSystem.delegate?.(change)?.catch((error: unknown) => {
+    if (!isShortage(error)) throw error;
+    // Only this thread can close its cached files.
+    closeIdleFiles();
+    return fileSystem.delegate?.(change) ?? false;
+  });
   if (delegated === undefined || !(await delegated)) changeFileSync(fileSystem, change);
 }
 
 export function changeFileSync(fileSystem: FileSystem, change: FileChange): void {
   const { path } = change;
-  switch (change.type) {
-    case 'create':
-      return fileSystem.openSync(path, change.mode).closeSync();
-    case 'remove':
-      return fileSystem.removeSync(path);
-    case 'syncDirectory':
-      return fileSystem.syncDirectorySync(path);
-    case 'rename':
-      return fileSystem.renameSync(path, change.to);
-    case 'replace':
-      return replaceFileSync(fileSystem, path, change.bytes);
-    case 'truncate':
-      return withFile(fileSystem.openSync(path, { access: 'write' }), (file) => file.truncateSync(change.size));
-    case 'overwrite':
-      return withFile(fileSystem.openSync(path, { access: fileSystem.statSync(path) ? 'write' : 'create' }), (file) => {
-        writeWholeSync(file, change.bytes, 0);
-        if (change.syncs) file.syncSync();
-      });
-  }
-}
-
-function withFile(file: FileHandle, use: (file: FileHandle) => void): void {
-  try {
-    use(file);
-  } finally {
-    file.closeSync();
+  if (change.type === 'create') fileSystem.openSync(path, change.mode).closeSync();
+  else if (change.type === 'remove') fileSystem.removeSync(path);
+  else if (change.type === 'syncDirectory') fileSystem.syncDirectorySync(path);
+  else if (change.type === 'rename') fileSystem.renameSync(path, change.to);
+  else if (change.type === 'replace') replaceFileSync(fileSystem, path, change.bytes);
+  else {
+    const isNew = change.type === 'overwrite' && fileSystem.statSync(path) === undefined;
+    const file = fileSystem.openSync(path, { access: isNew ? 'create' : 'write' });
+    try {
+      if (change.type === 'truncate') file.truncateSync(change.size);
+      else writeWholeSync(file, change.bytes, 0);
+      if (change.type === 'overwrite' && change.syncs) file.syncSync();
+    } finally {
+      file.closeSync();
+    }
   }
 }
 

@@ -99,7 +99,8 @@ export interface FileSystem {
 /** A change that must directly follow the check of its fence. Plain data: it crosses a thread. */
 export type FileChange = { readonly path: string } & (
   | { readonly type: 'create'; readonly mode: OpenMode }
-  | { readonly type: 'remove' | 'syncDirectory' }
+  | { readonly type: 'remove' }
+  | { readonly type: 'syncDirectory' }
   | { readonly type: 'rename'; readonly to: string }
   | { readonly type: 'truncate'; readonly size: number }
   /** Writes at the start of a file, which it creates if need be. */

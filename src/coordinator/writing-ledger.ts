@@ -209,6 +209,8 @@ export class WritingLedger implements Ledger {
   }
 
   #isSlowToReplay(): boolean {
+    // A crash behind the snapshot would leave a replica's mark at the old files, as if there were unsent edits.
+    if (this.editGate !== undefined) return false;
     const { log, snapshotBytes } = this.#generation;
     return log.durableBytes > CLOSED_LOG_SHARE * Math.max(LOG_BYTES_MIN_DEFAULT, snapshotBytes);
   }

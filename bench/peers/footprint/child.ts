@@ -76,13 +76,12 @@ const values = await steps[job.step]();
 process.stdout.write(JSON.stringify(values));
 
 async function open(): Promise<PeerValues> {
-  const [begun, before] = [now(), process.cpuUsage()];
+  const [begun, used] = [now(), cpuTime()];
   const openIn = await load(job.engine);
   const loaded = now();
   const store = await openIn(job.dir);
   await store.append([nameOf(0)], VALUE);
-  const [acknowledged, { user, system }] = [now(), process.cpuUsage(before)];
-  const cpu = (user + system) / 1_000;
+  const [acknowledged, cpu] = [now(), cpuTime() - used];
   const rss = await settledRss();
   const { diskBytes } = await import('../disk.ts');
   const disk = diskBytes(job.dir);
@@ -96,27 +95,29 @@ async function create(): Promise<PeerValues> {
   const store = await (await load(job.engine))(job.dir);
   await store.append(['first'], VALUE);
   const before = await idleBytes(store);
-  const begun = now();
+  const [begun, used] = [now(), cpuTime()];
   for (let first = 0; first < job.count; first += GROUP) {
     const names = Array.from({ length: Math.min(GROUP, job.count - first) }, (_, index) => nameOf(first + index));
     if (job.step === 'hold') handles.push(await store.append(names, VALUE));
     else await store.append(names, VALUE);
   }
   await store.flush?.();
-  const time = now() - begun;
+  const [time, cpu] = [now() - begun, cpuTime() - used];
   const live = (await idleBytes(store)) - before;
   await store.close();
-  return { time, live, peak: peakBytes() };
+  return { time, cpu, live, peak: peakBytes() };
 }
 
 async function reopen(): Promise<PeerValues> {
-  const begun = now();
+  const [begun, used] = [now(), cpuTime()];
   const store = await (await load(job.engine))(job.dir);
   const value = await store.first(nameOf(job.count - 1));
   const time = now() - begun;
   if (!VALUE.equals(value ?? Buffer.alloc(0))) throw new Error('the record of the last stream is missing or wrong');
+  await store.append([nameOf(job.count >> 1)], VALUE);
+  const cpu = cpuTime() - used;
   await store.close();
-  return { time, peak: peakBytes() };
+  return { time, cpu, peak: peakBytes() };
 }
 
 function nameOf(index: number): string {
@@ -137,6 +138,11 @@ async function idleBytes(store: NamedStreams): Promise<number> {
 async function settledRss(): Promise<number> {
   await pause(SETTLE);
   return process.memoryUsage.rss();
+}
+
+function cpuTime(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1_000;
 }
 
 function peakBytes(): number {

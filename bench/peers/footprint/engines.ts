@@ -12,6 +12,7 @@ export interface Engine {
   /** The URL of a millrace bundle, or the package.json from which a peer's package is found. */
   readonly entry: string;
   readonly options?: object;
+  readonly streamOptions?: object;
 }
 
 export interface NamedStreams {
@@ -41,18 +42,23 @@ const INSERT = `INSERT INTO records
   SELECT @name, coalesce(max(sequence) + 1, 0), @value FROM records WHERE stream = @name`;
 
 /** Loads the engine's code, and returns the function that opens a directory. */
-export async function load({ kind, entry, options }: Engine): Promise<(dir: string) => Promise<NamedStreams>> {
+export async function load({
+  kind,
+  entry,
+  options,
+  streamOptions,
+}: Engine): Promise<(dir: string) => Promise<NamedStreams>> {
   if (kind === 'millrace') {
     const { open } = (await import(entry)) as typeof Millrace;
-    return async (dir) => inMillrace(await open({ dir, ...options }));
+    return async (dir) => inMillrace(await open({ dir, ...options }), streamOptions);
   }
   const loaded: unknown = (await import('node:module')).createRequire(entry)(kind);
   return async (dir) => (kind === 'lmdb' ? inLmdb(loaded as Lmdb, dir) : inSqlite(loaded as Sqlite, dir));
 }
 
-function inMillrace(store: Millrace.Store): NamedStreams {
+function inMillrace(store: Millrace.Store, streamOptions: object | undefined): NamedStreams {
   const append = async (name: string, value: Buffer): Promise<Millrace.Stream> => {
-    const stream = await store.stream(name);
+    const stream = await store.stream(name, streamOptions);
     await stream.append(value);
     return stream;
   };

@@ -61,6 +61,10 @@ function fixedRows(all: readonly Series[]): Row[] {
     ['the same with a temporary store', temporary, time, { share: 0.15 }],
     ['import, open and first append', cpu('open'), time, { share: 0.8 }],
     ['ingest of one line, judged from Node 22.8 on', cpu('ingest'), time, hasCache ? { share: 0.7 } : undefined],
+    ['create many streams', medianOf(all, 'idle', 'create', 'cpu'), time, { share: 0.5 }],
+    ['each with a maxAge', medianOf(all, 'max-age', 'create', 'cpu'), time, { share: 0.5 }],
+    ['reopen them, read and append', medianOf(all, 'idle', 'reopen', 'cpu'), time, { share: 0.35 }],
+    ['each with a maxAge', medianOf(all, 'max-age', 'reopen', 'cpu'), time, { share: 0.35 }],
   ];
 }
 

@@ -15,12 +15,12 @@ Measures the disk, memory and start-up time of a small store and of one with man
 On Linux, the memory workloads measure peak RSS under load, in one round. memory-inbox needs wrk.
 
   --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0,
-                    and those of fixed-costs 0.5.0
-  --only <names>    run these comma-separated workloads: fixed-costs, new-store, idle, scale, first-appends,
+                    and those of CPU time 0.5.0
+  --only <names>    run these comma-separated workloads: fixed-costs, new-store, idle, max-age, scale, first-appends,
                     memory-trickle, memory-inbox, memory-budget, memory-open-stores, memory-closed-stores,
                     memory-reader, memory-kafka; memory runs the last seven
   --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
-  --streams <n>     streams of scale (default 1000000); idle has a tenth. Other counts are not judged
+  --streams <n>     streams of scale (default 1000000); idle and max-age have a tenth. Others are not judged
   --seconds <n>     duration of memory-trickle (default 25). Less is not judged
   --input <size>    input of memory-kafka (default 2GB). Less is not judged
   --rounds <n>      at most this many rounds (default 5)
@@ -126,6 +126,8 @@ function allWorkloads(engines: readonly Engine[], sizes: typeof FULL): Workload[
     count: engine.name === 'reference' ? Math.ceil(streams * REFERENCE_SHARE) : streams,
   }));
   const held = few.filter(({ engine }) => engine.kind === 'millrace');
+  const streamOptions = { retention: { maxAge: 30 * 86_400_000 } };
+  const expiring = held.map(({ engine, count }) => ({ engine: { ...engine, streamOptions }, count }));
   const commands = defaults.filter(({ kind }) => kind === 'millrace');
   const own = defaults.filter(({ name }) => name === 'millrace');
   return [
@@ -151,6 +153,13 @@ function allWorkloads(engines: readonly Engine[], sizes: typeof FULL): Workload[
         ['create', 3, few],
         ['reopen', rounds, few],
         ['hold', 1, held],
+      ],
+    },
+    {
+      name: 'max-age',
+      steps: [
+        ['create', 3, expiring],
+        ['reopen', rounds, expiring],
       ],
     },
     {

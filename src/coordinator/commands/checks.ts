@@ -32,9 +32,10 @@ export function checkEpoch(epoch: number): void {
 export function checkStreamName(name: string): string {
   const copy = nameBytes.toString('utf8', 0, nameBytes.write(name));
   if (copy === '' || copy !== name) {
+    const bytes = Buffer.byteLength(name);
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_STREAM_NAME',
-      `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${Buffer.byteLength(name)} bytes`,
+      `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${bytes} bytes`,
     );
   }
   return copy;

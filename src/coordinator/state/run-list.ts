@@ -55,7 +55,10 @@ export class RunList {
 
   push(row: number): void {
     const { length } = this;
-    if (length === 0) return setConsecutive(this.#numbers, this.#at, row, 1);
+    if (length === 0) {
+      setConsecutive(this.#numbers, this.#at, row, 1);
+      return;
+    }
     this.fit(1);
     this.#pool.set(this.block, this.start + length, row);
     this.set(LENGTH, length + 1);

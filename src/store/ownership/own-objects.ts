@@ -87,12 +87,17 @@ export class OwnObjects {
   async #write(note: string): Promise<void> {
     const { fileSystem, directory, objects, prefix } = this.#parts;
     const replaced = [...this.#notes];
-    if (directory !== undefined)
-      await changeFile(fileSystem, { type: 'replace', path: join(directory, WRITTEN_FILE), bytes: Buffer.from(note) });
     this.#notes.add(note);
-    // So that a trial which only compacts as it closes leaves no note there.
-    if (directory !== undefined && replaced.length === 0) return;
     try {
+      if (directory !== undefined) {
+        await changeFile(fileSystem, {
+          type: 'replace',
+          path: join(directory, WRITTEN_FILE),
+          bytes: Buffer.from(note),
+        });
+        // So that a trial which only compacts as it closes leaves no note there.
+        if (replaced.length === 0) return;
+      }
       await putOnce(objects, prefix + note, Buffer.from('millrace\n'));
     } catch (error) {
       this.#notes.delete(note);

@@ -272,7 +272,12 @@ export class Ownership {
   async #record(claim: Claim): Promise<void> {
     const { fileSystem, directory } = this.#parts;
     if (directory === undefined) return;
-    await writeOwnerFile(fileSystem, directory, claim);
+    const before = this.#recorded;
+    // At once, or `record` could put another claim over this one.
     this.#recorded = claim;
+    await writeOwnerFile(fileSystem, directory, claim).catch((error: unknown) => {
+      if (this.#recorded === claim) this.#recorded = before;
+      throw error;
+    });
   }
 }

@@ -34,7 +34,7 @@ suite('a footprint run', () => {
       [],
     );
     const rows = footprintText(all, streams).split('\n');
-    assert.equal(rows.filter((row) => /^\| [^|]+ \| -?\d/.test(row)).length, 27);
+    assert.equal(rows.filter((row) => /^\| [^|]+ \| -?\d/.test(row)).length, 31);
   });
 
   const skip = ONLY_IF_LONG || (process.platform === 'linux' ? absenceOf(WRK) : 'peak RSS is read from /proc');

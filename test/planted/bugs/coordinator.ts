@@ -120,8 +120,8 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'manifest acknowledged before its sync',
-    file: `${MANIFEST}/log-writer.ts`,
-    source: `    await this.#handle.sync();`,
+    file: 'src/base/file-changes.ts',
+    source: `  await file.sync();`,
     replacement: '',
     breaks: 'a commit that was answered is there after a crash',
     caughtBy: test('coordinator/group-commit', 'neither answers nor refusals nor reads run ahead of the disk'),
@@ -129,7 +129,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   {
     name: 'no directory sync behind the swap of the manifest',
     file: 'src/coordinator/writing-ledger.ts',
-    source: `this.#options.fileSystem.syncDirectorySync(this.#options.directory);`,
+    source: `await changeFile(this.#options.fileSystem, { type: 'syncDirectory', path: this.#options.directory });`,
     replacement: ``,
     breaks: 'a snapshot that is removed is not needed after a crash',
     caughtBy: test(

@@ -20,7 +20,7 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'files of a new lane made without a mark',
     file: `${LANES}/lane-files.ts`,
-    source: `    writeCleanMark(place, { start, flushed });
+    source: `    await writeCleanMark(place, { start, flushed });
     await createEmptyLane`,
     replacement: `    await createEmptyLane`,
     breaks: 'opening works without help, whenever a process is killed',

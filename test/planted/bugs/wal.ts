@@ -72,7 +72,7 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     name: 'no directory sync behind new slot files',
     file: 'src/wal/slot-files.ts',
     source: `FILES_AT_ONCE);
-  fileSystem.syncDirectorySync(directory);`,
+  await changeFile(fileSystem, { type: 'syncDirectory', path: directory });`,
     replacement: 'FILES_AT_ONCE);',
     breaks: ACKNOWLEDGED,
     caughtBy: test('wal/recovery-files', 'are there after a power loss as soon as they are made'),
@@ -137,9 +137,9 @@ export const WAL_BUGS: readonly PlantedBug[] = [
   {
     name: 'clean mark removed without a directory sync',
     file: 'src/wal/clean-mark.ts',
-    source: `  fileSystem.removeSync(path);
+    source: `  await changeFile(fileSystem, { type: 'remove', path });
   // Until the removal is durable, a power loss could bring the mark back in front of a log with records.
-  fileSystem.syncDirectorySync(directory);`,
+  await changeFile(fileSystem, { type: 'syncDirectory', path: directory });`,
     replacement: '',
     breaks: ACKNOWLEDGED,
     caughtBy: test(
