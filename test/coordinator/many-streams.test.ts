@@ -27,7 +27,7 @@ test('each creation has its own answer, and none overtakes another command', asy
   const create = (name: string): Promise<unknown> =>
     writer.createStream(name, PLAIN).then(
       ({ stream, created }) => [stream.streamId, created],
-      (error: { code: string }) => error.code,
+      (error: unknown) => (error as { code: string }).code,
     );
   const answers = await Promise.all([create('a'), create(''), create('a'), writer.deleteStream(1), create('a')]);
   assert.deepEqual(answers, [[1, true], 'ERR_MILLRACE_INVALID_STREAM_NAME', [1, false], true, [2, true]]);

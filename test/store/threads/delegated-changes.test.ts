@@ -39,8 +39,8 @@ for (const hasWal of [true, false]) {
       await store.flush();
       await store.replicated();
       await store.deleteStream('a');
-      await store.pauseCompaction();
-      await store.resumeCompaction();
+      await store.setCompactionPaused(true);
+      await store.setCompactionPaused(false);
       await store.compact();
     });
     assert.deepEqual(calls, []);
