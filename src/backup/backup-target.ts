@@ -1,7 +1,8 @@
 /** Where backups go: a directory, or any object store. */
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { BackupPlace } from './target/catalogue.ts';
 import { NodeFileSystem, syncDirectory } from '../base/node-file-system.ts';
+import { unsyncedPlatform } from '../base/platform.ts';
 import { rethrowDenied } from '../errors/access-denied.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { describeDirectory } from '../object/directory-component.ts';
@@ -68,7 +69,9 @@ function openTarget(
 async function claim(root: string): Promise<FencedLock> {
   try {
     refuseInside(root);
-    makeParents(new NodeFileSystem(), root, []);
+    const made: string[] = [];
+    makeParents(new NodeFileSystem(unsyncedPlatform), root, made);
+    for (const path of made) await syncDirectory(dirname(path));
     return await lockStore(root);
   } catch (error) {
     if (isMillraceError(error, 'ERR_MILLRACE_LOCKED')) {

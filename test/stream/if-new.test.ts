@@ -53,9 +53,12 @@ test('a producer takes ifNew', async (t) => {
   await store.stream('old');
   const producer = await attachProducer(await store.producer());
   for (const name of ['old', 'new']) await producer.stream(name, { ifNew });
+  const refused = (name: string): Promise<void> =>
+    assert.rejects(producer.stream(name, { ifNew: 3 as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  await Promise.all([refused('old'), refused('other'), producer.stream('other')]);
   await producer.close();
   assert.deepEqual(
     (await store.streams()).map(({ config }) => config.retention),
-    [ifNew.retention, {}],
+    [ifNew.retention, {}, {}],
   );
 });

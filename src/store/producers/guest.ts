@@ -131,6 +131,8 @@ export class Producer {
     this.#check();
     const open = this.#named.get(name);
     const inForce = this.#options.get(name);
+    // Here, so that a wrong call fails alone. A stream that is open only warns of its other options.
+    if (inForce === undefined || (options as OpenStreamOptions | null)?.ifNew !== undefined) openingOf(options);
     if (inForce !== undefined) warnOfUnapplied({ ...options }, inForce, 'for a stream that the producer has open');
     if (open !== undefined) return open;
     let opening = this.#opening.get(name);

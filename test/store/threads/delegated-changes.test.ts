@@ -38,6 +38,7 @@ for (const hasWal of [true, false]) {
       if (hasWal) await (await attachProducer(await store.producer())).close();
       await store.flush();
       await store.replicated();
+      await store.backup(join(folder.parent, 'backup'));
       await store.deleteStream('a');
       await store.setCompactionPaused(true);
       await store.setCompactionPaused(false);
