@@ -4,8 +4,10 @@ import { type Created, type NewStream, NewStreams } from './commands/create-stre
 import { type Decision, judging, type SlicedCommand } from './commands/decision.ts';
 import type { State } from './state/state.ts';
 
-/** With the largest metadata, so many creations fill a batch. */
+/** A batch ends between commands, so one must stay small. */
 const CREATIONS_MAX = 256;
+/** One with metadata, which may take 16 KiB, counts as so many. */
+const METADATA_WEIGHT = 16;
 
 /** What tells the callers, once the events are durable. */
 export type Answers = readonly (() => void)[];
@@ -45,7 +47,7 @@ export class QueuedCommand<Answer> implements Queued {
 export class QueuedCreations implements Queued {
   readonly isEdit: boolean = true;
   readonly #creations: (NewStream & Caller<Created>)[];
-  #wasJudged = false;
+  #room: number = CREATIONS_MAX - 1;
 
   constructor(first: NewStream & Caller<Created>) {
     this.#creations = [first];
@@ -53,13 +55,14 @@ export class QueuedCreations implements Queued {
 
   /** False when it takes no more. */
   join(creation: NewStream & Caller<Created>): boolean {
-    if (this.#wasJudged || this.#creations.length === CREATIONS_MAX) return false;
+    if (this.#room <= 0) return false;
+    this.#room -= 'metadata' in creation.config ? METADATA_WEIGHT : 1;
     this.#creations.push(creation);
     return true;
   }
 
   *judge(state: State): Sliced<Decision<Answers>> {
-    this.#wasJudged = true;
+    this.#room = 0;
     const streams = new NewStreams(state);
     const answer = yield* mapped(this.#creations, 3, (creation) => {
       try {
