@@ -95,8 +95,7 @@ export class OpenStreams {
   open(name: string, options?: OpenStreamOptions): Stream | Promise<Stream> {
     const opening = openingOf(options);
     if (options !== undefined && this.#parts.writer !== undefined) {
-      checkOptionSupport(this.#parts.coordinator, options);
-      if (options.ifNew !== undefined) checkOptionSupport(this.#parts.coordinator, options.ifNew);
+      checkOptionSupport(this.#parts.coordinator, opening.config);
     }
     checkStreamName(name);
     const settled = this.#settled(name);
