@@ -71,8 +71,13 @@ async function claim(root: string): Promise<FencedLock> {
     refuseInside(root);
     const made: string[] = [];
     makeParents(new NodeFileSystem(unsyncedPlatform), root, made);
-    for (const path of made) await syncDirectory(dirname(path));
-    return await lockStore(root);
+    // Side by side: a later backup must not get the lock first, and whoever gets it needs the directory synced.
+    const syncs = Promise.all(made.map((path) => syncDirectory(dirname(path))));
+    const [lock, synced] = await Promise.allSettled([lockStore(root), syncs]);
+    if (lock.status === 'rejected') throw lock.reason;
+    if (synced.status === 'fulfilled') return lock.value;
+    await lock.value.release();
+    throw synced.reason;
   } catch (error) {
     if (isMillraceError(error, 'ERR_MILLRACE_LOCKED')) {
       const message = `another backup into ${root} is in progress: wait until it has finished`;
