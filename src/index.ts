@@ -26,7 +26,7 @@ export type { FoundRun, ObjectDescription, ObjectFilter, ObjectState } from './c
 export type { ObjectDeadline } from './coordinator/object-deadline.ts';
 export type { ObjectEntry } from './object/object-store.ts';
 export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './store/maintenance/verify.ts';
-export type { ConsumerOffset } from './tracking/consumers.ts';
+export type { ConsumerError, ConsumerOffset } from './tracking/consumers.ts';
 export type { Stream } from './stream/stream.ts';
 export type { StreamInfo } from './read/stream-info.ts';
 export type { LastIdOptions, Published, PublishedInput, Publisher } from './tracking/publisher.ts';

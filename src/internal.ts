@@ -54,7 +54,7 @@ export { STREAMS_LISTED } from './tracking/tracking-totals.ts';
 
 // What `millrace/consume` reads, and the streams in which it keeps its state.
 export { ConsumerSource } from './store/consumer-source.ts';
-export { type ConsumerSummary, ORIGIN_HEADER, parseSummary } from './record/consumer-state.ts';
+export { type ConsumerSummary, deadLetterNameOf, ORIGIN_HEADER, parseSummary } from './record/consumer-state.ts';
 
 // Stored names to which the engine gives a meaning.
 export { LEASE_STREAM } from './record/lease-stream.ts';

@@ -14,14 +14,17 @@ import { millraceVersion } from '../provenance.ts';
 import { makeScratch } from '../scratch.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Unit } from '../workload.ts';
+import type { BacklogJob } from './backlog.ts';
 import type { Job, Sample } from './child.ts';
 
 const RATIO_MIN = 5;
+const BACKLOG_RATIO_MAX = 1.5;
 const SIDES = ['millrace', 'bullmq', 'plainjob'] as const;
 const HELP = `usage: npm run bench:consume -- [options]
 
 Enqueues and runs empty jobs with millrace, BullMQ on Redis, and plainjob on SQLite, which all sync before they
 acknowledge. Needs redis-server, and starts it on 127.0.0.1. Exits with 1 below ${RATIO_MIN}x the rate of BullMQ.
+Then compares the CPU time of a backlog behind one failure, and after a restart, with that of one without.
 
   --seconds <n>      how long each sample enqueues (default 10)
   --rounds <n>       samples of each side (default 3)
@@ -35,7 +38,7 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-async function sample(job: Job): Promise<Sample> {
+async function sample<Result>(program: string, job: (Job | BacklogJob) & Pick<Job, 'seconds'>): Promise<Result> {
   const dir = makeScratch(job.dir, 'millrace-consume-');
   const clean = (): void => {
     endLeftServers(dir);
@@ -43,7 +46,7 @@ async function sample(job: Job): Promise<Sample> {
   // It must run before the directory is removed, which holds the id of Redis.
   process.prependOnceListener('exit', clean);
   const options = { timeout: 300_000 + job.seconds * 2_000, sourceMaps: false };
-  const result = (await runChild('consume/child.js', { ...job, dir }, options)) as Sample;
+  const result = (await runChild(program, { ...job, dir }, options)) as Result;
   process.off('exit', clean);
   rmSync(dir, { recursive: true });
   return result;
@@ -69,6 +72,27 @@ function report(samples: Samples): void {
   const text = formatSpread(ratio, (value) => `${value.toFixed(2)}x`);
   print(`millrace has ${text} the rate of BullMQ: target of ${RATIO_MIN}x ${isMet ? 'met' : 'missed'}`);
   if (!isMet) process.exitCode = 1;
+}
+
+async function compareBacklogs(plan: Omit<Job, 'side'>, rounds: number): Promise<void> {
+  const rows: string[][] = [];
+  for (const keys of [1, 8, 1_000]) {
+    const times: Record<BacklogJob['trouble'], number[]> = { none: [], failure: [], restart: [] };
+    for (let round = 0; round < rounds; round += 1) {
+      for (const trouble of ['none', 'failure', 'restart'] as const)
+        times[trouble].push(
+          (await sample<Pick<Sample, 'cpuMicroseconds'>>('consume/backlog.js', { ...plan, keys, trouble }))
+            .cpuMicroseconds,
+        );
+    }
+    const verdicts = [times.failure, times.restart].map((own) => {
+      const ratio = spreadOf(own.map((time, round) => time / times.none[round]!));
+      return `${formatSpread(ratio, (value) => `${value.toFixed(2)}x`)}, ${ratio.median <= BACKLOG_RATIO_MAX ? 'met' : 'missed'}`;
+    });
+    rows.push([String(keys), formatValue(spreadOf(times.none).median, 'us'), ...verdicts]);
+  }
+  print(`\nA backlog, with a target of at most ${BACKLOG_RATIO_MAX}x:`);
+  print(table(['keys', 'CPU time per job', 'behind one failure', 'after a restart'], rows));
 }
 
 async function run(): Promise<void> {
@@ -101,8 +125,9 @@ async function run(): Promise<void> {
   print(`${rounds} x ${plan.seconds} s each, ${plan.inFlight} enqueues in flight, concurrency ${plan.concurrency}\n`);
   const samples: Samples = { millrace: [], bullmq: [], plainjob: [] };
   for (let round = 0; round < rounds; round += 1)
-    for (const side of SIDES) samples[side].push(await sample({ ...plan, side }));
+    for (const side of SIDES) samples[side].push(await sample('consume/child.js', { ...plan, side }));
   report(samples);
+  await compareBacklogs(plan, rounds);
 }
 
 try {

@@ -115,12 +115,27 @@ export interface ErrorMessage {
   /**
    * `writer`: no more appends until the store is opened again. `compressor`: the WAL is written uncompressed until
    * then. `flush`, `follow`, `compaction`, `deletion`, `replica`, and `background` for other tasks: the attempt is
-   * repeated.
+   * repeated. `consume`: a handler's attempt at a record failed.
    */
-  readonly where: 'writer' | 'compressor' | 'flush' | 'follow' | 'compaction' | 'deletion' | 'replica' | 'background';
+  readonly where:
+    | 'writer'
+    | 'compressor'
+    | 'flush'
+    | 'follow'
+    | 'compaction'
+    | 'deletion'
+    | 'replica'
+    | 'background'
+    | 'consume';
   /** The background task that failed, if one did. */
   readonly task?: string;
-  /** A `MillraceError`, but for mistakes of programming. */
+  /** For `consume`: the name of the consumer. */
+  readonly reference?: string;
+  /** For `consume`: the name of its stream, unless it consumes a feed. */
+  readonly stream?: string;
+  /** For `consume`: the name of its feed. */
+  readonly feed?: string;
+  /** A `MillraceError`, but for mistakes of programming and for what a handler throws. */
   readonly error: unknown;
 }
 

@@ -12,10 +12,14 @@ type WarningCode =
   | 'MILLRACE_CALLBACK_FAILED'
   /** A timestamp in the future [holds up](compaction.md#times-of-a-stream) the key compaction of a stream. */
   | 'MILLRACE_COMPACTION_HELD_UP'
+  /** An attempt of a consumer without the option `failed` has [failed](consume.md#failures). */
+  | 'MILLRACE_CONSUMER_FAILED'
   /** So many keys of a [consumer](consume.md#limits) wait that it takes no new records until some are done. */
   | 'MILLRACE_CONSUMER_FULL'
   /** Records were [removed](consume.md#removed-records) before a consumer without `skipped` had handled them. */
   | 'MILLRACE_CONSUMER_MISSED'
+  /** `storeOffset` under the name of a [running consumer](consume.md#moving-the-offset) was ignored. */
+  | 'MILLRACE_CONSUMER_OFFSET'
   /** The offset of a [consumer](consume.md#moving-the-offset) was moved forward, which dropped its waiting records. */
   | 'MILLRACE_CONSUMER_RESET'
   /** A handler runs on long after its [timeout](consume.md#timeouts), and holds up its key. */

@@ -2,8 +2,10 @@
  * A consumer of `millrace/consume` keeps two streams whose names no user can give. This is what the engine knows of
  * them (docs/internals/formats/consumers.md).
  */
+import { crypto } from '../base/built-ins.ts';
 import { SINGLE_VERSIONS } from '../base/format-versions.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 
 export const CONSUMER_NAME_PREFIX = '/millrace-consumer1/';
 
@@ -24,6 +26,19 @@ export interface ConsumerSummary {
   offset: number;
   waiting: number;
   deadLetters: number;
+  /** The name of their stream. */
+  readonly deadLetter?: string;
+  nextRetryAt?: number | undefined;
+  /** `text` is an offset in the part `copies`. */
+  lastError?: { offset: number; attempt: number; time: number; text: number | undefined };
+}
+
+/** The default name of the stream for dead letters. */
+export function deadLetterNameOf(source: string, reference: string): string {
+  // With dots in the reference, consumers of different sources could get the same name.
+  const name = `dead.${source}.${reference.replace(/[%/\\]/g, encodeURIComponent).replaceAll('.', '%2E')}`;
+  if (Buffer.byteLength(name) <= STREAM_NAME_BYTES_MAX) return name;
+  return `dead.${crypto().createHash('sha256').update(name).digest('hex')}`;
 }
 
 export function isConsumerName(streamName: string): boolean {

@@ -59,9 +59,10 @@ export class ConsumerSource {
     return this.#context.tail.assignedEnd(this.#state).epoch;
   }
 
-  /** The record as a read of the given source returns it. Throws for invalid JSON in a JSON view. */
+  /** A new object, as a read of the given source returns it. Throws for invalid JSON in a JSON view. */
   view(record: StreamRecord): unknown {
-    if (!this.#isJson) return record;
+    const { headers } = record;
+    if (!this.#isJson) return { ...record, headers: headers.length === 0 ? headers : headers.map((each) => [...each]) };
     return this.isFeed ? { ...record, ...parsed(record) } : parsed(record);
   }
 
@@ -85,6 +86,15 @@ export class ConsumerSource {
       .filter(({ streamId }) => streamId !== copies.streamId || found.length <= streamIds.length)
       .reduce((least, { config }) => Math.min(least, config.deletionDeadline ?? Infinity), Infinity);
     if (deadline < Infinity) await eraseAll(copies, deadline);
+  }
+
+  guardOffset(reference: string, only: number | undefined, ignored: () => void): () => void {
+    return this.#states.guards.add(this.stream.streamId, reference, only, ignored);
+  }
+
+  tellFailure(reference: string, error: unknown): void {
+    const source = this.isFeed ? { feed: this.name } : { stream: this.name };
+    this.#context.announcer.tell('error', () => ({ where: 'consume' as const, ...source, reference, error }));
   }
 
   /** Emits the store's event `overtaken`. */

@@ -5,14 +5,20 @@ import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { CONSUMER_NAME_PREFIX, type ConsumerPart, consumerPrefixOf } from '../record/consumer-state.ts';
+import {
+  CONSUMER_NAME_PREFIX,
+  type ConsumerPart,
+  consumerPrefixOf,
+  deadLetterNameOf,
+} from '../record/consumer-state.ts';
 import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../record/consumer-state.ts';
 import { definitionOf, INDEX_NAME_PREFIX, isInFeed } from '../record/feed-definition.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
 import type { ConsumerTies } from '../stream/context.ts';
 import { rangeOf } from '../stream/stream-range.ts';
 import type { Stream } from '../stream/stream.ts';
-import type { ConsumerOffset } from '../tracking/consumers.ts';
+import type { ConsumerError, ConsumerOffset } from '../tracking/consumers.ts';
+import { OffsetGuards } from '../tracking/offset-guards.ts';
 import { eraseAll, findErasure, isFeedIndex, shorten } from './consumer-copies.ts';
 import type { Edit, Occasion, RepairHost } from './maintenance/upkeep.ts';
 import type { OpenStreams } from './open-streams.ts';
@@ -30,6 +36,7 @@ export class ConsumerStates implements ConsumerTies {
   areKnown = false;
   readonly sourceIds: Set<number> = new Set();
   readonly shortening: Map<number, Promise<unknown>> = new Map();
+  readonly guards: OffsetGuards = new OffsetGuards();
   readonly #parts: Parts;
   readonly #streams: () => OpenStreams;
   /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
@@ -74,13 +81,32 @@ export class ConsumerStates implements ConsumerTies {
     for (const { name } of states) {
       const summary = await unlessGone(this.#summary(name), undefined);
       if (summary === undefined) continue;
-      const { reference, deadLetters } = summary;
+      const { reference, deadLetters, deadLetter, nextRetryAt, lastError } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // The next start drops the waiting records after an offset that was moved back, and all if it was moved forward.
       const waiting = offset > summary.offset ? 0 : Math.min(summary.waiting, offset + 1);
-      all.set(reference, { reference, offset, lag: lag + waiting, waiting, deadLetters });
+      all.set(reference, {
+        reference,
+        offset,
+        lag: lag + waiting,
+        waiting,
+        deadLetters,
+        ...(deadLetters > 0 && deadLetter !== undefined && { deadLetterStream: deadLetter }),
+        ...(waiting > 0 && nextRetryAt !== undefined && { nextRetryAt }),
+        ...(lastError !== undefined && { lastError: await this.#withText(prefixOf(sourceId, reference), lastError) }),
+      });
     }
     return [...all.values()].sort((left, right) => (left.reference < right.reference ? -1 : 1));
+  }
+
+  async #withText(
+    prefix: string,
+    { text, ...facts }: NonNullable<ConsumerSummary['lastError']>,
+  ): Promise<ConsumerError> {
+    if (text === undefined) return facts;
+    const copies = this.#streams().findIndex(`${prefix}copies`);
+    const record = await copies.then((found) => found?.handle.get(text)).catch(unlessCoded);
+    return record === undefined ? facts : { ...facts, message: String(record.value) };
   }
 
   async has(sourceId: number, reference: string): Promise<boolean> {
@@ -99,17 +125,38 @@ export class ConsumerStates implements ConsumerTies {
   }
 
   async sourcesDeleted(sources: readonly Pick<StreamDescription, 'streamId' | 'name'>[]): Promise<void> {
-    const ids = new Set(sources.flatMap(({ streamId, name }) => (isConsumerName(name) ? [] : streamId)));
-    const [first] = ids;
+    const ids = new Map(sources.flatMap(({ streamId, name }) => (isConsumerName(name) ? [] : [[streamId, name]])));
+    const [first] = ids.keys();
     if (first === undefined) return;
-    for (const id of ids) this.sourceIds.delete(id);
+    for (const id of ids.keys()) this.sourceIds.delete(id);
     try {
       const streams = await this.#list(ids.size === 1 ? consumerPrefixOf(first) : CONSUMER_NAME_PREFIX);
-      await this.#delete(streams.filter(({ name }) => ids.has(sourceIdOf(name))));
+      const orphans = streams.filter(({ name }) => ids.has(sourceIdOf(name)));
+      for (const { name } of orphans.filter((orphan) => orphan.name.endsWith('state')))
+        await this.#deleteUnusedDeadLetters(name, ids.get(sourceIdOf(name)) ?? '').catch(unlessCoded);
+      await this.#delete(orphans);
     } catch (error) {
       unlessCoded(error);
       this.#mayHaveOrphans = true;
     }
+  }
+
+  /** Only a stream of the default name goes, and only if nobody has written, configured or consumed it. */
+  async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
+    const [streams, summary] = [this.#streams(), await this.#summary(stateName)];
+    if (summary === undefined) return;
+    const source = sourceName.startsWith(INDEX_NAME_PREFIX) ? sourceName.slice(INDEX_NAME_PREFIX.length) : sourceName;
+    const name = deadLetterNameOf(source, summary.reference);
+    if (name !== (summary.deadLetter ?? name)) return;
+    // A stream and a feed of one name share it.
+    const [dead, ...namesakes] = await Promise.all(
+      [name, source, INDEX_NAME_PREFIX + source].map((each) => this.#parts.coordinator.findStream(each)),
+    );
+    if (dead === undefined || namesakes.some((found) => found !== undefined)) return;
+    if (Object.keys({ ...dead.config.retention, ...dead.config.metadata }).length > 0) return;
+    if ((await this.#list(consumerPrefixOf(dead.streamId))).length > 0) return;
+    const handle = (await streams.findIndex(name))?.handle;
+    if (handle !== undefined && (await rangeOf(handle)).nextOffset === 0) await streams.delete(name, handle.streamId);
   }
 
   /** Deletes orphans and erases forbidden copies. Rounds rest after their first success. */

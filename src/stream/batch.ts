@@ -78,8 +78,14 @@ export class Batch {
       const isFeed = stream instanceof Feed || stream instanceof JsonFeed;
       checkOffset(offset, isFeed ? 'position' : 'offset');
       const state = this.#join(isFeed ? stream.target : stream, ', and feeds of its feed()');
+      if (this.#context.consumers.guards.ignores(state.streamId, reference, offset)) return;
       this.#offsets.set(state, (this.#offsets.get(state) ?? new Map<string, number>()).set(reference, offset));
     });
+  }
+
+  /** @internal For the consumer that guards it. It is the batch's only offset. */
+  storeGuardedOffset(stream: Stream, reference: string, offset: number): this {
+    return this.#add(() => this.#offsets.set(this.#join(stream), new Map([[reference, offset]])));
   }
 
   /**

@@ -8,6 +8,7 @@ import type { Lane } from '../append/lane.ts';
 import type { Spill } from '../read/spill.ts';
 import type { InfoSource } from '../read/stream-info.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
+import type { OffsetGuards } from '../tracking/offset-guards.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
 import type { PagesAhead } from './feed/pages-ahead.ts';
@@ -19,6 +20,7 @@ export interface ConsumerTies {
   readonly areKnown: boolean;
   /** Of the sources that may have such consumers: those started here, and those of `findSources`. */
   readonly sourceIds: ReadonlySet<number>;
+  readonly guards: OffsetGuards;
   findSources(): Promise<void>;
   /** Adds waiting records to the lags of `stored`. The consumers that it lacks are added, with `wholeLag`. */
   withWaiting(sourceId: number, stored: ConsumerOffset[], wholeLag: () => Promise<number>): Promise<ConsumerOffset[]>;

@@ -355,6 +355,7 @@ export class Stream {
     this.#requireReferences();
     checkReference(reference);
     checkOffset(offset);
+    if (this.#context.consumers.guards.ignores(this.streamId, reference, offset)) return;
     const admit = (end: number): void => {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       this.#context.offsetStored(this.#state.streamId, reference, offset);

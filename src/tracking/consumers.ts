@@ -19,6 +19,24 @@ export interface ConsumerOffset {
   readonly waiting?: number;
   /** Only for a consumer of `millrace/consume`: how many records it has made dead letters so far. */
   readonly deadLetters?: number;
+  /** The name of their stream, once there are any. */
+  readonly deadLetterStream?: string;
+  /** When the next delay of a waiting record ends, in milliseconds since the epoch. */
+  readonly nextRetryAt?: number;
+  /** The last failed attempt of a consumer of `millrace/consume`. */
+  readonly lastError?: ConsumerError;
+}
+
+/** A failed attempt at a record. */
+export interface ConsumerError {
+  /** Of the record. In a feed, it is its position. */
+  readonly offset: number;
+  /** From 1, or 0 for invalid JSON. */
+  readonly attempt: number;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  /** Of the error and its causes. It may quote the record, so it is not stored under a deletion deadline. */
+  readonly message?: string;
 }
 
 type Source = Omit<InfoSource, 'tail'> & {

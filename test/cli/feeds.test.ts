@@ -150,7 +150,12 @@ test('offsets shows waiting records and dead letters, and no listing shows where
   await stream.storeOffset('billing', 1, { durable: true });
   await leaveWaiting(stream);
   for (const place of [server.url, folder.dir]) {
-    assert.deepEqual((await host.succeed(['offsets', place, 's'])).split('\n'), [
+    const output = await host.succeed(['offsets', place, 's']);
+    assert.match(
+      output,
+      /\nlast error +\w.*\nfailed at .*, attempt 1\nnext retry +\d.*\ndead letters in +dead.s.deliver\n$/,
+    );
+    assert.deepEqual(output.split('\n').slice(0, 4), [
       'consumer  offset  lag  waiting  dead letters',
       'billing        1    1        -             -',
       'deliver        2    2        2             1',

@@ -45,7 +45,13 @@ async function isolate(t: TestContext, mode: Mode, seed: number, attempts: numbe
       if (offset === fatal) host.kill(random.below(2) === 0);
       if (!host.isDead) handled.add(offset);
     };
-    const options = { concurrency: 8, attempts, backoff: () => 100, deadLetter: 'dead' };
+    // A backoff may fail on the error of a crash.
+    const options = {
+      concurrency: 8,
+      attempts,
+      backoff: (attempt: number) => (attempt === 1 ? 100 : fail()),
+      deadLetter: 'dead',
+    };
     const consumed = consumeUntil(host, handler, options, (listed) => listed?.lag === 0);
     if (!(await machine.race(consumed, host))) continue;
     const letters = await machine.finish(host.store.stream('dead').then((dead) => collect(dead.read())));

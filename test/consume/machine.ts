@@ -25,8 +25,28 @@ export interface SimulatedProcess {
   /** Its way to the coordinator of a shared store. */
   readonly service: UnreliableService;
   isDead: boolean;
+  /** None of its timers fires for so long, as with a blocked event loop. */
+  stall(milliseconds: number): Promise<void>;
   /** A shared store keeps nothing on the machine that loses power. */
   kill(losesPower?: boolean): void;
+}
+
+function stallable(timers: SimulatedEnvironment['timers'], time: SimulatedTime): SimulatedProcess['stall'] {
+  const [after, sleep] = [timers.after.bind(timers), timers.sleep.bind(timers)];
+  let stalled: Promise<void> | undefined;
+  timers.sleep = (...given) => sleep(...given).then(() => stalled);
+  timers.after = (milliseconds, action) => {
+    let isCancelled = false;
+    const cancel = after(milliseconds, () => {
+      if (stalled === undefined) action();
+      else void stalled.then(() => isCancelled || action());
+    });
+    return () => {
+      isCancelled = true;
+      cancel();
+    };
+  };
+  return (milliseconds) => (stalled = time.sleep(milliseconds).then(() => (stalled = undefined)));
 }
 
 export class Machine {
@@ -36,11 +56,11 @@ export class Machine {
   disk = new SimulatedDisk();
   readonly #mode: Mode;
   readonly #objects = new MemoryObjectStore(this.time);
-  #killLast: (() => void) | undefined;
+  readonly #kills: (() => void)[] = [];
   #coordinator: Promise<Coordinator> | undefined;
 
   constructor(t: TestContext, mode: Mode, seed: number) {
-    atEnd(t, () => this.#killLast?.());
+    atEnd(t, () => this.#kills.forEach((kill) => kill()));
     this.#mode = mode;
     this.random = new SeededRandom(seed);
   }
@@ -51,6 +71,7 @@ export class Machine {
     const fileSystem = isLocal ? this.disk : new SimulatedDisk();
     const openObjects = () => Promise.resolve(this.#objects);
     const environment = new SimulatedEnvironment({ fileSystem, time, seed: random.uint32(), openObjects });
+    const stall = stallable(environment.timers, time);
     const service = new UnreliableService(random, {});
     const shared: OpenOptions = {
       wal: false,
@@ -73,8 +94,8 @@ export class Machine {
       // Its followers would keep the real process alive.
       setImmediate(() => void store.close().catch(() => undefined));
     };
-    const booted = { store, environment, service, isDead: false, kill };
-    this.#killLast = kill;
+    const booted = { store, environment, service, isDead: false, stall, kill };
+    this.#kills.push(kill);
     return booted;
   }
 

@@ -2,11 +2,13 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
+import { type Attempt, consume } from '../../src/products/consume/index.ts';
 import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 import { Machine, type Mode, MODES, type SimulatedProcess } from './machine.ts';
 import { count, type Counts, Model } from './model.ts';
-import { type Event, type Plan, Workload } from './workload.ts';
+import { countsOf, hang, keyed } from './running.ts';
+import { type Event, type Plan, sourceOf, Workload } from './workload.ts';
 
 const ENDINGS = ['stop', 'close', 'kill', 'power cut', 'power cut', 'kill in a stop'] as const;
 const INTERRUPTIONS_MAX = 16;
@@ -70,13 +72,92 @@ async function playHistory(t: TestContext, mode: Mode, plan: Plan, counts: Count
   await machine.finish(host.store.close());
 }
 
+async function servesOthers(machine: Machine, kind: Plan['kind']): Promise<void> {
+  const plan = {
+    seed: SEED,
+    kind,
+    jobs: 30,
+    keys: 2,
+    concurrency: 2,
+    attempts: 2,
+    unit: 10,
+    readAhead: 10,
+    imported: 29,
+  };
+  const [host, model] = [await machine.boot(), new Model(plan, {})];
+  assert.ok(await live(machine, host, plan, model));
+  await machine.finish(model.check(host.store));
+  const begun = model.events.flatMap((event) => (event.type === 'begun' ? event.id : []));
+  assert.ok(begun.indexOf(29) < 15, String(begun));
+}
+
+async function withJobs({ store }: SimulatedProcess, kind: Plan['kind'], ...values: string[]) {
+  const source = await sourceOf(store, kind);
+  await (await store.stream('s')).appendMany(keyed(...values));
+  return source;
+}
+
+async function findsUncaught(machine: Machine, kind: Plan['kind']): Promise<void> {
+  const source = await machine.finish(withJobs(await machine.boot(), kind, 'a0', 'a1'));
+  const failures: unknown[] = [];
+  for (let starts = 0; starts < 5; starts += 1) {
+    const stop = new AbortController();
+    const handler = ({ offset }: { offset: number }, attempt: Attempt) => {
+      if (offset > 0) return undefined;
+      machine.time.after(machine.random.below(200), () => {
+        process.emit('uncaughtExceptionMonitor', new Error('no listener'));
+        stop.abort();
+      });
+      return hang(offset, attempt);
+    };
+    const failed = (...told: unknown[]) => failures.push(told[2]);
+    await machine.finish(consume(source, 'c', handler, { attempts: 2, untilIdle: true, failed, signal: stop.signal }));
+  }
+  assert.deepEqual(
+    failures,
+    [1, 2].map((attempt) => ({ attempt, isDeadLetter: attempt === 2 })),
+  );
+  assert.deepEqual(await machine.finish(countsOf(source)), [
+    { reference: 'c', offset: 1, lag: 0, waiting: 0, deadLetters: 1 },
+  ]);
+}
+
+for (const [kind, processes, seconds] of [
+  ['stream', 2, 15],
+  ['feed', 2, 40],
+  ['stream', 4, 15],
+] as const) {
+  test(`jobs of a ${kind} that stall ${processes} processes for ${seconds} s end, and soon run only once`, async (t) => {
+    const [machine, hosts, runs] = [new Machine(t, 'shared', SEED), [] as SimulatedProcess[], [0, 0, 0, 0]];
+    while (hosts.length < processes) hosts.push(await machine.boot());
+    const source = await machine.finish(withJobs(hosts[0]!, kind, 'a0', 'a1', 'a2', 'a3'));
+    const serve = async (host: SimulatedProcess) => {
+      const handler = async ({ offset }: { offset: number }, { signal }: Attempt) => {
+        await machine.time.sleep(600);
+        signal.throwIfAborted();
+        await host.stall(seconds * 1_000);
+        runs[offset]! += 1;
+      };
+      await consume(await sourceOf(host.store, kind), 'c', handler, { attempts: 1, standby: true, untilIdle: true });
+    };
+    await machine.finish(Promise.all(hosts.map(serve)));
+    assert.deepEqual(await machine.finish(countsOf(source)), [
+      { reference: 'c', offset: 3, lag: 0, waiting: 0, deadLetters: 0 },
+    ]);
+    assert.ok(runs[0]! > 1 && Math.max(...runs) <= processes && runs[3] === 1, String(runs));
+  });
+}
+
 for (const mode of MODES) {
   for (const kind of ['stream', 'feed'] as const) {
+    test(`${mode} ${kind}: a busy key holds up no other`, (t) => servesOthers(new Machine(t, mode, SEED), kind));
+    test(`${mode} ${kind}: a record with an uncaught error becomes a dead letter through orderly stops`, (t) =>
+      findsUncaught(new Machine(t, mode, SEED), kind));
     test(`a ${kind} of a ${mode} store is consumed whole and in order through failures and crashes`, async (t) => {
       const [random, counts] = [new SeededRandom(SEED + mode.length + 8 * kind.length), {} as Counts];
       const goals = ['stop', 'close', 'kill', 'power cut', 'dead', 'repeated', 'resumed'];
       const missing = () => goals.filter((goal) => !counts[goal]);
-      for (let history = 0; history < shortOrLong(1, 24) || missing().length > 0; history += 1) {
+      for (let history = 0; history < shortOrLong(2, 24) || missing().length > 0; history += 1) {
         assert.ok(history < 50, `no history has reached: ${missing().join(', ')}`);
         const [concurrency, attempts] = [[8, 32, 1][history % 3]!, [3, 2, 4, 1][history % 4]!];
         const plan = {
@@ -87,6 +168,8 @@ for (const mode of MODES) {
           concurrency,
           attempts,
           unit: 10,
+          readAhead: history % 2 === 0 ? 6 : 10_000,
+          imported: history % 2 === 0 ? 25 : 0,
         };
         await playHistory(t, mode, plan, counts).catch((error: unknown) => {
           t.diagnostic(JSON.stringify(plan));

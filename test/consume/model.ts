@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Store } from '../../src/index.ts';
 import { collect } from '../support/test-store.ts';
-import { originOf } from './running.ts';
+import { countsOf, originOf } from './running.ts';
 import { delayOf, type Event, jobOf, type Plan, sourceOf } from './workload.ts';
 
 export type Counts = Record<string, number>;
@@ -68,7 +68,7 @@ export class Model {
     const crashes = this.events.filter(({ type }) => type === 'crashed').length;
     assert.ok(blamed <= Math.max(0, crashes - 2), 'from the third crash on, each may cost one record an attempt');
     const listed = { reference: 'c', offset: jobs - 1, lag: 0, waiting: 0, deadLetters: dead.size };
-    assert.deepEqual(await (await sourceOf(store, kind)).offsets(), [listed]);
+    assert.deepEqual(await countsOf(await sourceOf(store, kind)), [listed]);
     assert.deepEqual((await store.verify()).problems, []);
     for (const [name, amount] of Object.entries({ jobs, dead: dead.size, blamed })) count(this.#counts, name, amount);
   }

@@ -1,7 +1,7 @@
 /** A consumer that runs beside a test. */
 import type { TestContext } from 'node:test';
 import type { ConsumerOffset, Feed, Store, Stream, StreamRecord } from '../../src/index.ts';
-import { consume, type ConsumeOptions, type Handler, type RecordOf } from '../../src/products/consume/index.ts';
+import { consume, type ConsumeOptionsFor, type Handler, type RecordOf } from '../../src/products/consume/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 
@@ -11,11 +11,16 @@ export function start<Source extends Parameters<typeof consume>[0]>(
   t: TestContext,
   source: Source,
   handler: Handler<RecordOf<Source>>,
-  options: ConsumeOptions = {},
+  options: ConsumeOptionsFor<RecordOf<Source>> = {},
   reference = 'c',
 ) {
   const controller = new AbortController();
-  const ended = consume(source, reference, handler, { backoff: () => 0, ...options, signal: controller.signal });
+  const ended = consume(source, reference, handler, {
+    backoff: () => 0,
+    failed: () => undefined,
+    ...options,
+    signal: controller.signal,
+  });
   const stop = () => {
     controller.abort();
     return ended;
@@ -76,4 +81,15 @@ export function originOf({ headers }: StreamRecord): Record<string, unknown> {
 export async function ownStreams(store: Store): Promise<string[]> {
   const names = await store.streamNames(Array.from({ length: 50 }, (_, index) => index + 1));
   return [...names.values()].filter((name) => name.startsWith('/'));
+}
+
+/** The list of consumers, without what it says of their failures. */
+export async function countsOf(source: Stream | Feed) {
+  return (await source.offsets()).map(({ reference, offset, lag, waiting, deadLetters }) => ({
+    reference,
+    offset,
+    lag,
+    waiting,
+    deadLetters,
+  }));
 }

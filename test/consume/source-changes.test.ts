@@ -7,7 +7,7 @@ import { Scene } from '../replica/scene.ts';
 import { until } from '../support/child-processes.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
 import { coded, numbered, openStore, StoreFolder, texts } from '../support/test-store.ts';
-import { drain, fail, HOUR, keyed, leaveWaiting, ownStreams, start } from './running.ts';
+import { countsOf, drain, fail, HOUR, keyed, leaveWaiting, ownStreams, start } from './running.ts';
 import { ConsumerSource } from '../../src/internal.ts';
 
 function holds(folder: StoreFolder, text: string): boolean {
@@ -55,7 +55,7 @@ for (const kind of ['stream', 'feed']) {
     await restore(`${folder.dir}-backup`, `${folder.dir}-restored`);
     const restored = await folder.open({ dir: `${folder.dir}-restored` });
     const again = await (kind === 'feed' ? restored.feed('f') : restored.stream('s'));
-    assert.deepEqual(await again.offsets(), [{ reference: 'c', offset: 199, lag: 201, waiting: 200, deadLetters: 0 }]);
+    assert.deepEqual(await countsOf(again), [{ reference: 'c', offset: 199, lag: 201, waiting: 200, deadLetters: 0 }]);
     assert.deepEqual(await drain(t, again), { values: [...numbered(200), 'remains'], gaps: [[200, 201]] });
   });
 
@@ -144,14 +144,14 @@ for (const kind of ['stream', 'feed']) {
     const { store, stream, source } = await setUp(new StoreFolder(t), numbered(9));
     await leaveWaiting(t, source, 9);
     await source.storeOffset('c', 3);
-    assert.deepEqual(await source.offsets(), [{ reference: 'c', offset: 3, lag: 9, waiting: 4, deadLetters: 0 }]);
+    assert.deepEqual(await countsOf(source), [{ reference: 'c', offset: 3, lag: 9, waiting: 4, deadLetters: 0 }]);
     assert.deepEqual((await drain(t, source)).values, numbered(9));
     assert.equal(await source.deleteOffset('c'), true);
     assert.deepEqual([await source.offsets(), await ownStreams(store)], [[], []]);
     await leaveWaiting(t, source, 9);
     await stream.appendMany(['passed', 'next']);
     await source.storeOffset('c', 9);
-    assert.deepEqual(await source.offsets(), [{ reference: 'c', offset: 9, lag: 1, waiting: 0, deadLetters: 0 }]);
+    assert.deepEqual(await countsOf(source), [{ reference: 'c', offset: 9, lag: 1, waiting: 0, deadLetters: 0 }]);
     assert.deepEqual((await drain(t, source)).values, ['next']);
     assert.match(warnings().join(), /drops 9 waiting records/);
   });

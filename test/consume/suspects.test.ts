@@ -2,10 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Queue } from '../../src/products/consume/backlog.ts';
-import { blamed, Caution, suspected, timeAlone } from '../../src/products/consume/caution.ts';
+import { Caution, suspected, timeAlone } from '../../src/products/consume/caution.ts';
 import type { Summary } from '../../src/products/consume/format.ts';
-import type { Settings } from '../../src/products/consume/options.ts';
-import { fail } from './running.ts';
+import { onUncaught } from '../../src/products/consume/uncaught.ts';
 
 const queueWith = (fields: object) => Object.assign(new Queue('q'), fields);
 
@@ -16,9 +15,16 @@ test('retries of other keys do not use up the attempts that are saved first', ()
   assert.equal(saved.indexOf(false), 17);
 });
 
-test('a crash counts although the backoff fails on its error', () => {
-  const settings = { delayAfter: fail } as unknown as Settings;
-  assert.deepEqual(blamed(queueWith({ attempts: 2 }), settings, 5), { attempts: 3, due: 0 });
+test('rejections are heard only beside a listener of the application, so that they still end the process', (t) => {
+  const others = process.listeners('unhandledRejection');
+  process.removeAllListeners('unhandledRejection');
+  t.after(() => others.forEach((listener) => process.on('unhandledRejection', listener)));
+  const heard: string[] = [];
+  t.after(onUncaught(() => heard.push('consumer')));
+  const reject = () => process.emit('unhandledRejection', new Error('lost'), Promise.resolve());
+  assert.equal(reject(), false);
+  process.once('unhandledRejection', () => heard.push('application'));
+  assert.deepEqual([reject(), reject(), heard], [true, false, ['consumer', 'application']]);
 });
 
 test('a suspect that shared a crash with another gets more time alone, and keeps its attempts', () => {

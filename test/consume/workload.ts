@@ -1,7 +1,9 @@
 /** The program of the model tests, in a simulated or a real process. It appends jobs and consumes them. */
 import { SeededRandom } from '../../src/base/random.ts';
 import { type Feed, isMillraceError, type Store, type Stream, type StreamRecord } from '../../src/index.ts';
-import { type Attempt, consume } from '../../src/products/consume/index.ts';
+import { ConsumerSource } from '../../src/internal.ts';
+import { type Attempt, settingsOf } from '../../src/products/consume/options.ts';
+import { runConsumer } from '../../src/products/consume/run.ts';
 import type { StoreEnvironment } from '../../src/store/config/environment.ts';
 
 export interface Plan {
@@ -13,6 +15,9 @@ export interface Plan {
   readonly attempts: number;
   /** Milliseconds that all durations are multiples of. */
   readonly unit: number;
+  readonly readAhead?: number;
+  /** So many jobs at the start have one key, are slow and succeed. */
+  readonly imported?: number;
 }
 
 export type Event = { readonly time: number } & (
@@ -31,7 +36,8 @@ const ROUND = 30;
 const POLL_INTERVAL = 100;
 
 /** Its id is its offset or position. Its first `failures` attempts fail. */
-export function jobOf({ seed, kind, keys, attempts, unit }: Plan, id: number) {
+export function jobOf({ seed, kind, keys, attempts, unit, imported = 0 }: Plan, id: number) {
+  if (id < imported) return { stream: 's', key: 'i', queue: 'i', value: `${id}`, failures: 0, duration: 15 * unit };
   const random = new SeededRandom((seed + id * 7_919) >>> 0);
   const key = random.below(8) === 0 ? null : `k${random.below(keys)}`;
   const stream = kind === 'feed' ? `s${random.below(keys)}` : 's';
@@ -77,7 +83,17 @@ export class Workload {
   async run(store: Store): Promise<boolean> {
     const { kind, concurrency, attempts, unit } = this.#plan;
     const source = await sourceOf(store, kind);
-    const consumed = consume(source, 'c', this.#handle, {
+    // As a read loop would store its offset.
+    const handle = async (record: StreamRecord, attempt: Attempt): Promise<void> => {
+      await this.#handle(record, attempt);
+      const id = Number.parseInt(String(record.value), 10);
+      const stored =
+        id % 2 ? source.storeOffset('c', id, { durable: true }) : store.batch().storeOffset(source, 'c', id).commit();
+      void stored.catch(() => undefined);
+    };
+    const target = new ConsumerSource(source);
+    const settings = settingsOf(target, 'c', handle, {
+      failed: () => undefined,
       concurrency,
       attempts,
       timeout: TIMEOUT_UNITS * unit,
@@ -85,6 +101,7 @@ export class Workload {
       deadLetter: 'dead',
       signal: this.stopping,
     });
+    const consumed = runConsumer(target, { ...settings, readAhead: this.#plan.readAhead ?? settings.readAhead });
     let isDone: boolean | undefined;
     const produce = async (): Promise<void> => {
       while (!isDone && !this.stopping.aborted) isDone = await this.#round(store, source).catch(unlessOutage);

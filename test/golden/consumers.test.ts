@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { test } from 'node:test';
 import type { FeedRecord, StreamRecord } from '../../src/index.ts';
-import { start } from '../consume/running.ts';
+import { countsOf, start } from '../consume/running.ts';
 import { StoreFolder } from '../support/test-store.ts';
 import { makeConsumers, WAITING } from './consumer-recipe.ts';
 import { GOLDEN_CONSUMERS } from './fixtures.ts';
@@ -30,7 +30,7 @@ for (const age of ['version 1', 'today']) {
       [feed, 13, 'not copied'],
     ] as const) {
       const listed = { reference: 'c', offset: waiting + 1, lag: waiting + 1, waiting, deadLetters: 1 };
-      assert.deepEqual(await source.offsets(), [listed]);
+      assert.deepEqual(await countsOf(source), [listed]);
       const seen: Seen[] = [];
       const consumer = start(t, source, (record, { attempt }) => seen.push({ ...record, attempt }));
       await consumer.shows(source, { lag: 0, waiting: 0, deadLetters: 1 });

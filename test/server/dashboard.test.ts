@@ -201,6 +201,8 @@ suite('dashboard: consumers and times', { skip: reason }, () => {
       await page.waitForSelector(`${table} tr`);
       const shown = await page.locator('.retries:visible:not(:empty)').allTextContents();
       assert.deepEqual(shown, ['Waiting', 'Dead letters', '64', '1']);
+      assert.match(await page.innerText(`${table} .last-error`), /^Last error at .*attempt 1\n.+\nNext retry at /);
+      assert.equal(await page.getAttribute(`${table} .retries a`, 'href'), '#/streams/dead.orders.deliver');
       assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
     };
     await expectFigures('#lags');

@@ -1,6 +1,7 @@
 /** `millrace offsets`: how far the consumers of a stream or a feed are. */
 import type { Command } from 'commander';
-import { table } from '../command/text.ts';
+import { pairs, table, time } from '../command/text.ts';
+import { printable } from '../../errors/quote.ts';
 import type { ConsumerOffset } from '../../index.ts';
 import { parseReference, parseStoredOffset, parseStreamName, type StoredOffset } from './arguments.ts';
 import { examples } from './help.ts';
@@ -81,5 +82,20 @@ async function printOffsets(
   const rows = consumers.map(({ reference, offset, lag, waiting, deadLetters }) =>
     [reference, offset, lag, waiting ?? '-', deadLetters ?? '-'].slice(0, heading.length),
   );
-  await print(rows.length === 0 ? 'no consumers\n' : table(heading, rows));
+  await print(rows.length === 0 ? 'no consumers\n' : table(heading, rows) + consumers.map(failuresOf).join(''));
+}
+
+/** Below the table, because a message may be long. */
+function failuresOf({ reference, lastError, nextRetryAt, deadLetterStream }: ConsumerOffset): string {
+  const lines: [string, string][] = [];
+  if (lastError !== undefined) {
+    const { message = '(its text is not stored)', offset, attempt } = lastError;
+    lines.push(
+      ['last error', printable(message)],
+      ['failed at', `${time(lastError.time)}, record ${offset}, attempt ${attempt}`],
+    );
+  }
+  if (nextRetryAt !== undefined) lines.push(['next retry', time(nextRetryAt)]);
+  if (deadLetterStream !== undefined) lines.push(['dead letters in', deadLetterStream]);
+  return lines.length === 0 ? '' : `\n${pairs([['consumer', reference], ...lines])}`;
 }

@@ -1,11 +1,14 @@
 /** Calls the handler for the first record of a queue, and notes what came of it. */
-import { onAbort } from '../../base/abort-listeners.ts';
+import { isError } from '../../base/any-error.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { Backlog, Item, Queue } from './backlog.ts';
 import { type Caution, crashError } from './caution.ts';
 import type { Consumer } from './consumer.ts';
-import { deadLettersOf, isEcho } from './dead-letters.ts';
-import type { SourceRecord } from './format.ts';
+import { deadLettersOf, isEcho, reasonOf } from './dead-letters.ts';
+import { placeOf, type SourceRecord } from './format.ts';
+import type { Failure } from './options.ts';
+import type { Retries } from './retries.ts';
 import type { Saver } from './saver.ts';
 
 /** By queue, the ends of the handlers that run on after their timeouts. */
@@ -16,6 +19,7 @@ export interface Parts {
   readonly backlog: Backlog;
   readonly saver: Saver;
   readonly caution: Caution;
+  readonly retries: Retries;
   readonly overdue: Overdue;
 }
 
@@ -24,12 +28,11 @@ const STUCK_AFTER = 5_000;
 
 export class Attempts {
   readonly #parts: Parts;
-  readonly #controllers = new Set<AbortController>();
+  #failures = 0;
+  #nextWarning = 1;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    const { stopping } = parts.consumer;
-    onAbort(stopping, () => this.#controllers.forEach((controller) => controller.abort(stopping.reason)));
   }
 
   /** Resolves with whether the queue still has records. */
@@ -38,41 +41,50 @@ export class Attempts {
     const item = await backlog.first(queue);
     const { record } = item;
     if (record === undefined || isEcho(consumer, record)) return backlog.finish(item);
-    if (queue.due === false) return this.#giveUp(item, record, queue.attempts, crashError());
-    backlog.update(queue, { isRunning: true });
-    if (caution.savesFirst(queue)) await saver.now();
-    if (consumer.stopping.aborted || consumer.isTruncated) return true;
     let view: unknown;
     try {
       view = consumer.source.view(record);
-    } catch (error) {
-      return this.#giveUp(item, record, 0, new Error('the value is not valid JSON', { cause: (error as Error).cause }));
+    } catch (thrown) {
+      const error = new Error('the value is not valid JSON', { cause: (thrown as Error).cause });
+      this.#report(error, { ...record, value: null }, { attempt: 0, isDeadLetter: true });
+      return this.#giveUp(item, record, 0, error);
     }
+    if (queue.due === false) return this.#failed(item, record, crashError());
+    backlog.update(queue, { isRunning: true });
+    if (caution.savesFirst(queue)) await saver.now();
+    if (consumer.stopping.aborted || consumer.isTruncated) return true;
     const controller = new AbortController();
-    this.#controllers.add(controller);
+    let failure: { readonly error: unknown } | undefined;
+    consumer.handlers.add(controller);
     try {
-      await this.#call(queue, view, controller);
+      await this.#call(item, view, controller);
     } catch (error) {
-      return consumer.stopping.aborted || this.#failed(item, record, error);
-    } finally {
-      this.#controllers.delete(controller);
+      failure = { error };
     }
-    return backlog.finish(item);
+    consumer.handlers.delete(controller);
+    consumer.handlerEnded.notify();
+    if (failure !== undefined && consumer.stopping.aborted) return true;
+    consumer.suspected.delete(controller);
+    return failure === undefined ? backlog.finish(item) : this.#failed(item, record, failure.error);
   }
 
-  #call(queue: Queue, view: unknown, controller: AbortController): unknown {
+  #call(item: Item, view: unknown, controller: AbortController): unknown {
     const { handler, timeout } = this.#parts.consumer.settings;
     const result = handler(view, {
-      attempt: queue.attempts + 1,
+      attempt: item.queue.attempts + 1,
       // Node makes a signal when it is first asked for, which costs more than an empty job.
       get signal() {
         return controller.signal;
       },
     });
-    return timeout === Infinity ? result : this.#inTime(queue.id, Promise.resolve(result), controller);
+    return timeout === Infinity ? result : this.#inTime(item, Promise.resolve(result), controller);
   }
 
-  async #inTime(id: string, result: Promise<unknown>, controller: AbortController): Promise<unknown> {
+  async #inTime(
+    { queue: { id }, place }: Item,
+    result: Promise<unknown>,
+    controller: AbortController,
+  ): Promise<unknown> {
     const { consumer, overdue } = this.#parts;
     const [{ timers }, { timeout }] = [consumer.source, consumer.settings];
     const ended = result.catch(() => undefined);
@@ -80,6 +92,8 @@ export class Attempts {
     const text =
       'has a handler that runs on after its timeout, and holds up its key: it must end when its signal fires';
     const cancel = timers.after(STUCK_AFTER, () => consumer.warnOnce('MILLRACE_CONSUMER_STUCK', text));
+    // It may still store its record's offset after the consumer has stopped.
+    void ended.then(consumer.guardOffset(place));
     overdue.set(
       id,
       ended.then(cancel).then(() => overdue.delete(id)),
@@ -91,25 +105,58 @@ export class Attempts {
 
   #failed(item: Item, record: SourceRecord, error: unknown): boolean {
     const { consumer, backlog } = this.#parts;
-    const attempts = item.queue.attempts + 1;
+    const { queue } = item;
+    // An attempt that ended the process was counted at the start.
+    const isCrash = queue.due === false;
+    const attempts = queue.attempts + (isCrash ? 0 : 1);
     let delay: number | false = 0;
     try {
-      delay = consumer.settings.delayAfter(attempts, error);
+      delay = consumer.settings.delayAfter(attempts, error, consumer.source.view(record));
     } catch (thrown) {
-      // The attempt still counts, or this record would end the consumer at every start.
-      consumer.fail(thrown);
+      // The attempt still counts, or this record would end the consumer at every start. A `backoff` may know only
+      // the errors of its handler.
+      if (!isCrash) consumer.fail(thrown);
     }
-    backlog.stall(item.queue);
+    this.#report(error, record, { attempt: attempts, isDeadLetter: delay === false });
     if (delay === false) return this.#giveUp(item, record, attempts, error);
     // The clock counts whole milliseconds.
     const due = delay === 0 ? 0 : consumer.source.clock.now() + delay + 1;
-    backlog.update(item.queue, { attempts, due, isRunning: false, crashes: 0 });
+    backlog.update(queue, { attempts, due, isRunning: false, crashes: isCrash ? queue.crashes : 0 });
     return true;
+  }
+
+  #report(error: unknown, record: SourceRecord, failure: Failure): void {
+    const { consumer, backlog } = this.#parts;
+    const [{ source }, { failed, reference, subject }] = [consumer, consumer.settings];
+    backlog.failure = { record, attempt: failure.attempt, error, time: source.clock.now() };
+    source.tellFailure(reference, error);
+    if (failed !== undefined)
+      new Promise((resolve) => resolve(failed(error, source.view(record), failure))).catch(consumer.fail);
+    else if ((this.#failures += 1) === this.#nextWarning) {
+      this.#nextWarning *= 10;
+      const text = `${subject} has failed at record ${placeOf(record)}. The next warning is for failure ${this.#nextWarning}`;
+      warn(
+        'MILLRACE_CONSUMER_FAILED',
+        `${text}: pass the option failed to learn of each.\n${stackOf(consumer, error)}`,
+      );
+    }
   }
 
   #giveUp(item: Item, record: SourceRecord, attempts: number, error: unknown): boolean {
     const letters = deadLettersOf(this.#parts.consumer, record, attempts, error);
     this.#parts.saver.countLetters(letters);
     return this.#parts.backlog.finish(item, letters);
+  }
+}
+
+/** Without the error's other properties, in which HTTP clients keep credentials. */
+function stackOf(consumer: Consumer, error: unknown): string {
+  const reason = reasonOf(consumer, error);
+  try {
+    if (!isError(error)) return reason;
+    const { name, stack = '' } = error;
+    return `${name}: ${reason}${/\n +at .*/s.exec(stack)?.[0] ?? ''}`;
+  } catch {
+    return reason;
   }
 }

@@ -6,16 +6,18 @@ import { assert, required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
-import type { DeadLetter } from './dead-letters.ts';
+import { type DeadLetter, reasonOf } from './dead-letters.ts';
 import { bytesOf, decodeCopy, encodeCopy, type Entry, placeOf, queueIdOf } from './format.ts';
 import type { QueueState, SourceRecord } from './format.ts';
 import type { Journal } from './journal.ts';
-import { loadEntry, loadRecord } from './loading.ts';
+import { Loader } from './loading.ts';
 import { pushEntry, splitTree } from './trees.ts';
 
 /** How far a consumer reads ahead to find a free key. */
-const RECORDS_IN_MEMORY = 10_000;
 const BYTES_IN_MEMORY: number = 32 * MIB;
+/** A first failure with a retry within so many milliseconds may pass. Behind it, only so many records are copied. */
+const BRIEF_DELAY = 5_000;
+const BRIEF_COPIES = 1_000;
 
 export class Queue implements QueueState {
   readonly id: string;
@@ -40,6 +42,8 @@ export interface Item {
   readonly queue: Queue;
   readonly place: number;
   readonly bytes: number;
+  /** The monotonic time at which it was read. */
+  readonly since: number;
   /** Absent once it is finished, or if it was removed from the source. */
   record: SourceRecord | undefined;
   /** Once it is a waiting record. */
@@ -48,57 +52,75 @@ export interface Item {
   letters?: readonly DeadLetter[] | undefined;
 }
 
+interface FailedAttempt {
+  readonly record: SourceRecord;
+  readonly attempt: number;
+  readonly error: unknown;
+  readonly time: number;
+}
+
 export class Backlog {
   readonly queues: Map<string, Queue>;
+  /** The place behind the last record that was added. */
+  next = 0;
+  /** The last one, until it is saved. */
+  failure: FailedAttempt | undefined;
+  readonly #loader: Loader;
   readonly #consumer: Consumer;
   readonly #journal: Journal;
   /** The records after the stored offset, finished or not. */
   readonly #recent: Item[] = [];
   /** Of the waiting records in memory, by offset. */
   readonly #entries = new Map<number, Entry>();
-  /** Their records leave memory at the next save. */
-  readonly #stalled = new Set<Queue>();
+  /** Their waiting records leave memory at the next save. */
+  #stalled = new Set<Queue>();
   /** The next save takes the offset here. Records that were only read ahead need no entry. */
   #reached = -1;
-  #records = 0;
+  /** The unfinished records in memory, oldest first. */
+  readonly #held = new Set<Item>();
   #bytes = 0;
 
   constructor(consumer: Consumer, journal: Journal, queues: Map<string, Queue>) {
     this.#consumer = consumer;
     this.#journal = journal;
+    this.#loader = new Loader(consumer);
     this.queues = queues;
   }
 
   get isFull(): boolean {
-    return this.#records >= RECORDS_IN_MEMORY || this.#bytes >= BYTES_IN_MEMORY;
+    return this.#held.size >= this.#consumer.settings.readAhead || this.#bytes >= BYTES_IN_MEMORY;
   }
 
   /** Whether a save would free memory. */
   get hasStalled(): boolean {
-    return this.#stalled.size > 0;
+    return this.#stalled.size > 0 || this.#mustWait(this.#recent[0], 0);
+  }
+
+  /** When the oldest record in memory was read. */
+  get heldSince(): number {
+    const [oldest] = this.#held;
+    return oldest?.since ?? Infinity;
   }
 
   /** Returns the record's queue if nothing is ahead of it there. */
-  add(record: SourceRecord): Queue | undefined {
+  add(record: SourceRecord, since: number): Queue | undefined {
     const id = queueIdOf(record);
     const known = this.queues.get(id);
     const queue = known ?? new Queue(id);
-    const item = { queue, place: placeOf(record), bytes: bytesOf(record), record };
+    const item = { queue, place: placeOf(record), bytes: bytesOf(record), since, record };
     this.queues.set(id, queue);
     queue.items.push(item);
     this.#recent.push(item);
-    this.#records += 1;
+    this.#held.add(item);
     this.#bytes += item.bytes;
-    if (queue.onDisk > 0 || this.#stalled.has(queue)) this.stall(queue);
+    this.next = item.place + 1;
     return known === undefined ? queue : undefined;
   }
 
-  /** The queue's records wait on disk, to make room for those of other keys. */
-  stall(queue: Queue): void {
-    const last = queue.items.at(-1);
-    if (last === undefined) return;
-    this.#reached = Math.max(this.#reached, last.place);
-    this.#stalled.add(queue);
+  /** At the next save, the records in memory go to disk, to make room for those of other keys. */
+  spill(): void {
+    this.#reached = this.next - 1;
+    for (const { queue } of this.#held) this.#stalled.add(queue);
   }
 
   /** The record whose turn it is. */
@@ -116,14 +138,16 @@ export class Backlog {
       queue,
       place: stored.entry.place,
       bytes: 0,
+      since: 0,
       stored,
-      record: await loadRecord(this.#consumer, stored.entry),
+      record: await this.#loader.record(stored.entry, queue.due !== 0),
     };
   }
 
   update(queue: Queue, change: Partial<QueueState>): void {
     if (queue.trees.length > 0) this.#begin(queue);
     Object.assign(queue, change);
+    if (change.attempts !== undefined) this.#stalled.add(queue);
   }
 
   /** Takes what `first` has returned out of its queue. Returns whether more records follow there. */
@@ -161,29 +185,49 @@ export class Backlog {
   /** Makes all that has happened so far durable. One call at a time. */
   async save(): Promise<void> {
     const [consumer, journal] = [this.#consumer, this.#journal];
-    const passed = this.#recent.splice(0, this.#recent.findLastIndex(({ place }) => place <= this.#reached) + 1);
-    const copied = await this.#streamsToCopy(passed);
+    const begun = this.#recent.findLastIndex(({ place }) => place <= this.#reached) + 1;
+    let behind = 0;
+    while (this.#mustWait(this.#recent[begun + behind], behind)) behind += 1;
+    const [passed, stalled, { failure }] = [this.#recent.splice(0, begun + behind), this.#stalled, this];
+    [this.#stalled, this.failure] = [new Set(), undefined];
+    const copied = await this.#streamsToCopy(failure === undefined ? passed : [...passed, failure]);
+    if (failure !== undefined) this.#storeFailure(failure, copied.get(failure.record.stream));
     for (const item of passed) {
       if (item.record !== undefined) this.#store(item, item.record, copied.get(item.record.stream));
       else if (item.letters !== undefined) journal.begin(item.letters);
       journal.summary.offset = item.place;
+      if (item.queue.attempts > 0) stalled.add(item.queue);
     }
     await journal.flushAndTrim();
-    for (const queue of this.#stalled) {
+    for (const queue of stalled) {
       const leaving = queue.items.filter(({ stored }) => stored !== undefined);
       for (const item of leaving) this.#release(item);
       queue.onDisk += leaving.length;
       queue.items = queue.items.slice(leaving.length);
       // Without the spare room of an array that has grown.
       queue.trees = queue.trees.slice();
-      if (queue.items.length === 0) this.#stalled.delete(queue);
     }
     if (copied.size > 0)
       await consumer.patiently(() => consumer.source.eraseLateCopies(consumer.copies, [...copied.values()]));
   }
 
+  /** Whether the offset passes a record that has not begun, so that it outlasts retention while its key fails. */
+  #mustWait(item: Item | undefined, others: number): boolean {
+    if (item === undefined || item.queue.attempts === 0) return false;
+    const { attempts, due, onDisk } = item.queue;
+    return (
+      attempts > 1 || onDisk + others < BRIEF_COPIES || Number(due) > this.#consumer.source.clock.now() + BRIEF_DELAY
+    );
+  }
+
+  #storeFailure({ record, attempt, error, time }: FailedAttempt, streamId: number | undefined): void {
+    const journal = this.#journal;
+    const text = streamId === undefined ? undefined : journal.addErrorText(reasonOf(this.#consumer, error), streamId);
+    journal.summary.lastError = { offset: placeOf(record), attempt, time, text };
+  }
+
   /** Ids by `record.stream`. No copy may outlive a deletion deadline, so a stream that has one gets none. */
-  async #streamsToCopy(items: readonly Item[]): Promise<Map<string | undefined, number>> {
+  async #streamsToCopy(items: readonly Pick<Item, 'record'>[]): Promise<Map<string | undefined, number>> {
     const { store, name: sourceName } = this.#consumer.source;
     const names = new Set(items.filter(({ record }) => record !== undefined).map(({ record }) => record?.stream));
     const ids = new Map<string | undefined, number>();
@@ -212,7 +256,7 @@ export class Backlog {
   async #isolate(queue: Queue, indexOf: () => number): Promise<NonNullable<Item['stored']>> {
     for (;;) {
       const [offset, size] = queue.trees.slice(indexOf()) as [number, number];
-      const entry = this.#entries.get(offset) ?? (await loadEntry(this.#consumer, offset));
+      const entry = this.#entries.get(offset) ?? (await this.#loader.entry(offset, queue.due !== 0));
       if (size === 1) return { offset, entry };
       this.#begin(queue);
       splitTree(queue.trees, indexOf(), required(entry.subtrees, 'a root names its subtrees'));
@@ -224,8 +268,9 @@ export class Backlog {
     this.#journal.setQueue(queue.id, queue);
   }
 
-  #release({ bytes, stored }: Item): void {
-    this.#records -= 1;
+  #release(item: Item): void {
+    const { bytes, stored } = item;
+    this.#held.delete(item);
     this.#bytes -= bytes;
     if (stored !== undefined) this.#entries.delete(stored.offset);
   }

@@ -5,7 +5,7 @@
  */
 import { backoff } from '../../base/backoff.ts';
 import type { QueueState, Summary } from './format.ts';
-import { type Settings, TIMER_MAX } from './options.ts';
+import { TIMER_MAX } from './options.ts';
 
 /** By level. A level lasts for as many first attempts as the one before it may have left unsaved. */
 const UNSAVED_ATTEMPTS: readonly number[] = [4_096, 256, 16, 0];
@@ -32,17 +32,6 @@ export function timeAlone({ crashes }: QueueState): number {
 /** For a record that was running at a crash at that level, but not as the only suspect. */
 export function suspected({ crashes }: QueueState, level: number): Partial<QueueState> {
   return { crashes: Math.max(crashes + 1, level === TOP_LEVEL ? CRASHES_OF_A_SUSPECT : 0) };
-}
-
-export function blamed(queue: QueueState, settings: Settings, now: number): Partial<QueueState> {
-  const attempts = queue.attempts + 1;
-  try {
-    const delay = settings.delayAfter(attempts, crashError());
-    return { attempts, due: delay !== false && now + delay };
-  } catch {
-    // A `backoff` may know only the errors of its handler.
-    return { attempts, due: 0 };
-  }
 }
 
 export class Caution {

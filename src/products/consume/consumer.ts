@@ -1,10 +1,24 @@
 /** What the parts of a running consumer share. */
 import { backoff } from '../../base/backoff.ts';
+import { Signal } from '../../base/signal.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
-import type { Feed, Stream } from '../../index.ts';
+import type { Feed, FeedReadOptions, Stream } from '../../index.ts';
 import { type ConsumerSource, retryIf } from '../../internal.ts';
+import type { SourceRecord } from './format.ts';
 import type { Settings } from './options.ts';
+
+type Range = Pick<FeedReadOptions, 'to' | 'limit' | 'skipped' | 'signal'> & { readonly from: number };
+/** Passes over removed records. */
+export type Read = (range: Range) => AsyncIterable<Iterable<SourceRecord>>;
+
+export function readerOf(source: Stream | Feed): Read {
+  return (range) => source.readBatches({ ...range, onTrimmed: 'skip' });
+}
+
+export function isOutage({ store }: ConsumerSource, error: unknown): boolean {
+  return isMillraceError(error) && error.retryable && error.kind !== 'conflict' && store.failure === undefined;
+}
 
 /** A truncation of the source ends it, and another one goes on from what is stored. */
 export class Consumer {
@@ -13,8 +27,16 @@ export class Consumer {
   readonly feed: Feed | undefined;
   readonly state: Stream;
   readonly copies: Stream;
-  /** By stream, the offset of a dead letter whose note was passed over. */
-  readonly noted: Map<string, number> = new Map();
+  readonly read: Read;
+  /** By stream, the offset behind its last note, and where that dead letter has been. */
+  readonly noted: Map<string, { readonly offset: number; readonly trail: readonly string[] }> = new Map();
+  /** Of the handlers that run and have not timed out. */
+  readonly handlers: Set<AbortController> = new Set();
+  readonly handlerEnded: Signal = new Signal();
+  /** Those that ran at an uncaught error, and have had no outcome since. */
+  readonly suspected: Set<AbortController> = new Set();
+  isTakenOver = false;
+  readonly #ended = new AbortController();
   readonly #epoch: number;
   readonly #stopping = new AbortController();
   readonly #warned = new Set<string>();
@@ -24,6 +46,7 @@ export class Consumer {
     this.source = source;
     this.settings = settings;
     [this.feed, this.state, this.copies] = parts;
+    this.read = readerOf(this.feed ?? source.stream);
     this.#epoch = source.epoch;
   }
 
@@ -40,12 +63,38 @@ export class Consumer {
     return this.#stopping.signal;
   }
 
+  get ended(): AbortSignal {
+    return this.#ended.signal;
+  }
+
   get isTruncated(): boolean {
     return this.source.epoch !== this.#epoch;
   }
 
   stop(reason: unknown): void {
+    if (this.stopping.aborted) return;
     this.#stopping.abort(reason);
+    for (const handler of this.handlers) handler.abort(this.stopping.reason);
+  }
+
+  /** No save begins after this. */
+  end(): void {
+    this.#ended.abort();
+  }
+
+  async handlersEnded(): Promise<void> {
+    while (this.handlers.size > 0) await this.handlerEnded.wait();
+  }
+
+  suspectHandlers(): void {
+    if (!this.stopping.aborted) for (const handler of this.handlers) this.suspected.add(handler);
+  }
+
+  /** Until the result is called, the store ignores the offsets, or the one, that others store under this name. */
+  guardOffset(only?: number): () => void {
+    return this.source.guardOffset(this.settings.reference, only, () =>
+      this.warnOnce('MILLRACE_CONSUMER_OFFSET', 'stores its own offset, so storeOffset under its name is ignored'),
+    );
   }
 
   readonly fail = (error: unknown): void => {
@@ -59,23 +108,24 @@ export class Consumer {
 
   /** Throws if no more progress can be stored. */
   check(): void {
+    this.ended.throwIfAborted();
     this.source.stream.checkReadable();
     if (this.state.isDeleted) throw this.lost('was deleted');
     if (this.isTruncated) throw new MillraceError('ERR_MILLRACE_STREAM_TRUNCATED', `${this.source.name} was truncated`);
   }
 
-  lost(how: string = 'was taken over by another process'): MillraceError {
+  takenOver(): MillraceError {
+    this.isTakenOver = true;
+    return this.lost('was taken over by another process');
+  }
+
+  lost(how: string): MillraceError {
     return new MillraceError('ERR_MILLRACE_LEASE_LOST', `${this.settings.subject} ${how}`);
   }
 
   /** Repeats the work through an outage, until the consumer stops. */
   patiently<T>(work: () => Promise<T>): Promise<T> {
-    const passes = (error: unknown): boolean =>
-      isMillraceError(error) &&
-      error.retryable &&
-      error.kind !== 'conflict' &&
-      !this.stopping.aborted &&
-      this.source.store.failure === undefined;
+    const passes = (error: unknown): boolean => isOutage(this.source, error) && !this.stopping.aborted;
     return retryIf(passes, Infinity, work, (failures) =>
       this.source.timers.sleep(backoff(failures, 50, 2_000), this.stopping),
     );

@@ -2,8 +2,9 @@
 import { inspect } from 'node:util';
 import { isError } from '../../base/any-error.ts';
 import { invalid } from '../../errors/argument-checks.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordHeader, Stream } from '../../index.ts';
-import { isInFeed } from '../../internal.ts';
+import { deadLetterNameOf, isInFeed } from '../../internal.ts';
 import { HEADERS_BYTES_MAX, HEADERS_MAX } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { bytesOf, type SourceRecord } from './format.ts';
@@ -15,14 +16,26 @@ const ORIGIN = 'millrace-origin';
 const ERROR = 'millrace-error';
 const ERROR_CHARACTERS_MAX = 1_000;
 
-/** Creates the stream if there is none, with the deletion deadline of the consumed stream. */
+/** A new stream gets the deletion deadline of the consumed stream, and so does one of the default name without any. */
 export async function openDeadLetters({ source, settings }: Consumer): Promise<Stream> {
   const { deletionDeadline } = source.stream.config;
-  const stream =
-    (await source.store.findStream(settings.deadLetter)) ??
-    (await source.store.stream(settings.deadLetter, deletionDeadline === undefined ? {} : { deletionDeadline }));
-  if (stream.config.cleanup === 'delete') return stream;
-  throw invalid(`option deadLetter must not name a stream with cleanup: 'compact', as ${stream.name} is`);
+  const ifNew = deletionDeadline === undefined ? {} : { deletionDeadline };
+  const stream = await source.store.stream(settings.deadLetter, { ifNew });
+  if (stream.config.cleanup !== 'delete')
+    throw invalid(`option deadLetter must not name a stream with cleanup: 'compact', as ${stream.name} is`);
+  const lacksDeadline = deletionDeadline !== undefined && stream.config.deletionDeadline === undefined;
+  if (lacksDeadline && stream.name === deadLetterNameOf(source.name, settings.reference)) await stream.configure(ifNew);
+  return stream;
+}
+
+/** Writes to a new stream if somebody has deleted the old one meanwhile. */
+export async function withDeadLetters(consumer: Consumer, write: (dead: Stream) => Promise<void>): Promise<void> {
+  const dead = await openDeadLetters(consumer);
+  await write(dead).catch(async (error: unknown) => {
+    if (!isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
+    if ((await openDeadLetters(consumer)).streamId === dead.streamId) throw error;
+    await withDeadLetters(consumer, write);
+  });
 }
 
 /** One record, or two if the record has no room for more headers: a note with those, and then the record as it is. */
@@ -44,9 +57,10 @@ export function deadLettersOf(
     timestamp,
     attempts,
   };
-  const reason = textOf(error).slice(0, Math.min(ERROR_CHARACTERS_MAX, maxRecordBytes / 8));
+  const reason = reasonOf(consumer, error);
+  const trail = trailOf(consumer, record);
   const added = (fields: object): RecordHeader[] => [
-    [ORIGIN, Buffer.from(JSON.stringify(fields))],
+    [ORIGIN, Buffer.from(JSON.stringify(trail.length === 0 ? fields : { ...fields, trail }))],
     [ERROR, Buffer.from(reason)],
   ];
   const letter = { key, value, headers: [...headers, ...added(origin)] };
@@ -63,32 +77,41 @@ export function deadLettersOf(
  * A feed may include streams of dead letters. Its consumers pass over those that a feed's consumer has made of a record
  * of this feed, or one bad record would multiply among them.
  */
-export function isEcho({ feed, settings, noted }: Consumer, { stream, offset, headers }: SourceRecord): boolean {
-  if (feed === undefined || stream === undefined) return false;
-  if (stream === settings.deadLetter || (noted.get(stream) === offset && noted.delete(stream))) return true;
-  if (headers.at(-2)?.[0] !== ORIGIN) return false;
+export function isEcho(consumer: Consumer, record: SourceRecord): boolean {
+  const { feed, settings } = consumer;
+  if (feed === undefined) return false;
+  return record.stream === settings.deadLetter || trailOf(consumer, record).some((name) => isInFeed(name, feed.prefix));
+}
+
+/** The streams in which feeds' consumers have failed at a dead letter. That of a note holds for the next record too. */
+function trailOf({ noted }: Consumer, { stream, offset, headers }: SourceRecord): readonly string[] {
+  if (stream === undefined) return [];
+  const note = noted.get(stream);
+  if (note?.offset === offset) return note.trail;
+  if (headers.at(-2)?.[0] !== ORIGIN) return [];
   const origins = headers.flatMap(([name, content]) => (name === ORIGIN ? parseOrigin(content) : []));
   const last = origins.at(-1);
   // A replayed one is in another stream.
-  if (last?.deadLetter !== stream) return false;
-  if (
-    !origins.some(
-      (origin) =>
-        origin.feed !== undefined && typeof origin.stream === 'string' && isInFeed(origin.stream, feed.prefix),
-    )
-  )
-    return false;
-  if (last.note === true) noted.set(stream, offset + 1);
-  return true;
+  if (last?.deadLetter !== stream) return [];
+  const names = origins.flatMap((origin) => (origin.feed === undefined ? [] : [origin.trail, origin.stream].flat()));
+  const trail = [...new Set(names)].filter((name) => typeof name === 'string');
+  if (last.note === true) noted.set(stream, { offset: offset + 1, trail });
+  return trail;
 }
 
 /** Anybody can write such a header. */
-function parseOrigin(content: Buffer | null): Partial<Record<'stream' | 'feed' | 'deadLetter' | 'note', unknown>> {
+function parseOrigin(
+  content: Buffer | null,
+): Partial<Record<'stream' | 'feed' | 'deadLetter' | 'note' | 'trail', unknown>> {
   try {
     return { ...(JSON.parse(String(content)) as object) };
   } catch {
     return {};
   }
+}
+
+export function reasonOf({ source }: Consumer, error: unknown): string {
+  return textOf(error).slice(0, Math.min(ERROR_CHARACTERS_MAX, source.maxRecordBytes / 8));
 }
 
 /** With its causes, since only they say why a `fetch` has failed. */

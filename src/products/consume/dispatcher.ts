@@ -8,13 +8,15 @@ import { Attempts, type Parts } from './attempts.ts';
 import type { Queue } from './backlog.ts';
 import { isSuspect, timeAlone } from './caution.ts';
 import type { SourceRecord } from './format.ts';
-import { TIMER_MAX } from './options.ts';
 import { Schedule } from './schedule.ts';
+import { Scout } from './scout.ts';
 
 /** Keys with unfinished records. Each takes memory. */
 const QUEUES_MAX = 100_000;
-/** Milliseconds that a handler may run before the records behind it make room for other keys. */
-const SLOW_ATTEMPT = 1_000;
+/** Milliseconds that a record may wait in memory before it makes room for other keys. */
+const LONG_WAIT = 1_000;
+/** Milliseconds after a look at the source that has changed nothing. */
+const REST = 250;
 /** Milliseconds after which handlers that never wait let the event loop turn. */
 const SLICE = 5;
 
@@ -27,8 +29,8 @@ export class Dispatcher {
   readonly #parts: Parts;
   readonly #attempts: Attempts;
   readonly #schedule: Schedule<Queue>;
-  /** When each began. */
-  readonly #running = new Map<Queue, number>();
+  readonly #scout: Scout;
+  readonly #running = new Set<Queue>();
   readonly #ended = new Signal();
   readonly #taken = new Signal();
   readonly #suspects = new Turns();
@@ -36,22 +38,33 @@ export class Dispatcher {
   #intake: { readonly records: Records; next: number } | undefined;
   #intakeTurn = 0;
   #sliceEnd: number | undefined;
-  #alarm: { readonly turn: number; readonly cancel: () => void } | undefined;
+  #isCaughtUp = false;
+  #isLooking = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#attempts = new Attempts(parts);
     this.#schedule = new Schedule(parts.consumer.source.clock);
+    this.#scout = new Scout(parts.consumer, parts.backlog);
     parts.saver.onSaved = this.#dispatch;
+    parts.retries.onDue = (queues): void => {
+      for (const queue of queues) this.#schedule.add(queue, 0);
+      this.#dispatch();
+    };
   }
+
+  readonly onCaughtUp = (): void => {
+    this.#isCaughtUp = true;
+    this.#dispatch();
+  };
 
   /** Resolves when the consumer has stopped, and its handlers have ended or timed out. */
   async run(batches: AsyncIterable<Records>): Promise<void> {
-    const { consumer, backlog } = this.#parts;
+    const { consumer, backlog, retries, saver } = this.#parts;
     onAbort(consumer.stopping, () => this.#taken.notify());
-    for (const queue of backlog.queues.values()) this.#enqueue(queue);
+    retries.start(backlog.queues.values());
+    saver.soon();
     this.#intakeTurn = this.#schedule.now();
-    this.#dispatch();
     try {
       for await (const records of batches) {
         if (records.length > 0) this.#intake = { records, next: 0 };
@@ -62,7 +75,6 @@ export class Dispatcher {
     } catch (error) {
       if (!consumer.stopping.aborted) consumer.fail(error);
     }
-    this.#alarm?.cancel();
     await this.#suspects.take(() => this.#fewerThan(1));
   }
 
@@ -72,37 +84,69 @@ export class Dispatcher {
     while (!this.#isPaused && this.#running.size < consumer.settings.concurrency) {
       if (saver.isBehind) return void saver.now();
       const [now, { firstTurn }] = [this.#schedule.now(), this.#schedule];
-      const takesNew = this.#intakeTurn < firstTurn || firstTurn > now ? this.#hasRoom(now) : false;
-      if (!takesNew && firstTurn > now) {
-        this.#wakeAt(firstTurn, now);
-        break;
-      }
-      if (!this.#isInSlice(now)) break;
+      const takesNew = this.#intakeTurn < firstTurn && this.#hasRoom();
+      if ((!takesNew && firstTurn === Infinity) || !this.#isInSlice(now)) break;
       const queue = takesNew ? this.#takeNew(now) : this.#schedule.take();
-      if (queue !== undefined) this.#start(queue, now);
+      if (queue !== undefined) this.#start(queue);
     }
     if (backlog.hasStalled) saver.soon();
+    if (consumer.settings.untilIdle && this.#isIdle) this.#look(this.#stopAtEnd);
   };
 
   /** Whether there is a new record, and memory for it. */
-  #hasRoom(now: number): boolean {
+  #hasRoom(): boolean {
     const { consumer, backlog, saver, overdue } = this.#parts;
     if (this.#intake === undefined) return false;
     if (Math.max(backlog.queues.size, overdue.size) >= QUEUES_MAX) {
       consumer.warnOnce('MILLRACE_CONSUMER_FULL', `has ${QUEUES_MAX} waiting keys: new records wait until one is done`);
     } else if (!backlog.isFull) return true;
-    for (const [queue, since] of this.#running) {
-      if (now - since < SLOW_ATTEMPT) break;
-      backlog.stall(queue);
-    }
-    if (backlog.hasStalled) void saver.now();
-    this.#wakeAt(now + SLOW_ATTEMPT / 4, now);
+    else if (backlog.hasStalled) void saver.now();
+    else if (this.#schedule.first === undefined) this.#look(this.#makeRoom);
     return false;
   }
 
+  /** One at a time, beside the handlers. `look` resolves with whether the next one may follow at once. */
+  #look(look: () => Promise<boolean>): void {
+    if (this.#isLooking) return;
+    const { source, stopping, fail } = this.#parts.consumer;
+    const goOn = async (): Promise<void> => {
+      if (!(await look())) await source.timers.sleep(REST, stopping);
+      this.#isLooking = false;
+      this.#dispatch();
+    };
+    this.#isLooking = true;
+    goOn().catch((error: unknown) => stopping.aborted || fail(error));
+  }
+
+  readonly #makeRoom = async (): Promise<boolean> => {
+    const { backlog, saver } = this.#parts;
+    if (!this.#scout.knowsFreeKey()) {
+      if (this.#schedule.now() - backlog.heldSince < LONG_WAIT) return false;
+      return (await this.#scout.look()) || this.#scout.knowsFreeKey();
+    }
+    backlog.spill();
+    await saver.now();
+    return true;
+  };
+
+  get #isIdle(): boolean {
+    return this.#isCaughtUp && this.#intake === undefined && this.#parts.backlog.queues.size === 0;
+  }
+
+  /** The follower may not know yet what the last handlers have appended. */
+  readonly #stopAtEnd = (): Promise<boolean> => {
+    const { consumer, backlog } = this.#parts;
+    return consumer.patiently(async () => {
+      const from = backlog.next;
+      for await (const [record] of consumer.read({ from, limit: 1 })) if (record !== undefined) return false;
+      if (this.#isIdle && from === backlog.next) consumer.stop(undefined);
+      return true;
+    });
+  };
+
   #takeNew(now: number): Queue | undefined {
     const intake = this.#intake;
-    const queue = intake && this.#parts.backlog.add(intake.records.record(intake.next++));
+    const queue = intake && this.#parts.backlog.add(intake.records.record(intake.next++), now);
     if (intake?.next === intake?.records.length) {
       this.#intake = undefined;
       this.#taken.notify();
@@ -111,21 +155,20 @@ export class Dispatcher {
     return queue;
   }
 
-  #start(queue: Queue, now: number): void {
-    const { consumer, backlog, overdue } = this.#parts;
+  #start(queue: Queue): void {
+    const { consumer, overdue } = this.#parts;
     const earlier = overdue.get(queue.id);
     if (earlier !== undefined) {
-      backlog.stall(queue);
       void earlier.then(() => this.#enqueue(queue)).then(this.#dispatch);
     } else if (isSuspect(queue) && queue.due !== false) {
       this.#isPaused = this.#suspects.isIdle;
       this.#suspects.take(() => this.#runAlone(queue)).catch(consumer.fail);
-    } else void this.#run(queue, now);
+    } else void this.#run(queue);
   }
 
-  async #run(queue: Queue, now: number): Promise<void> {
+  async #run(queue: Queue): Promise<void> {
     const { consumer, saver } = this.#parts;
-    this.#running.set(queue, now);
+    this.#running.add(queue);
     saver.countAttempt();
     try {
       if (await this.#attempts.run(queue)) this.#enqueue(queue);
@@ -146,7 +189,7 @@ export class Dispatcher {
     await this.#fewerThan(consumer.settings.concurrency);
     if (consumer.stopping.aborted) return;
     // Its end is saved first, or it would get the blame for the next crash.
-    const saved = this.#run(queue, this.#schedule.now()).then(() => saver.now());
+    const saved = this.#run(queue).then(() => saver.now());
     await finishesWithin(saved, timeAlone(queue), timers);
     this.#isPaused = false;
     this.#dispatch();
@@ -157,7 +200,8 @@ export class Dispatcher {
   }
 
   #enqueue(queue: Queue): void {
-    this.#schedule.add(queue, queue.due ? Math.max(0, queue.due - this.#parts.consumer.source.clock.now()) : 0);
+    if (queue.due) this.#parts.retries.add(queue);
+    else this.#schedule.add(queue, 0);
   }
 
   #isInSlice(now: number): boolean {
@@ -168,15 +212,5 @@ export class Dispatcher {
       this.#dispatch();
     });
     return true;
-  }
-
-  #wakeAt(turn: number, now: number): void {
-    if (turn >= (this.#alarm?.turn ?? Infinity)) return;
-    this.#alarm?.cancel();
-    const cancel = this.#parts.consumer.source.timers.after(Math.min(TIMER_MAX, Math.ceil(turn - now)), () => {
-      this.#alarm = undefined;
-      this.#dispatch();
-    });
-    this.#alarm = { turn, cancel };
   }
 }

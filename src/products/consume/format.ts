@@ -37,6 +37,9 @@ export interface Entry {
   readonly subtrees?: readonly [number, number] | undefined;
 }
 
+/** The key of the last error's text among the copies. */
+export const ERROR_KEY = 'error';
+
 export interface Copy {
   readonly streamId: number;
   readonly record: SourceRecord;

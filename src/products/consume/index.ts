@@ -2,10 +2,10 @@
 import type { Feed, FeedRecord, JsonFeed, JsonFeedRecord, JsonRecord } from '../../index.ts';
 import type { JsonStream, Stream, StreamRecord } from '../../index.ts';
 import { ConsumerSource } from '../../internal.ts';
-import { type ConsumeOptions, type Handler, settingsOf } from './options.ts';
+import { type ConsumeOptions, type ConsumeOptionsFor, type Handler, settingsOf } from './options.ts';
 import { runConsumer } from './run.ts';
 
-export type { Attempt, ConsumeOptions, Handler } from './options.ts';
+export type { Attempt, ConsumeOptions, ConsumeOptionsFor, Failure, Handler } from './options.ts';
 
 /** What a read of the source returns. */
 export type RecordOf<Source> =
@@ -20,15 +20,15 @@ export type RecordOf<Source> =
 /**
  * Calls `handler` for each record of `source`, until the call succeeds or the record becomes a dead letter. Records of
  * one key, or in a feed of one stream, run one at a time and in order. `reference` names the consumer, which goes on
- * where it was. Resolves once `signal` has stopped it and its progress is durable. `ERR_MILLRACE_LOCKED`: the consumer
- * is already running.
+ * where it was. Resolves once `signal` or `untilIdle` has stopped it and its progress is durable.
+ * `ERR_MILLRACE_LOCKED`: the consumer is already running.
  */
 export async function consume<Source extends Stream | JsonStream<unknown> | Feed | JsonFeed<unknown>>(
   source: Source,
   reference: string,
   handler: Handler<RecordOf<Source>>,
-  options: ConsumeOptions = {},
+  options: ConsumeOptionsFor<RecordOf<Source>> = {},
 ): Promise<void> {
   const consumed = new ConsumerSource(source);
-  await runConsumer(consumed, settingsOf(consumed, reference, handler, options));
+  await runConsumer(consumed, settingsOf(consumed, reference, handler, options as ConsumeOptions));
 }

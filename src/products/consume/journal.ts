@@ -7,8 +7,8 @@ import type { RecordInput, Stream } from '../../index.ts';
 import { ORIGIN_HEADER } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
-import { type DeadLetter, openDeadLetters } from './dead-letters.ts';
-import { bytesOf, type Entry, KIND, type QueueState, type Summary } from './format.ts';
+import { type DeadLetter, withDeadLetters } from './dead-letters.ts';
+import { bytesOf, type Entry, ERROR_KEY, KIND, type QueueState, type Summary } from './format.ts';
 
 /** More than a record of the state takes with its framing, and than one number in it. */
 const RECORD_BYTES = 256;
@@ -100,13 +100,21 @@ export class Journal {
   /** Returns the offsets of the pieces. The copy of a large record exceeds the limit of one record. */
   addCopy(bytes: Buffer, streamId: number): number[] {
     const most = Math.min(this.#stepBytes, this.#consumer.source.maxRecordBytes - NUMBER_BYTES);
-    return Array.from({ length: Math.ceil(bytes.length / most) }, (_, index) => {
-      const value = bytes.subarray(index * most, (index + 1) * most);
-      this.#reserve(value.length + NUMBER_BYTES);
-      const offset = this.#step.end.copies;
-      this.#step.copies.push({ key: String(offset), value, headers: [[ORIGIN_HEADER, String(streamId)]] });
-      return offset;
-    });
+    return Array.from({ length: Math.ceil(bytes.length / most) }, (_, index) =>
+      this.#addPiece(bytes.subarray(index * most, (index + 1) * most), streamId),
+    );
+  }
+
+  /** An error may quote its record, so its text is kept and erased as a copy is. Returns its offset. */
+  addErrorText(text: string, streamId: number): number {
+    return this.#addPiece(Buffer.from(text), streamId, ERROR_KEY);
+  }
+
+  #addPiece(value: Buffer, streamId: number, key?: string): number {
+    this.#reserve(value.length + NUMBER_BYTES);
+    const offset = this.#step.end.copies;
+    this.#step.copies.push({ key: key ?? String(offset), value, headers: [[ORIGIN_HEADER, String(streamId)]] });
+    return offset;
   }
 
   /** Resolves when the changes so far are durable. After one failure, nothing more is written. */
@@ -118,11 +126,12 @@ export class Journal {
   /** As `flush`, and then trims the streams if nothing waits. No copy may lack its entry. */
   async flushAndTrim(): Promise<void> {
     const flushed = this.flush();
-    const [{ waiting }, { end }, { state, copies }] = [{ ...this.summary }, this.#step, this.#consumer];
+    const [{ waiting, lastError }, { end }, { state, copies }] = [{ ...this.summary }, this.#step, this.#consumer];
     await flushed;
     if (waiting > 0 || end.state - this.#trimmedTo < TRIM_RECORDS) return;
     this.#trimmedTo = end.state;
-    await this.#consumer.patiently(() => Promise.all([state.trim(end.state - 1), copies.trim(end.copies)]));
+    const firstCopy = lastError?.text ?? end.copies;
+    await this.#consumer.patiently(() => Promise.all([state.trim(end.state - 1), copies.trim(firstCopy)]));
   }
 
   #reserve(bytes: number): void {
@@ -147,8 +156,7 @@ export class Journal {
 
   async #write(step: Step): Promise<void> {
     const consumer = this.#consumer;
-    await consumer.patiently(async () => {
-      const dead = step.letters.length > 0 ? [await openDeadLetters(consumer)] : [];
+    const write = async (...dead: Stream[]): Promise<void> => {
       // A record of the largest size leaves no room for the rest. A crash in between repeats its dead letter.
       if (step.bytes > 1.5 * this.#stepBytes && dead[0] !== undefined) {
         await dead[0].appendMany(step.letters);
@@ -156,7 +164,8 @@ export class Journal {
       }
       consumer.check();
       await consumer.source.inTurn([consumer.state, consumer.copies, ...dead], () => this.#commit(step, dead));
-    });
+    };
+    await consumer.patiently(() => (step.letters.length > 0 ? withDeadLetters(consumer, write) : write()));
     this.#sealed.shift();
   }
 
@@ -166,9 +175,9 @@ export class Journal {
     const batch = source.store.batch().append(state, step.state, { expectedOffset: step.start.state });
     if (step.copies.length > 0) batch.append(copies, step.copies, { expectedOffset: step.start.copies });
     if (dead !== undefined) batch.append(dead, step.letters);
-    if (step.offset >= 0) batch.storeOffset(source.stream, settings.reference, step.offset);
+    if (step.offset >= 0) batch.storeGuardedOffset(source.stream, settings.reference, step.offset);
     await batch.commit().catch((error: unknown) => {
-      throw isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT') ? this.#consumer.lost() : error;
+      throw isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT') ? this.#consumer.takenOver() : error;
     });
   }
 }

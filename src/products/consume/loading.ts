@@ -1,17 +1,16 @@
 /** Reads a waiting record back when its turn has come. */
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { Feed } from '../../index.ts';
 import { rangeOf, unlessGone } from '../../internal.ts';
-import type { Consumer } from './consumer.ts';
+import { type Consumer, readerOf } from './consumer.ts';
 import { type Copy, decodeCopy, type Entry, type SourceRecord } from './format.ts';
+import { type Found, Ranges } from './ranges.ts';
 
-/** `replaced`: by key compaction or a truncation, of which no reader is told. */
-type Found = SourceRecord | 'missed' | 'replaced';
+/** Milliseconds for which an answer is used again, and so a removal can go unnoticed. */
+const KEPT_FOR = 1_000;
 
-export async function loadEntry(consumer: Consumer, offset: number): Promise<Entry> {
-  const record = await consumer.patiently(() => consumer.state.get(offset));
-  if (record === undefined) throw incomplete(consumer);
-  return JSON.parse(String(record.value)) as Entry;
+interface Answers extends Readonly<Record<'entries' | 'copies' | 'originals', Ranges>> {
+  /** Of a feed's streams, by id. `undefined` if it was deleted. */
+  readonly epochs: Map<number, number | undefined>;
 }
 
 /** As after a salvage. */
@@ -20,38 +19,59 @@ export function incomplete({ settings }: Consumer): MillraceError {
   return new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', message);
 }
 
-/** `undefined` if it was removed, which is reported. */
-export async function loadRecord(consumer: Consumer, entry: Entry): Promise<SourceRecord | undefined> {
-  const { feed } = consumer;
-  const found = await consumer.patiently(() => (feed ? inFeed(consumer, feed, entry) : inStream(consumer, entry)));
-  if (found === 'missed') consumer.missed(entry.place, entry.place + 1);
-  return typeof found === 'string' ? undefined : found;
-}
+/** `isAlone`: its neighbours are not expected to follow soon. */
+export class Loader {
+  readonly #consumer: Consumer;
+  #recent: Answers | undefined;
 
-async function inStream(consumer: Consumer, entry: Entry): Promise<Found> {
-  const { stream } = consumer.source;
-  const record = (await loadCopy(consumer, entry))?.record ?? (await stream.get(entry.place));
-  return record ?? (entry.place < (await rangeOf(stream)).firstOffset ? 'missed' : 'replaced');
-}
+  constructor(consumer: Consumer) {
+    this.#consumer = consumer;
+  }
 
-/** A copy outlasts retention and key compaction, unless its stream was truncated or deleted. */
-async function inFeed(consumer: Consumer, feed: Feed, entry: Entry): Promise<Found> {
-  const copy = await loadCopy(consumer, entry);
-  const epoch = copy && (await unlessGone(epochOfStream(consumer, copy), undefined));
-  if (copy !== undefined && epoch === copy.record.epoch) return copy.record;
-  let found: Found = 'replaced';
-  const skipped = (): void => void (found = 'missed');
-  for await (const record of feed.read({ from: entry.place, to: entry.place + 1, skipped })) return record;
-  return found;
-}
+  async entry(offset: number, isAlone: boolean): Promise<Entry> {
+    const found = await this.#consumer.patiently(() => this.#answers.entries.get(offset, isAlone));
+    if (typeof found === 'string') throw incomplete(this.#consumer);
+    return JSON.parse(String(found.value)) as Entry;
+  }
 
-/** `undefined` if it was deleted. */
-async function epochOfStream({ source }: Consumer, { streamId, record }: Copy): Promise<number | undefined> {
-  const stream = await source.store.findStream(record.stream ?? '');
-  return stream?.streamId === streamId ? (await rangeOf(stream)).epoch : undefined;
-}
+  /** `undefined` if it was removed, which is reported. */
+  async record(entry: Entry, isAlone: boolean): Promise<SourceRecord | undefined> {
+    const found = await this.#consumer.patiently(() => this.#find(entry, isAlone));
+    if (found === 'missed') this.#consumer.missed(entry.place, entry.place + 1);
+    return typeof found === 'string' ? undefined : found;
+  }
 
-async function loadCopy({ copies }: Consumer, { pieces }: Entry): Promise<Copy | undefined> {
-  const values = await Promise.all(pieces.map(async (offset) => (await copies.get(offset))?.value ?? null));
-  return values.length > 0 && values.every((value) => value !== null) ? decodeCopy(Buffer.concat(values)) : undefined;
+  get #answers(): Answers {
+    if (this.#recent !== undefined) return this.#recent;
+    const { source, state, copies, read } = this.#consumer;
+    source.timers.after(KEPT_FOR, () => (this.#recent = undefined));
+    return (this.#recent = {
+      entries: new Ranges(readerOf(state), true),
+      copies: new Ranges(readerOf(copies)),
+      originals: new Ranges(read),
+      epochs: new Map(),
+    });
+  }
+
+  /** A copy outlasts retention and key compaction, unless its stream was truncated or deleted. */
+  async #find({ place, pieces }: Entry, isAlone: boolean): Promise<Found> {
+    const values: Buffer[] = [];
+    for (const offset of pieces) {
+      const piece = await this.#answers.copies.get(offset, isAlone);
+      if (typeof piece !== 'string' && piece.value !== null) values.push(piece.value);
+    }
+    const copy = values.length > 0 && values.length === pieces.length ? decodeCopy(Buffer.concat(values)) : undefined;
+    if (copy !== undefined && (this.#consumer.feed === undefined || (await this.#isCurrent(copy)))) return copy.record;
+    return this.#answers.originals.get(place, isAlone);
+  }
+
+  async #isCurrent({ streamId, record }: Copy): Promise<boolean> {
+    const { epochs } = this.#answers;
+    if (!epochs.has(streamId) || (epochs.get(streamId) ?? Infinity) < record.epoch) {
+      const stream = await unlessGone(this.#consumer.source.store.findStream(record.stream ?? ''), undefined);
+      const range = stream?.streamId === streamId ? await unlessGone(rangeOf(stream), undefined) : undefined;
+      epochs.set(streamId, range?.epoch);
+    }
+    return epochs.get(streamId) === record.epoch;
+  }
 }

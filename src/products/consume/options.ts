@@ -1,11 +1,10 @@
 /** What `consume` takes. */
-import { createHash } from 'node:crypto';
 import { backoff as doubling } from '../../base/backoff.ts';
 import { systemRandom } from '../../base/random.ts';
-import { checkFunction, checkSignal, invalid, shown, whole } from '../../errors/argument-checks.ts';
+import { checkFunction, checkSignal, flag, invalid, shown, whole } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { checkReference, checkStreamName, type ConsumerSource } from '../../internal.ts';
-import { KIB, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { checkReference, checkStreamName, type ConsumerSource, deadLetterNameOf } from '../../internal.ts';
+import { KIB } from '../../limits/limits.ts';
 
 /** The second argument of a handler. */
 export interface Attempt {
@@ -18,8 +17,22 @@ export interface Attempt {
 /** Handles one record. The attempt has failed if it throws or its promise rejects. */
 export type Handler<Item> = (record: Item, attempt: Attempt) => unknown;
 
-/** How records are consumed. */
-export interface ConsumeOptions {
+/** The third argument of `failed`. */
+export interface Failure {
+  /** The attempt that has failed, from 1. It is 0 for invalid JSON, which no handler gets. */
+  readonly attempt: number;
+  /** Whether no attempt follows. */
+  readonly isDeadLetter: boolean;
+}
+
+/** Options that fit any source. */
+export interface ConsumeOptions extends ConsumeOptionsFor<unknown> {
+  /** As in `ConsumeOptionsFor`. */
+  readonly backoff?: ((attempt: number, error: unknown, record?: unknown) => number | false) | undefined;
+}
+
+/** How records of that type are consumed. */
+export interface ConsumeOptionsFor<Item> {
   /** How many records are handled at once, up to 10,000. Default 1. */
   readonly concurrency?: number | undefined;
   /** After so many failed attempts, a record becomes a dead letter. May be `Infinity`. Default 10. */
@@ -28,7 +41,15 @@ export interface ConsumeOptions {
    * Milliseconds from a failed attempt to the next, or `false` for a dead letter at once. By default, the delay doubles
    * from 2 s up to an hour, and up to half is taken off at random.
    */
-  readonly backoff?: ((attempt: number, error: unknown) => number | false) | undefined;
+  readonly backoff?: ((attempt: number, error: unknown, record: Item) => number | false) | undefined;
+  /** Told of every failed attempt. What it throws ends the consumer. Default a few process warnings. */
+  readonly failed?: ((error: unknown, record: Item, failure: Failure) => unknown) | undefined;
+  /** Ends the delays of all waiting records at the start. Default false. */
+  readonly retryWaiting?: boolean | undefined;
+  /** Stops the consumer once no record is left, not even one that waits for a retry. Default false. */
+  readonly untilIdle?: boolean | undefined;
+  /** Waits for its turn while another instance runs or the store cannot be reached. Default false. */
+  readonly standby?: boolean | undefined;
   /** Milliseconds after which an attempt has failed. Its key still waits for the handler to end. Default none. */
   readonly timeout?: number | undefined;
   /** The name of the stream for dead letters. Default `dead.<source>.<consumer>`. */
@@ -43,22 +64,39 @@ export interface ConsumeOptions {
 }
 
 /** @internal */
-export interface Settings extends Pick<ConsumeOptions, 'signal' | 'skipped'> {
+export interface Settings extends Pick<
+  ConsumeOptions,
+  'signal' | 'skipped' | 'failed' | 'retryWaiting' | 'untilIdle' | 'standby'
+> {
   readonly reference: string;
   /** What messages call the consumer. */
   readonly subject: string;
   readonly handler: Handler<unknown>;
   readonly concurrency: number;
   readonly timeout: number;
+  /** How many records it keeps in memory to find a free key. */
+  readonly readAhead: number;
   readonly deadLetter: string;
   /** `false` if no attempt follows. */
-  delayAfter(attempt: number, error: unknown): number | false;
+  delayAfter(attempt: number, error: unknown, record: unknown): number | false;
 }
 
 /** @internal The longest wait of one timer. */
 export const TIMER_MAX: number = 2 ** 31 - 1;
 const CONCURRENCY_MAX = 10_000;
-const NAMES = new Set(['concurrency', 'attempts', 'backoff', 'timeout', 'deadLetter', 'signal', 'skipped']);
+const NAMES = new Set([
+  'concurrency',
+  'attempts',
+  'backoff',
+  'timeout',
+  'deadLetter',
+  'signal',
+  'skipped',
+  'failed',
+  'retryWaiting',
+  'untilIdle',
+  'standby',
+]);
 
 /** @internal */
 export function settingsOf(
@@ -70,9 +108,10 @@ export function settingsOf(
   checkReference(reference);
   if (typeof handler !== 'function') throw invalid(`the handler of consume must be a function, not ${shown(handler)}`);
   checkOptionNames(options, NAMES, 'consume');
-  const { backoff = defaultBackoff, deadLetter = defaultName(source.name, reference), signal, skipped } = options;
+  const { backoff = defaultBackoff, deadLetter = deadLetterNameOf(source.name, reference), signal, skipped } = options;
   checkFunction('backoff', backoff);
   checkFunction('skipped', skipped);
+  checkFunction('failed', options.failed);
   checkSignal(signal);
   if (typeof deadLetter !== 'string')
     throw invalid(`option deadLetter must be the name of a stream, not ${shown(deadLetter)}`);
@@ -89,11 +128,16 @@ export function settingsOf(
     handler: handler as Handler<unknown>,
     concurrency: whole('concurrency', options.concurrency, 1, 1, CONCURRENCY_MAX),
     timeout: bound('timeout', Infinity, TIMER_MAX),
+    readAhead: 10_000,
     deadLetter,
     signal,
     skipped,
-    delayAfter(attempt, error) {
-      const delay = attempt < attempts && backoff(attempt, error);
+    failed: options.failed,
+    retryWaiting: flag('retryWaiting', options.retryWaiting),
+    untilIdle: flag('untilIdle', options.untilIdle),
+    standby: flag('standby', options.standby),
+    delayAfter(attempt, error, record) {
+      const delay = attempt < attempts && backoff(attempt, error, record);
       if (delay === false || (Number.isFinite(delay) && delay >= 0)) return delay;
       throw invalid(`option backoff must return a finite number of milliseconds from 0, or false, not ${shown(delay)}`);
     },
@@ -102,11 +146,4 @@ export function settingsOf(
 
 function defaultBackoff(attempt: number): number {
   return doubling(attempt, 1_000, 3_600_000) * (1 - systemRandom.below(500) / 1_000);
-}
-
-function defaultName(source: string, reference: string): string {
-  // With dots in the reference, consumers of different sources could get the same name.
-  const name = `dead.${source}.${reference.replace(/[%/\\]/g, encodeURIComponent).replaceAll('.', '%2E')}`;
-  if (Buffer.byteLength(name) <= STREAM_NAME_BYTES_MAX) return name;
-  return `dead.${createHash('sha256').update(name).digest('hex')}`;
 }

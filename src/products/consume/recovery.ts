@@ -3,7 +3,7 @@ import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { parseSummary, rangeOf } from '../../internal.ts';
 import { Backlog, Queue } from './backlog.ts';
-import { blamed, isSuspect, levelAfterCrash, suspected } from './caution.ts';
+import { isSuspect, levelAfterCrash, suspected } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { openDeadLetters } from './dead-letters.ts';
 import { KIND, type QueueState, type Summary } from './format.ts';
@@ -24,31 +24,34 @@ export async function claim(consumer: Consumer): Promise<Claim | undefined> {
   const ends = { state: (await rangeOf(state)).durableOffset, copies: (await rangeOf(copies)).durableOffset };
   const last = ends.state === 0 ? undefined : await state.get(ends.state - 1);
   const before = last && (parseSummary(last.value) as Summary);
-  if (source.isShared && before !== undefined && before.phase !== 'stopped') await askForOthers(consumer);
+  if (source.isShared && before !== undefined) await askForOthers(consumer, before.phase === 'stopped');
   if (consumer.stopping.aborted) return undefined;
-  await openDeadLetters(consumer);
+  const { name: deadLetter } = await openDeadLetters(consumer);
   const offset = before?.offset ?? (await storedOffset(consumer)) ?? (await firstPlace(consumer)) - 1;
   const fresh = { version: SINGLE_VERSIONS.consumerState, reference: settings.reference, waiting: 0, deadLetters: 0 };
   // Until the queues are recovered, a crash must not turn the records that a shutdown interrupted into suspects.
   const phase = before?.phase === 'running' ? 'running' : 'paused';
-  const journal = new Journal(consumer, { ...fresh, caution: 0, ...before, offset, phase }, ends);
+  const journal = new Journal(consumer, { ...fresh, caution: 0, ...before, offset, phase, deadLetter }, ends);
   await journal.flush().catch((error: unknown) => {
     throw isMillraceError(error, 'ERR_MILLRACE_LEASE_LOST') ? alreadyRunning(settings) : error;
   });
   return { journal, before };
 }
 
-export async function recover(consumer: Consumer, { journal }: Claim, hasCrashed: boolean): Promise<Backlog> {
+export async function recover(consumer: Consumer, { journal, before }: Claim, isResumed: boolean): Promise<Backlog> {
   const { summary } = journal;
   const backlog = new Backlog(consumer, journal, await readQueues(consumer, summary));
   await followOffset(consumer, summary, backlog);
   journal.storesOffset = true;
-  const now = consumer.source.clock.now();
+  backlog.next = summary.offset + 1;
+  if (consumer.settings.retryWaiting && !isResumed)
+    for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: 0 });
+  const hasCrashed = before?.phase === 'running' && !isResumed;
   const running = [...backlog.queues.values()].filter(({ isRunning }) => isRunning);
   const [suspect, ...others] = running.filter(isSuspect);
   const afterCrash = (queue: Queue): Partial<QueueState> =>
     queue === suspect && others.length === 0
-      ? blamed(queue, consumer.settings, now)
+      ? { attempts: queue.attempts + 1, due: false }
       : suspected(queue, summary.caution);
   for (const queue of running) backlog.update(queue, { ...(hasCrashed && afterCrash(queue)), isRunning: false });
   summary.caution = hasCrashed ? levelAfterCrash(summary.caution) : 0;

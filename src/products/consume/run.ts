@@ -1,20 +1,30 @@
 /** A consumer from its start to its last save. */
 import { onAbort } from '../../base/abort-listeners.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Store } from '../../index.ts';
 import { type ConsumerSource, rangeOf } from '../../internal.ts';
 import type { Overdue } from './attempts.ts';
 import { Caution } from './caution.ts';
-import { Consumer } from './consumer.ts';
+import { Consumer, isOutage } from './consumer.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { alreadyRunning, watch } from './instances.ts';
+import { alreadyRunning, noteSurvival, watch } from './instances.ts';
 import type { Settings } from './options.ts';
 import { type Claim, claim, recover } from './recovery.ts';
+import { Retries } from './retries.ts';
 import { Saver } from './saver.ts';
+import { onUncaught } from './uncaught.ts';
+
+/** Milliseconds that a stop waits for the store, once the handlers have ended. */
+const STOP_PATIENCE = 15_000;
+/** Milliseconds between a standby's tries. They cost nothing while the consumer runs in the same store. */
+const STANDBY_INTERVAL = { here: 100, elsewhere: 2_000 } as const;
 
 /** What this process knows of a consumer. It outlasts the call while handlers are overdue. */
 interface Instance {
   isRunning: boolean;
+  /** Whether it has had its turn. */
+  hasClaimed: boolean;
   /** It goes on after a truncation, which is no crash. */
   isResumed: boolean;
   readonly overdue: Overdue;
@@ -25,21 +35,72 @@ const INSTANCES = new WeakMap<Store, Map<string, Instance>>();
 export async function runConsumer(source: ConsumerSource, settings: Settings): Promise<void> {
   const instances = INSTANCES.get(source.store) ?? new Map<string, Instance>();
   const id = `${source.stream.streamId} ${settings.reference}`;
-  const earlier = instances.get(id);
-  if (earlier?.isRunning === true) throw alreadyRunning(settings);
-  const instance: Instance = { isRunning: true, isResumed: false, overdue: earlier?.overdue ?? (new Map() as Overdue) };
-  INSTANCES.set(source.store, instances.set(id, instance));
+  const { signal = source.closing } = settings;
+  const isStopped = (): boolean => settings.signal?.aborted === true;
   const release = source.timers.hold();
   try {
-    for (; settings.signal?.aborted !== true; instance.isResumed = true) {
-      const consumer = await Consumer.open(source, settings);
-      await runUntilStopped(consumer, instance).catch((error: unknown) => unlessTruncated(consumer, error));
-    }
+    do {
+      const { isRunning = false, overdue = new Map() as Overdue } = instances.get(id) ?? {};
+      const instance: Instance = { isRunning: true, hasClaimed: false, isResumed: false, overdue };
+      try {
+        if (isRunning) throw alreadyRunning(settings);
+        INSTANCES.set(source.store, instances.set(id, instance));
+        while (!isStopped() && (await runOnce(source, settings, instance)) === 'truncated') instance.isResumed = true;
+        return;
+      } catch (error) {
+        if (!settings.standby || !mayPass(source, error) || (isStopped() && instance.hasClaimed)) throw error;
+      } finally {
+        instance.isRunning = false;
+        if (!isRunning && overdue.size === 0) instances.delete(id);
+      }
+      await source.timers.sleep(STANDBY_INTERVAL[isRunning ? 'here' : 'elsewhere'], signal);
+    } while (!isStopped());
   } finally {
     release();
-    instance.isRunning = false;
-    if (instance.overdue.size === 0) instances.delete(id);
   }
+}
+
+function mayPass(source: ConsumerSource, error: unknown): boolean {
+  const isTaken = isMillraceError(error, 'ERR_MILLRACE_LOCKED') || isMillraceError(error, 'ERR_MILLRACE_LEASE_LOST');
+  return (isTaken && source.store.failure === undefined) || isOutage(source, error);
+}
+
+async function runOnce(source: ConsumerSource, settings: Settings, instance: Instance): Promise<'truncated' | 'ended'> {
+  source.stream.checkReadable();
+  const consumer = await untilPatienceEnds(Consumer.open(source, settings), { source, settings }, settings.signal);
+  const cleanups = [
+    whenAborted(source.closing, consumer.fail),
+    whenAborted(settings.signal, (reason) => consumer.stop(reason)),
+    onUncaught(() => consumer.suspectHandlers()),
+  ];
+  try {
+    await untilPatienceEnds(runUntilStopped(consumer, instance), consumer, consumer.stopping);
+    return 'ended';
+  } catch (error) {
+    await unlessTruncated(consumer, error);
+    return 'truncated';
+  } finally {
+    for (const cleanup of cleanups) cleanup();
+    consumer.end();
+  }
+}
+
+/** In an outage, a call of the store may wait for ever. A stop must not. */
+function untilPatienceEnds<T>(
+  work: Promise<T>,
+  consumer: Pick<Consumer, 'source' | 'settings'> & Partial<Pick<Consumer, 'handlersEnded'>>,
+  stopping: AbortSignal | undefined,
+): Promise<T> {
+  const wait = async (): Promise<void> => {
+    await consumer.handlersEnded?.();
+    if (await finishesWithin(work, STOP_PATIENCE, consumer.source.timers)) return;
+    const cause = `could not save its stop within ${STOP_PATIENCE / 1_000} s`;
+    const message = `${consumer.settings.subject} ${cause}: the records since its last save may run again`;
+    throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', message);
+  };
+  return new Promise((resolve, reject) => {
+    void work.then(resolve, reject).finally(whenAborted(stopping, () => void wait().catch(reject)));
+  });
 }
 
 async function unlessTruncated(consumer: Consumer, error: unknown): Promise<void> {
@@ -54,49 +115,42 @@ async function unlessTruncated(consumer: Consumer, error: unknown): Promise<void
 }
 
 async function runUntilStopped(consumer: Consumer, instance: Instance): Promise<void> {
-  const [{ signal }, { closing }] = [consumer.settings, consumer.source];
-  const cleanups = [
-    whenAborted(closing, consumer.fail),
-    signal && whenAborted(signal, (reason) => consumer.stop(reason)),
-  ];
-  try {
-    const claimed = await claim(consumer);
-    if (claimed !== undefined) {
-      const { journal } = claimed;
-      const enter = (phase: 'paused' | 'stopped'): Promise<void> => {
-        journal.summary.phase = phase;
-        return journal.flush().catch(consumer.fail);
-      };
-      // At once, because a shutdown may not wait for the handlers.
-      cleanups.push(onAbort(consumer.stopping, () => void enter(closing.aborted ? 'stopped' : 'paused')));
-      cleanups.push(watch(consumer, journal));
-      await handleRecords(consumer, claimed, instance).catch(consumer.fail);
-      await enter('stopped');
-    }
-    consumer.throwIfFailed();
-  } finally {
-    for (const cleanup of cleanups) cleanup?.();
+  const claimed = await claim(consumer);
+  if (claimed !== undefined) {
+    const [{ journal }, { closing }] = [claimed, consumer.source];
+    const enter = (phase: 'paused' | 'stopped'): Promise<void> => {
+      // An orderly stop after an uncaught error counts as a crash, so that its record is found.
+      journal.summary.phase = consumer.suspected.size > 0 ? 'running' : phase;
+      return journal.flush().catch(consumer.fail);
+    };
+    instance.hasClaimed = true;
+    // At once, because a shutdown may not wait for the handlers.
+    onAbort(consumer.stopping, () => void enter(closing.aborted ? 'stopped' : 'paused'));
+    whenAborted(consumer.ended, watch(consumer, journal));
+    whenAborted(consumer.ended, consumer.guardOffset());
+    await handleRecords(consumer, claimed, instance).catch(consumer.fail);
+    await enter('stopped');
+    if (consumer.isTakenOver) await noteSurvival(consumer).catch(consumer.fail);
   }
+  consumer.throwIfFailed();
 }
 
 async function handleRecords(consumer: Consumer, claimed: Claim, { isResumed, overdue }: Instance): Promise<void> {
-  const [{ source, feed, skipped, stopping }, { reference }] = [consumer, consumer.settings];
-  const {
-    journal: { summary },
-    before,
-  } = claimed;
-  const backlog = await recover(consumer, claimed, before?.phase === 'running' && !isResumed);
-  const caution = new Caution(summary);
+  const [{ source, feed, skipped, stopping: signal }, { reference }] = [consumer, consumer.settings];
+  const { summary } = claimed.journal;
+  const backlog = await recover(consumer, claimed, isResumed);
+  const [caution, retries] = [new Caution(summary), new Retries(consumer, summary)];
   const saver = new Saver(consumer, backlog, caution);
-  const options = { from: { reference }, follow: true, onTrimmed: 'skip', skipped, signal: stopping } as const;
+  const dispatcher = new Dispatcher({ consumer, backlog, saver, caution, retries, overdue });
+  const { onCaughtUp } = dispatcher;
+  const options = { from: { reference }, follow: true, onTrimmed: 'skip', skipped, signal, onCaughtUp } as const;
   // Without a position, a feed would take the consumer for a new one, which has missed nothing.
-  const from = before !== undefined && summary.offset < 0 ? 0 : options.from;
-  const batches = feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options);
-  await new Dispatcher({ consumer, backlog, saver, caution, overdue }).run(batches);
+  const from = claimed.before !== undefined && summary.offset < 0 ? 0 : options.from;
+  await dispatcher.run(feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options));
   await saver.now();
 }
 
-function whenAborted(signal: AbortSignal, action: (reason: unknown) => void): () => void {
-  if (signal.aborted) action(signal.reason);
-  return onAbort(signal, () => action(signal.reason));
+function whenAborted(signal: AbortSignal | undefined, action: (reason: unknown) => void): () => void {
+  if (signal?.aborted === true) action(signal.reason);
+  return signal === undefined ? (): void => undefined : onAbort(signal, () => action(signal.reason));
 }

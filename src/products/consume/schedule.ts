@@ -13,6 +13,10 @@ export class Schedule<Waiter extends { turn: number }> {
     this.#clock = clock;
   }
 
+  get first(): Waiter | undefined {
+    return this.#heap[0];
+  }
+
   /** Of the next waiter; `Infinity` without one. */
   get firstTurn(): number {
     return this.#heap[0]?.turn ?? Infinity;

@@ -17,7 +17,7 @@ import { shortOrLong } from '../../support/length.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
-import { drain, fail, hang, HOUR, keyed, leaveWaiting, ownStreams, start } from '../running.ts';
+import { countsOf, drain, fail, hang, HOUR, keyed, leaveWaiting, ownStreams, start } from '../running.ts';
 import { sourceOf } from '../workload.ts';
 import { checkKills } from './kills.ts';
 import { hurried, openAt } from './place.ts';
@@ -305,7 +305,7 @@ async function looksUp(t: TestContext, locale: string): Promise<void> {
         jsonb_populate_record(model, jsonb_build_object('stream_id', id, 'name', chr(97 + id % 26) || id)) AS copy
         WHERE model.name = 's'; ANALYZE streams`);
     lists.resetCalls();
-    assert.deepEqual(await stream.offsets(), [{ reference: 'c', offset: 0, lag: 1, waiting: 1, deadLetters: 0 }]);
+    assert.deepEqual(await countsOf(stream), [{ reference: 'c', offset: 0, lag: 1, waiting: 1, deadLetters: 0 }]);
     const [text, values] = lists.calls.find((call) => String(call.arguments[1]).includes('consumer1/of-'))!.arguments;
     const plan = JSON.stringify((await admin.query(`EXPLAIN ANALYZE ${text}`, [...values])).rows);
     assert.match(plan, /Index Scan[^"]*actual[^"]*rows=2\b/);

@@ -59,7 +59,25 @@ export function retryCells() {
   return [element('td', { class: 'number retries' }), element('td', { class: 'number retries' })];
 }
 
-export function fillRetryCells(row, { waiting, deadLetters }) {
-  const cells = row.querySelectorAll('.retries');
-  [waiting, deadLetters].forEach((value, index) => setText(cells[index], value === undefined ? '' : count(value)));
+export function fillRetryCells(row, consumer) {
+  const { waiting, deadLetters, deadLetterStream } = consumer;
+  const [waitingCell, deadCell] = row.querySelectorAll('.retries');
+  setText(waitingCell, waiting === undefined ? '' : count(waiting));
+  const href = deadLetterStream && addressOf(deadLetterStream);
+  if (deadCell.firstElementChild?.getAttribute('href') !== href)
+    deadCell.replaceChildren(href === undefined ? '' : element('a', { href, title: deadLetterStream }));
+  setText(deadCell.firstElementChild ?? deadCell, deadLetters === undefined ? '' : count(deadLetters));
+  const [name, failure] = [row.firstElementChild, failureOf(consumer)];
+  if (failure === '') name.firstElementChild?.remove();
+  else setText(name.firstElementChild ?? name.appendChild(element('div', { class: 'last-error' })), failure);
+}
+
+function failureOf({ lastError, nextRetryAt }) {
+  const at = (milliseconds) => `${time(milliseconds).slice(0, -4)} UTC`;
+  const lines = [
+    lastError && `Last error at ${at(lastError.time)}, record ${count(lastError.offset)}, attempt ${lastError.attempt}`,
+    lastError?.message,
+    nextRetryAt && `Next retry at ${at(nextRetryAt)}`,
+  ];
+  return lines.filter(Boolean).join('\n');
 }

@@ -1,0 +1,157 @@
+/** How failures are reported, and the options that act on them. */
+import assert from 'node:assert/strict';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { test } from 'node:test';
+import { Signal } from '../../src/base/signal.ts';
+import { consume } from '../../src/products/consume/index.ts';
+import { warningsOf } from '../support/coded-warnings.ts';
+import { coded, collect, numbered, openStore, texts } from '../support/test-store.ts';
+import { drain, fail, hang, HOUR, keyed, start } from './running.ts';
+import { sourceOf } from './workload.ts';
+
+const ONCE = { attempts: 1, untilIdle: true, failed: () => undefined };
+
+for (const kind of ['stream', 'feed'] as const) {
+  test(`${kind}: failed and the channel hear of each attempt, and backoff gets the record`, async (t) => {
+    const store = await openStore(t);
+    const [source, told, heard] = [await sourceOf(store, kind), [] as unknown[], [] as unknown[]];
+    await (await store.stream('s')).appendMany(['7', '{'].map((value) => ({ key: 'a', value })));
+    const listen = (message: unknown) => heard.push(message);
+    subscribe('millrace:error', listen);
+    t.after(() => unsubscribe('millrace:error', listen));
+    await consume(source.json(), 'c', fail, {
+      attempts: 2,
+      untilIdle: true,
+      backoff: (_attempt, _error, { value }) => told.push(value),
+      failed: (error, { value }, failure) => told.push([(error as Error).message, value, failure]),
+    });
+    assert.deepEqual(told, [
+      7,
+      ['refused', 7, { attempt: 1, isDeadLetter: false }],
+      ['refused', 7, { attempt: 2, isDeadLetter: true }],
+      ['the value is not valid JSON', null, { attempt: 0, isDeadLetter: true }],
+    ]);
+    const first = { storeId: store.id, where: 'consume', [kind]: source.name, reference: 'c' };
+    assert.deepEqual([heard.length, heard[0]], [3, { ...first, error: new Error('refused') }]);
+  });
+
+  test(`${kind}: the list has the last error and the next retry, which retryWaiting brings forward`, async (t) => {
+    const store = await openStore(t);
+    const [source, stream] = [await sourceOf(store, kind), await store.stream('s')];
+    await stream.appendMany(keyed('a0', 'a1'));
+    const first = start(t, source, fail, { backoff: (_attempt, _error, { offset }) => offset > 0 && HOUR });
+    await first.shows(source, { waiting: 1, deadLetterStream: `dead.${source.name}.c` });
+    await first.stop();
+    const { lastError, nextRetryAt } = (await source.offsets())[0]!;
+    assert.deepEqual({ ...lastError, time: 0 }, { offset: 1, attempt: 1, time: 0, message: 'refused' });
+    assert.equal(Math.round((nextRetryAt! - lastError!.time) / HOUR), 1);
+    const attempts: number[] = [];
+    await consume(source, 'c', (_, { attempt }) => attempts.push(attempt), { retryWaiting: true, untilIdle: true });
+    assert.deepEqual([attempts, (await source.offsets())[0]?.nextRetryAt], [[2], undefined]);
+    await stream.configure({ deletionDeadline: HOUR });
+    assert.deepEqual((await source.offsets())[0]?.lastError, { offset: 1, attempt: 1, time: lastError?.time });
+    await stream.append('a2');
+    await consume(source, 'c', fail, ONCE);
+    assert.deepEqual(Object.keys((await source.offsets())[0]!.lastError!), ['offset', 'attempt', 'time']);
+  });
+
+  test(`${kind}: untilIdle ends on an empty source, and includes what handlers append`, async (t) => {
+    const store = await openStore(t);
+    const [source, stream] = [await sourceOf(store, kind), await store.stream('s')];
+    await consume(source, 'c', fail, ONCE);
+    await stream.append('x');
+    await consume(source, 'c', ({ offset }) => offset < 5 && stream.append('x'), ONCE);
+    assert.deepEqual(await source.offsets(), [{ reference: 'c', offset: 5, lag: 0, waiting: 0, deadLetters: 0 }]);
+  });
+
+  test(`${kind}: only unused dead letters of the default name are deleted with it`, async (t) => {
+    const store = await openStore(t);
+    const source = await sourceOf(store, kind);
+    await (await store.stream('s')).append('x');
+    await store.stream(`dead.${source.name}.configured`, { retention: { maxAge: HOUR } });
+    for (const name of ['unused', 'configured']) await consume(source, name, String, ONCE);
+    await consume(source, 'named', String, { ...ONCE, deadLetter: 'dead' });
+    await consume(source, 'used', fail, ONCE);
+    await (kind === 'feed' ? store.deleteFeed('f') : store.deleteStream('s'));
+    const left = (await store.streams({ prefix: 'dead' })).map(({ name }) => name.split('.').at(-1));
+    assert.deepEqual(left, ['dead', 'configured', 'used']);
+  });
+}
+
+test('without failed, the first, tenth and hundredth failures warn with their stacks', async (t) => {
+  const warnings = warningsOf(t, 'MILLRACE_CONSUMER_FAILED');
+  const stream = await (await openStore(t)).stream('s');
+  await stream.appendMany(numbered(500));
+  await consume(stream, 'c', fail, { ...ONCE, failed: undefined });
+  assert.deepEqual(
+    warnings().map((text) => /record (\d+).*\nError: refused\n +at fail/.exec(text)?.[1]),
+    ['0', '9', '99'],
+  );
+});
+
+test('a rejection of failed ends the consumer, and loses nothing', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  await stream.append('x');
+  await assert.rejects(start(t, stream, fail, { failed: () => Promise.reject(new Error('no log')) }).ended, /no log/);
+  assert.deepEqual((await drain(t, stream)).values, ['x']);
+});
+
+test('a standby follows the instance of its own store, and ends with its signal or the store', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('s');
+  await stream.append('x');
+  const first = start(t, stream, hang);
+  await first.shows(stream, { waiting: 1 });
+  await start(t, stream, fail, { standby: true }).stop();
+  const second = start(t, stream, String, { standby: true });
+  await first.stop();
+  await second.shows(stream, { lag: 0, deadLetters: 0 });
+  const third = start(t, stream, fail, { standby: true });
+  await store.close();
+  for (const { ended } of [second, third]) await assert.rejects(ended, coded('ERR_MILLRACE_CLOSED'));
+});
+
+test('what a handler assigns to its record reaches no retry and no dead letter', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('s');
+  await stream.append('x', { headers: [['h', 'v']] });
+  const spoil = (record: { headers: readonly object[] }) => {
+    Object.assign(record.headers[0]!, ['other', 5]);
+    Object.assign(record, { value: {}, offset: 9 });
+    fail();
+  };
+  await consume(stream, 'c', spoil, { ...ONCE, attempts: 2, backoff: () => 100 });
+  const [letter] = await collect((await store.stream('dead.s.c')).read());
+  assert.deepEqual([String(letter?.value), String(letter?.headers[0])], ['x', 'h,v']);
+});
+
+test('a handler cannot move the offset, even after its timeout and the stop', async (t) => {
+  const warnings = warningsOf(t, 'MILLRACE_CONSUMER_OFFSET');
+  const store = await openStore(t);
+  const [stream, release, stored] = [await store.stream('s'), new Signal(), [] as Promise<unknown>[]];
+  await stream.appendMany(numbered(3));
+  const handler = ({ offset }: { offset: number }) =>
+    offset > 0 || (stored[0] = release.wait().then(() => store.batch().storeOffset(stream, 'c', 0).commit()));
+  await consume(stream, 'c', handler, { ...ONCE, timeout: 10 });
+  release.notify();
+  await stored[0];
+  assert.equal(await stream.queryOffset('c'), 2);
+  await stream.storeOffset('c', 1, { durable: true });
+  assert.deepEqual([await stream.queryOffset('c'), warnings().length], [1, 1]);
+});
+
+test('dead letters that a feed of the same name has begun get the deadline of the stream', async (t) => {
+  const store = await openStore(t);
+  for (const source of [await store.feed('s', { prefix: 'x' }), await store.stream('s', { deletionDeadline: HOUR })])
+    await consume(source, 'c', fail, ONCE);
+  await store.deleteFeed('s');
+  assert.equal((await store.findStream('dead.s.c'))?.config.deletionDeadline, HOUR);
+});
+
+test('a record without room for headers goes round a circle of feeds once', async (t) => {
+  const store = await openStore(t, { maxRecordBytes: 4_096 });
+  await (await store.stream('a')).append('x'.repeat(4_096));
+  for (const [name, next] of ['ab', 'bc', 'ca', 'ab', 'bc'])
+    await consume(await store.feed(name!, { prefix: name! }), 'c', fail, { ...ONCE, deadLetter: `${next}-dead` });
+  assert.equal((await texts((await store.stream('b-dead')).read())).length, 2);
+});

@@ -1,0 +1,78 @@
+/** What a backlog costs, and when retries run. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Feed, Stream, StreamRecord } from '../../src/index.ts';
+import { ConsumerSource } from '../../src/internal.ts';
+import { type Attempt, consume } from '../../src/products/consume/index.ts';
+import { numbered, openStore } from '../support/test-store.ts';
+import { drain, fail, hang, HOUR, keyed, leaveWaiting, start } from './running.ts';
+import { sourceOf } from './workload.ts';
+
+/** Each has a tombstone too. */
+async function copiesMade(source: Stream | Feed): Promise<number> {
+  return (await (await new ConsumerSource(source).openPart('c', 'copies')).info()).nextOffset / 2;
+}
+
+for (const kind of ['stream', 'feed'] as const) {
+  for (const options of [{}, { deletionDeadline: HOUR }]) {
+    test(`${kind}: waiting records are read in ranges: ${JSON.stringify(options)}`, async (t) => {
+      const store = await openStore(t, { wal: {} });
+      const [stream, source] = [await store.stream('s', options), await sourceOf(store, kind)];
+      await stream.appendMany(keyed(...numbered(2_000)));
+      await leaveWaiting(t, source, 2_000);
+      await store.flush();
+      const [lookups, seen] = [t.mock.method(stream.readParts().context.coordinator, 'findRuns'), [] as string[]];
+      await consume(source, 'c', ({ value }) => seen.push(String(value)), { untilIdle: true });
+      assert.deepEqual(seen, numbered(2_000));
+      assert.ok(lookups.mock.callCount() < 200, `${lookups.mock.callCount()} lookups`);
+    });
+  }
+
+  test(`${kind}: a restart, a slow handler and a brief failure do not copy the backlog`, async (t) => {
+    const store = await openStore(t, { wal: {} });
+    const source = await sourceOf(store, kind);
+    await (await store.stream('s')).appendMany(keyed(...numbered(15_000)));
+    const first = start(t, source, hang);
+    await first.shows(source, { waiting: 1 });
+    await first.stop();
+    const handler = ({ offset }: StreamRecord, { attempt }: Attempt) =>
+      offset > 0 || attempt > 1 || sleep(1_500).then(fail);
+    await start(t, source, handler, { concurrency: 8, backoff: () => 500, untilIdle: true }).ended;
+    assert.equal((await source.offsets())[0]?.lag, 0);
+    assert.ok((await copiesMade(source)) < 1_500);
+  });
+}
+
+test('a key that becomes free is served from behind the backlog of a busy one', async (t) => {
+  const stream = await (await openStore(t, { wal: {} })).stream('s');
+  await stream.appendMany(keyed('a0', ...numbered(25_000), 'a1'));
+  const seen: string[] = [];
+  const handler = ({ offset, value }: StreamRecord) =>
+    sleep(offset === 0 ? 2_000 : 100).then(() => seen.push(String(value)));
+  const consumer = start(t, stream, handler, { concurrency: 3 });
+  await consumer.when(() => seen.includes('a1'));
+  await consumer.stop();
+  assert.deepEqual(
+    [...seen.filter((value) => !value.startsWith('a')), ...(await drain(t, stream)).values],
+    numbered(25_000),
+  );
+});
+
+for (const isCorrected of [false, true]) {
+  test(`a clock that is behind at the start parks no key, if it is ${isCorrected ? '' : 'never '}corrected`, async (t) => {
+    const stream = await (await openStore(t)).stream('s');
+    await stream.append('x');
+    const first = start(t, stream, fail, { attempts: Infinity, backoff: () => (isCorrected ? HOUR : 500) });
+    await first.shows(stream, { waiting: 1 });
+    await first.stop();
+    let shift = -24 * HOUR;
+    t.mock.method(stream.readParts().context.clock, 'now', () => Date.now() + shift);
+    const seen: string[] = [];
+    const second = start(t, stream, ({ value }) => seen.push(String(value)));
+    await second.shows(stream, { offset: await stream.append('y') });
+    if (isCorrected) shift = 2 * HOUR;
+    await second.shows(stream, { lag: 0 });
+    assert.deepEqual(seen.sort(), ['x', 'y']);
+  });
+}
