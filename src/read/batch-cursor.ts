@@ -222,7 +222,9 @@ class ForwardCursor {
           this.#hasToldCaughtUp = true;
           yield Promise.resolve(onCaughtUp());
         }
-        if (locator.hasMore(before, this.#offset) || this.#wasTruncated(this.#truncations)) continue;
+        // A removal adds no record. If one came during every slow lookup, the reading would never end.
+        const isDone = follow !== true && this.#offset === before && before >= this.#seenEnd;
+        if ((!isDone && locator.hasMore(before, this.#offset)) || this.#wasTruncated(this.#truncations)) continue;
         if (follow !== true) return this.#target.ended?.(this.#offset);
         if (this.#holdsBack) yield* this.#release(true);
         yield locator.sleep();
