@@ -9,7 +9,7 @@ export interface BacklogJob {
   readonly dir: string;
   readonly concurrency: number;
   readonly keys: number;
-  readonly trouble: 'none' | 'failure' | 'restart';
+  readonly trouble: 'none' | 'failure' | 'long delay' | 'restart';
 }
 
 const RECORDS = 100_000;
@@ -34,7 +34,8 @@ async function handle(): Promise<void> {
   }
 }
 
-const options = { concurrency, untilIdle: true, failed: (): void => undefined };
+const backoff = trouble === 'long delay' ? (): number => 10_000 : undefined;
+const options = { concurrency, untilIdle: true, failed: (): void => undefined, backoff };
 await consume(stream.json(), 'worker', handle, { ...options, signal: stop.signal });
 if (trouble === 'restart') await consume(stream.json(), 'worker', handle, options);
 await store.flush();

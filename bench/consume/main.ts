@@ -77,22 +77,23 @@ function report(samples: Samples): void {
 async function compareBacklogs(plan: Omit<Job, 'side'>, rounds: number): Promise<void> {
   const rows: string[][] = [];
   for (const keys of [1, 8, 1_000]) {
-    const times: Record<BacklogJob['trouble'], number[]> = { none: [], failure: [], restart: [] };
+    const times: Record<BacklogJob['trouble'], number[]> = { none: [], failure: [], 'long delay': [], restart: [] };
     for (let round = 0; round < rounds; round += 1) {
-      for (const trouble of ['none', 'failure', 'restart'] as const)
+      for (const trouble of ['none', 'failure', 'long delay', 'restart'] as const)
         times[trouble].push(
           (await sample<Pick<Sample, 'cpuMicroseconds'>>('consume/backlog.js', { ...plan, keys, trouble }))
             .cpuMicroseconds,
         );
     }
-    const verdicts = [times.failure, times.restart].map((own) => {
+    const verdicts = [times.failure, times['long delay'], times.restart].map((own) => {
       const ratio = spreadOf(own.map((time, round) => time / times.none[round]!));
-      return `${formatSpread(ratio, (value) => `${value.toFixed(2)}x`)}, ${ratio.median <= BACKLOG_RATIO_MAX ? 'met' : 'missed'}`;
+      const text = formatSpread(ratio, (value) => `${value.toFixed(2)}x`);
+      return `${text}, ${ratio.median <= BACKLOG_RATIO_MAX ? 'met' : 'missed'}`;
     });
     rows.push([String(keys), formatValue(spreadOf(times.none).median, 'us'), ...verdicts]);
   }
   print(`\nA backlog, with a target of at most ${BACKLOG_RATIO_MAX}x:`);
-  print(table(['keys', 'CPU time per job', 'behind one failure', 'after a restart'], rows));
+  print(table(['keys', 'CPU time per job', 'behind one failure', 'with a delay of 10 s', 'after a restart'], rows));
 }
 
 async function run(): Promise<void> {

@@ -355,7 +355,11 @@ export class Stream {
     this.#requireReferences();
     checkReference(reference);
     checkOffset(offset);
-    if (this.#context.consumers.guards.ignores(this.streamId, reference, offset)) return;
+    if (this.#context.consumers.guards.ignores(this.streamId, reference, offset)) {
+      const end = await this.#context.tail.endBeyond(this.#state, offset);
+      if (offset >= end) throw beyondLast(this.name, offset, end - 1);
+      return;
+    }
     const admit = (end: number): void => {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       this.#context.offsetStored(this.#state.streamId, reference, offset);

@@ -111,6 +111,26 @@ test('a standby follows the instance of its own store, and ends with its signal 
   for (const { ended } of [second, third]) await assert.rejects(ended, coded('ERR_MILLRACE_CLOSED'));
 });
 
+test('a standby without a signal ends with the store, although a handler of the first instance runs on', async (t) => {
+  const [store, release] = [await openStore(t), new Signal()];
+  const stream = await store.stream('s');
+  await stream.append('x');
+  await start(t, stream, () => release.wait()).shows(stream, { waiting: 1 });
+  const refused = assert.rejects(consume(stream, 'c', fail, { standby: true }), coded('ERR_MILLRACE_CLOSED'));
+  await Promise.all([refused, store.close()]).finally(() => release.notify());
+});
+
+test('no standby brings a deleted consumer back', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  await stream.append('x');
+  const both = [1, 2].map(() => start(t, stream, String, { standby: true }));
+  await both[0]!.shows(stream, { lag: 0 });
+  await assert.rejects(stream.storeOffset('c', 1), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+  await stream.deleteOffset('c');
+  for (const { ended } of both) await assert.rejects(ended, coded('ERR_MILLRACE_LEASE_LOST', 'deleted'));
+  assert.deepEqual(await stream.offsets(), []);
+});
+
 test('what a handler assigns to its record reaches no retry and no dead letter', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('s');

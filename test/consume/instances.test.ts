@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { consume } from '../../src/products/consume/index.ts';
 import { SEED } from '../support/seed.ts';
-import { coded, texts } from '../support/test-store.ts';
+import { coded, numbered, texts } from '../support/test-store.ts';
 import { Machine } from './machine.ts';
-import { fail, start } from './running.ts';
+import { fail, HOUR, keyed, start } from './running.ts';
 
 test('a standby that starts in an outage waits for its end', async (t) => {
   const machine = new Machine(t, 'shared', SEED);
@@ -62,4 +62,45 @@ test('dead letters go to a new stream when another process has deleted theirs', 
   };
   await machine.finish(start(t, stream, deleteAtNextSave, { attempts: 1, untilIdle: true }).ended);
   assert.deepEqual(await machine.finish(store.stream('dead.s.c').then((dead) => texts(dead.read()))), ['x']);
+});
+
+test('an idle consumer that stops in an outage leaves no append for closing to wait for', async (t) => {
+  const machine = new Machine(t, 'shared', SEED);
+  const { store, service } = await machine.boot();
+  const consumer = start(t, await machine.finish(store.stream('s')), fail);
+  await machine.finish(machine.time.sleep(1_000));
+  service.setRates({ unavailable: 1 });
+  await machine.finish(machine.time.sleep(5_000));
+  await assert.rejects(machine.finish(consumer.stop()), coded('ERR_MILLRACE_UNAVAILABLE'));
+  await machine.finish(store.close());
+});
+
+test('after a stall, no job begins until a save has shown that nobody took over', async (t) => {
+  const machine = new Machine(t, 'shared', SEED);
+  const { store } = await machine.boot();
+  const [stream, saved] = [await machine.finish(store.stream('s')), [] as unknown[]];
+  await machine.finish(stream.appendMany(keyed('a0', 'a1', 'a2')));
+  const monotonic = machine.time.monotonic.bind(machine.time);
+  t.mock.method(machine.time, 'monotonic', () => monotonic() + 15_000 * saved.length);
+  await machine.finish(
+    consume(stream, 'c', async () => saved.push(await stream.queryOffset('c')), { untilIdle: true }),
+  );
+  assert.deepEqual(saved, [undefined, 0, 1]);
+});
+
+test("a feed's waiting records take few lookups, however slow those are", async (t) => {
+  const machine = new Machine(t, 'shared', SEED);
+  const { store } = await machine.boot();
+  const [feed, stream] = await machine.finish(Promise.all([store.feed('f', { prefix: 's' }), store.stream('s')]));
+  await machine.finish(stream.appendMany(numbered(300)));
+  const first = start(t, feed, fail, { backoff: () => HOUR });
+  await machine.finish(machine.time.sleep(2_000).then(first.stop));
+  assert.equal((await machine.finish(feed.offsets()))[0]?.waiting, 300);
+  const { coordinator } = stream.readParts().context;
+  const findRuns = coordinator.findRuns.bind(coordinator);
+  const { mock } = t.mock.method(coordinator, 'findRuns', (...given: Parameters<typeof findRuns>) =>
+    machine.time.sleep(1_100).then(() => findRuns(...given)),
+  );
+  await machine.finish(consume(feed, 'c', String, { retryWaiting: true, untilIdle: true }));
+  assert.ok(mock.callCount() < 150, `${mock.callCount()} lookups`);
 });

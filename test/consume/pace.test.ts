@@ -25,7 +25,9 @@ for (const kind of ['stream', 'feed'] as const) {
       const [lookups, seen] = [t.mock.method(stream.readParts().context.coordinator, 'findRuns'), [] as string[]];
       await consume(source, 'c', ({ value }) => seen.push(String(value)), { untilIdle: true });
       assert.deepEqual(seen, numbered(2_000));
-      assert.ok(lookups.mock.callCount() < 200, `${lookups.mock.callCount()} lookups`);
+      // In a local store, it costs little to check the epoch of each of a feed's copies.
+      const checks = kind === 'feed' && !('deletionDeadline' in options) ? 2_000 : 0;
+      assert.ok(lookups.mock.callCount() < 200 + checks, `${lookups.mock.callCount()} lookups`);
     });
   }
 
@@ -57,6 +59,21 @@ test('a key that becomes free is served from behind the backlog of a busy one', 
     [...seen.filter((value) => !value.startsWith('a')), ...(await drain(t, stream)).values],
     numbered(25_000),
   );
+});
+
+test('the backlog of a key that keeps failing outlasts a trim, also behind a slow key', async (t) => {
+  const stream = await (await openStore(t, { wal: {} })).stream('s');
+  await stream.appendMany(keyed('rough', 'slow', 'second', ...numbered(12_000)));
+  const consumer = start(
+    t,
+    stream,
+    (record, call) => (record.offset + call.attempt === 1 ? fail() : hang(record, call)),
+    { concurrency: 3 },
+  );
+  await consumer.shows(stream, { waiting: 12_003 });
+  await consumer.stop();
+  await stream.trim(12_003);
+  assert.equal((await drain(t, stream)).values.length, 12_003);
 });
 
 for (const isCorrected of [false, true]) {

@@ -23,7 +23,8 @@ export function offsetsCommand(): Command {
     .description(
       'Lists the consumers of a stream, each with its stored offset (the last record it processed) and its lag ' +
         'in records. Those of millrace/consume also show their waiting records, which the lag includes, and their ' +
-        "dead letters. A directory shows durable offsets, the URL of the writer's server the current ones. " +
+        'dead letters, last error and next retry. ' +
+        "A directory shows durable offsets, the URL of the writer's server the current ones. " +
         '--set and --delete require that URL, or exclusive access to the directory. Both can be repeated, and all ' +
         'are checked before any applies. For one consumer, the last --set counts, and --delete overrides it.',
     )

@@ -129,16 +129,14 @@ export class Attempts {
     const { consumer, backlog } = this.#parts;
     const [{ source }, { failed, reference, subject }] = [consumer, consumer.settings];
     backlog.failure = { record, attempt: failure.attempt, error, time: source.clock.now() };
-    source.tellFailure(reference, error);
+    source.tellFailure(reference, isError(error) ? error : new Error(reasonOf(consumer, error), { cause: error }));
     if (failed !== undefined)
       new Promise((resolve) => resolve(failed(error, source.view(record), failure))).catch(consumer.fail);
     else if ((this.#failures += 1) === this.#nextWarning) {
       this.#nextWarning *= 10;
-      const text = `${subject} has failed at record ${placeOf(record)}. The next warning is for failure ${this.#nextWarning}`;
-      warn(
-        'MILLRACE_CONSUMER_FAILED',
-        `${text}: pass the option failed to learn of each.\n${stackOf(consumer, error)}`,
-      );
+      const advice = `The next warning is for failure ${this.#nextWarning}: pass the option failed to learn of each.`;
+      const text = `${subject} has failed at record ${placeOf(record)}. ${advice}`;
+      warn('MILLRACE_CONSUMER_FAILED', `${text}\n${stackOf(consumer, error)}`);
     }
   }
 

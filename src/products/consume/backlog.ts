@@ -15,9 +15,11 @@ import { pushEntry, splitTree } from './trees.ts';
 
 /** How far a consumer reads ahead to find a free key. */
 const BYTES_IN_MEMORY: number = 32 * MIB;
-/** A first failure with a retry within so many milliseconds may pass. Behind it, only so many records are copied. */
-const BRIEF_DELAY = 5_000;
-const BRIEF_COPIES = 1_000;
+/** Milliseconds that a full read-ahead may wait before it makes room for other keys. */
+const LONG_WAIT = 1_000;
+/** A failure may pass. So many records behind it are copied at once, and the others after so many milliseconds. */
+const FIRST_COPIES = 1_000;
+const BRIEF_FAILURE = 5_000;
 
 export class Queue implements QueueState {
   readonly id: string;
@@ -26,6 +28,8 @@ export class Queue implements QueueState {
   due: number | false = 0;
   isRunning = false;
   crashes = 0;
+  /** Its first record has been failing for a while. */
+  isStuck = false;
   /** So many of its first records are not in memory. */
   onDisk = 0;
   /** The records behind those. */
@@ -93,13 +97,31 @@ export class Backlog {
 
   /** Whether a save would free memory. */
   get hasStalled(): boolean {
-    return this.#stalled.size > 0 || this.#mustWait(this.#recent[0], 0);
+    return this.#stalled.size > 0 || isCopiedAtOnce(this.#recent[0], 0);
   }
 
-  /** When the oldest record in memory was read. */
-  get heldSince(): number {
+  /** Whether any record lies beyond the stored offset. */
+  get hasRecent(): boolean {
+    return this.#recent.length > 0;
+  }
+
+  /** Whether the records in memory finish slowly. A few large ones get less time. */
+  isSlow(now: number): boolean {
     const [oldest] = this.#held;
-    return oldest?.since ?? Infinity;
+    return now - (oldest?.since ?? now) >= (LONG_WAIT * this.#held.size) / this.#consumer.settings.readAhead;
+  }
+
+  /** Has all records copied whose key keeps failing, so that they outlast retention. */
+  findStuck(now: number): void {
+    for (const item of this.#recent) {
+      item.queue.isStuck ||= item.queue.attempts > 0 && now - item.since >= BRIEF_FAILURE;
+      if (item.queue.isStuck) this.#stall(item);
+    }
+  }
+
+  #stall({ queue, place }: Item): void {
+    this.#reached = Math.max(this.#reached, place);
+    this.#stalled.add(queue);
   }
 
   /** Returns the record's queue if nothing is ahead of it there. */
@@ -114,13 +136,13 @@ export class Backlog {
     this.#held.add(item);
     this.#bytes += item.bytes;
     this.next = item.place + 1;
+    if (queue.isStuck) this.#stall(item);
     return known === undefined ? queue : undefined;
   }
 
   /** At the next save, the records in memory go to disk, to make room for those of other keys. */
   spill(): void {
-    this.#reached = this.next - 1;
-    for (const { queue } of this.#held) this.#stalled.add(queue);
+    for (const item of this.#held) this.#stall(item);
   }
 
   /** The record whose turn it is. */
@@ -163,7 +185,7 @@ export class Backlog {
     else this.#release(required(queue.items.shift(), 'a queue has a record'));
     item.record = undefined;
     queue.attempts = queue.due = queue.crashes = 0;
-    queue.isRunning = false;
+    queue.isRunning = queue.isStuck = false;
     return queue.onDisk + queue.items.length > 0 || !this.queues.delete(queue.id);
   }
 
@@ -187,7 +209,7 @@ export class Backlog {
     const [consumer, journal] = [this.#consumer, this.#journal];
     const begun = this.#recent.findLastIndex(({ place }) => place <= this.#reached) + 1;
     let behind = 0;
-    while (this.#mustWait(this.#recent[begun + behind], behind)) behind += 1;
+    while (isCopiedAtOnce(this.#recent[begun + behind], behind)) behind += 1;
     const [passed, stalled, { failure }] = [this.#recent.splice(0, begun + behind), this.#stalled, this];
     [this.#stalled, this.failure] = [new Set(), undefined];
     const copied = await this.#streamsToCopy(failure === undefined ? passed : [...passed, failure]);
@@ -209,15 +231,6 @@ export class Backlog {
     }
     if (copied.size > 0)
       await consumer.patiently(() => consumer.source.eraseLateCopies(consumer.copies, [...copied.values()]));
-  }
-
-  /** Whether the offset passes a record that has not begun, so that it outlasts retention while its key fails. */
-  #mustWait(item: Item | undefined, others: number): boolean {
-    if (item === undefined || item.queue.attempts === 0) return false;
-    const { attempts, due, onDisk } = item.queue;
-    return (
-      attempts > 1 || onDisk + others < BRIEF_COPIES || Number(due) > this.#consumer.source.clock.now() + BRIEF_DELAY
-    );
   }
 
   #storeFailure({ record, attempt, error, time }: FailedAttempt, streamId: number | undefined): void {
@@ -256,7 +269,7 @@ export class Backlog {
   async #isolate(queue: Queue, indexOf: () => number): Promise<NonNullable<Item['stored']>> {
     for (;;) {
       const [offset, size] = queue.trees.slice(indexOf()) as [number, number];
-      const entry = this.#entries.get(offset) ?? (await this.#loader.entry(offset, queue.due !== 0));
+      const entry = this.#entries.get(offset) ?? (await this.#loader.entry(offset, queue.due !== 0 && size === 1));
       if (size === 1) return { offset, entry };
       this.#begin(queue);
       splitTree(queue.trees, indexOf(), required(entry.subtrees, 'a root names its subtrees'));
@@ -274,4 +287,9 @@ export class Backlog {
     this.#bytes -= bytes;
     if (stored !== undefined) this.#entries.delete(stored.offset);
   }
+}
+
+/** Whether the offset passes a record that has not begun, after so many others. */
+function isCopiedAtOnce(item: Item | undefined, others: number): boolean {
+  return item !== undefined && item.queue.attempts > 0 && item.queue.onDisk + others < FIRST_COPIES;
 }

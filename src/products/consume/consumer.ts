@@ -36,6 +36,8 @@ export class Consumer {
   /** Those that ran at an uncaught error, and have had no outcome since. */
   readonly suspected: Set<AbortController> = new Set();
   isTakenOver = false;
+  /** Since its last save. */
+  hasMetOutage = false;
   readonly #ended = new AbortController();
   readonly #epoch: number;
   readonly #stopping = new AbortController();
@@ -123,12 +125,13 @@ export class Consumer {
     return new MillraceError('ERR_MILLRACE_LEASE_LOST', `${this.settings.subject} ${how}`);
   }
 
-  /** Repeats the work through an outage, until the consumer stops. */
-  patiently<T>(work: () => Promise<T>): Promise<T> {
-    const passes = (error: unknown): boolean => isOutage(this.source, error) && !this.stopping.aborted;
-    return retryIf(passes, Infinity, work, (failures) =>
-      this.source.timers.sleep(backoff(failures, 50, 2_000), this.stopping),
-    );
+  /** Repeats the work through an outage, by default until the consumer stops. */
+  patiently<T>(work: () => Promise<T>, until: AbortSignal = this.stopping): Promise<T> {
+    const passes = (error: unknown): boolean => isOutage(this.source, error) && !until.aborted;
+    return retryIf(passes, Infinity, work, (failures) => {
+      this.hasMetOutage = true;
+      return this.source.timers.sleep(backoff(failures, 50, 2_000), until);
+    });
   }
 
   /** For the gaps that a read has found, and has emitted the event for. */

@@ -13,8 +13,8 @@ import { Scout } from './scout.ts';
 
 /** Keys with unfinished records. Each takes memory. */
 const QUEUES_MAX = 100_000;
-/** Milliseconds that a record may wait in memory before it makes room for other keys. */
-const LONG_WAIT = 1_000;
+/** Milliseconds between two searches of the read-ahead for keys that keep failing. */
+const STUCK_INTERVAL = 1_000;
 /** Milliseconds after a look at the source that has changed nothing. */
 const REST = 250;
 /** Milliseconds after which handlers that never wait let the event loop turn. */
@@ -40,6 +40,7 @@ export class Dispatcher {
   #sliceEnd: number | undefined;
   #isCaughtUp = false;
   #isLooking = false;
+  #cancelSearch: (() => void) | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -75,6 +76,7 @@ export class Dispatcher {
     } catch (error) {
       if (!consumer.stopping.aborted) consumer.fail(error);
     }
+    this.#cancelSearch?.();
     await this.#suspects.take(() => this.#fewerThan(1));
   }
 
@@ -90,7 +92,14 @@ export class Dispatcher {
       if (queue !== undefined) this.#start(queue);
     }
     if (backlog.hasStalled) saver.soon();
+    if (backlog.hasRecent) this.#cancelSearch ??= consumer.source.timers.after(STUCK_INTERVAL, this.#findStuck);
     if (consumer.settings.untilIdle && this.#isIdle) this.#look(this.#stopAtEnd);
+  };
+
+  readonly #findStuck = (): void => {
+    this.#cancelSearch = undefined;
+    this.#parts.backlog.findStuck(this.#schedule.now());
+    this.#dispatch();
   };
 
   /** Whether there is a new record, and memory for it. */
@@ -99,6 +108,8 @@ export class Dispatcher {
     if (this.#intake === undefined) return false;
     if (Math.max(backlog.queues.size, overdue.size) >= QUEUES_MAX) {
       consumer.warnOnce('MILLRACE_CONSUMER_FULL', `has ${QUEUES_MAX} waiting keys: new records wait until one is done`);
+      // Nothing tells of the end of an overdue handler whose queue is gone.
+      this.#look(() => Promise.resolve(false));
     } else if (!backlog.isFull) return true;
     else if (backlog.hasStalled) void saver.now();
     else if (this.#schedule.first === undefined) this.#look(this.#makeRoom);
@@ -121,7 +132,7 @@ export class Dispatcher {
   readonly #makeRoom = async (): Promise<boolean> => {
     const { backlog, saver } = this.#parts;
     if (!this.#scout.knowsFreeKey()) {
-      if (this.#schedule.now() - backlog.heldSince < LONG_WAIT) return false;
+      if (!backlog.isSlow(this.#schedule.now())) return false;
       return (await this.#scout.look()) || this.#scout.knowsFreeKey();
     }
     backlog.spill();

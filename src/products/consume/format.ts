@@ -72,10 +72,12 @@ export function bytesOf({ key, value, headers }: Pick<SourceRecord, 'key' | 'val
 }
 
 /** The result shares its memory with nothing else. */
-export function encodeCopy({ streamId, record: { key, value, headers, ...fields } }: Copy): Buffer {
+export function encodeCopy({ streamId, record }: Copy): Buffer {
+  const { offset, timestamp, key, value, headers, epoch, stream, position } = record;
+  const names = headers.map(([name]) => name);
   const parts = [key, value, ...headers.map(([, content]) => content)];
   const lengths = parts.map((part) => part?.length ?? -1);
-  const head = `${JSON.stringify({ ...fields, streamId, names: headers.map(([name]) => name), lengths })}\n`;
+  const head = `${JSON.stringify({ offset, timestamp, epoch, stream, position, streamId, names, lengths })}\n`;
   const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + (part?.length ?? 0), Buffer.byteLength(head)));
   let at = bytes.write(head);
   for (const part of parts) at += part?.copy(bytes, at) ?? 0;
@@ -84,10 +86,12 @@ export function encodeCopy({ streamId, record: { key, value, headers, ...fields 
 
 export function decodeCopy(bytes: Buffer): Copy {
   let at = bytes.indexOf(NEWLINE) + 1;
-  const { streamId, names, lengths, ...fields } = JSON.parse(bytes.toString('utf8', 0, at)) as CopyHead;
+  const head = JSON.parse(bytes.toString('utf8', 0, at)) as CopyHead;
+  const { offset, timestamp, epoch, stream, position, streamId, names, lengths } = head;
   const [key = null, value = null, ...contents] = lengths.map((length) =>
     length < 0 ? null : bytes.subarray(at, (at += length)),
   );
   const headers = names.map((name, index): RecordHeader => [name, contents[index] ?? null]);
-  return { streamId, record: { ...fields, key, value, headers: names.length === 0 ? NO_HEADERS : headers } };
+  const record = { offset, timestamp, key, value, headers: names.length === 0 ? NO_HEADERS : headers, epoch };
+  return { streamId, record: position === undefined ? record : Object.assign(record, { stream, position }) };
 }

@@ -4,7 +4,7 @@
  */
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordInput, Stream } from '../../index.ts';
-import { ORIGIN_HEADER } from '../../internal.ts';
+import { committedEndOf, ORIGIN_HEADER } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { type DeadLetter, withDeadLetters } from './dead-letters.ts';
@@ -165,6 +165,10 @@ export class Journal {
       consumer.check();
       await consumer.source.inTurn([consumer.state, consumer.copies, ...dead], () => this.#commit(step, dead));
     };
+    // The store takes a batch in an outage too, but then cannot close until that ends.
+    if (consumer.hasMetOutage && !consumer.source.closing.aborted)
+      await consumer.patiently(() => committedEndOf(consumer.state), consumer.ended);
+    consumer.hasMetOutage = false;
     await consumer.patiently(() => (step.letters.length > 0 ? withDeadLetters(consumer, write) : write()));
     this.#sealed.shift();
   }

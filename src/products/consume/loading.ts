@@ -1,12 +1,13 @@
 /** Reads a waiting record back when its turn has come. */
+import { onAbort } from '../../base/abort-listeners.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { rangeOf, unlessGone } from '../../internal.ts';
 import { type Consumer, readerOf } from './consumer.ts';
 import { type Copy, decodeCopy, type Entry, type SourceRecord } from './format.ts';
 import { type Found, Ranges } from './ranges.ts';
 
-/** Milliseconds for which an answer is used again, and so a removal can go unnoticed. */
-const KEPT_FOR = 1_000;
+/** Milliseconds for which an answer is used again. */
+const KEPT_FOR = 10_000;
 
 interface Answers extends Readonly<Record<'entries' | 'copies' | 'originals', Ranges>> {
   /** Of a feed's streams, by id. `undefined` if it was deleted. */
@@ -19,13 +20,15 @@ export function incomplete({ settings }: Consumer): MillraceError {
   return new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', message);
 }
 
-/** `isAlone`: its neighbours are not expected to follow soon. */
+/** `isAlone`: after a delay, a record is read anew, and without its neighbours. */
 export class Loader {
   readonly #consumer: Consumer;
   #recent: Answers | undefined;
+  #cancelTimer: (() => void) | undefined;
 
   constructor(consumer: Consumer) {
     this.#consumer = consumer;
+    onAbort(consumer.ended, () => this.#cancelTimer?.());
   }
 
   async entry(offset: number, isAlone: boolean): Promise<Entry> {
@@ -44,7 +47,7 @@ export class Loader {
   get #answers(): Answers {
     if (this.#recent !== undefined) return this.#recent;
     const { source, state, copies, read } = this.#consumer;
-    source.timers.after(KEPT_FOR, () => (this.#recent = undefined));
+    this.#cancelTimer = source.timers.after(KEPT_FOR, this.#forget);
     return (this.#recent = {
       entries: new Ranges(readerOf(state), true),
       copies: new Ranges(readerOf(copies)),
@@ -52,6 +55,13 @@ export class Loader {
       epochs: new Map(),
     });
   }
+
+  /** Not during a read, or a slow one would be repeated for every record. */
+  readonly #forget = (): void => {
+    const isReading = (['entries', 'copies', 'originals'] as const).some((part) => this.#recent?.[part].isReading);
+    if (isReading) this.#cancelTimer = this.#consumer.source.timers.after(KEPT_FOR, this.#forget);
+    else this.#recent = undefined;
+  };
 
   /** A copy outlasts retention and key compaction, unless its stream was truncated or deleted. */
   async #find({ place, pieces }: Entry, isAlone: boolean): Promise<Found> {
@@ -61,13 +71,15 @@ export class Loader {
       if (typeof piece !== 'string' && piece.value !== null) values.push(piece.value);
     }
     const copy = values.length > 0 && values.length === pieces.length ? decodeCopy(Buffer.concat(values)) : undefined;
-    if (copy !== undefined && (this.#consumer.feed === undefined || (await this.#isCurrent(copy)))) return copy.record;
+    if (copy !== undefined && (this.#consumer.feed === undefined || (await this.#isCurrent(copy, isAlone))))
+      return copy.record;
     return this.#answers.originals.get(place, isAlone);
   }
 
-  async #isCurrent({ streamId, record }: Copy): Promise<boolean> {
+  async #isCurrent({ streamId, record }: Copy, isAlone: boolean): Promise<boolean> {
     const { epochs } = this.#answers;
-    if (!epochs.has(streamId) || (epochs.get(streamId) ?? Infinity) < record.epoch) {
+    const isKept = epochs.has(streamId) && this.#consumer.source.isShared && !isAlone;
+    if (!isKept || (epochs.get(streamId) ?? Infinity) < record.epoch) {
       const stream = await unlessGone(this.#consumer.source.store.findStream(record.stream ?? ''), undefined);
       const range = stream?.streamId === streamId ? await unlessGone(rangeOf(stream), undefined) : undefined;
       epochs.set(streamId, range?.epoch);

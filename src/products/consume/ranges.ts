@@ -26,12 +26,16 @@ export class Ranges {
     this.#readsWholePages = readsWholePages;
   }
 
+  get isReading(): boolean {
+    return this.#reading.size > 0;
+  }
+
   async get(place: number, isAlone: boolean): Promise<Found> {
+    if (isAlone) return this.#load(place, place, place + 1);
     const page = place - (place % PAGE);
     for (let other; !this.#kept.has(place) && (other = this.#reading.get(page)) !== undefined;) await other;
     const kept = this.#kept.get(place);
     if (kept !== undefined) return kept;
-    if (isAlone) return this.#load(place, place, place + 1);
     const loading = this.#load(place, this.#readsWholePages ? page : place, page + PAGE);
     this.#reading.set(page, loading);
     return loading.finally(() => this.#reading.delete(page));

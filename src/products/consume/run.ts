@@ -27,6 +27,7 @@ interface Instance {
   hasClaimed: boolean;
   /** It goes on after a truncation, which is no crash. */
   isResumed: boolean;
+  consumer?: Consumer;
   readonly overdue: Overdue;
 }
 
@@ -35,20 +36,27 @@ const INSTANCES = new WeakMap<Store, Map<string, Instance>>();
 export async function runConsumer(source: ConsumerSource, settings: Settings): Promise<void> {
   const instances = INSTANCES.get(source.store) ?? new Map<string, Instance>();
   const id = `${source.stream.streamId} ${settings.reference}`;
-  const { signal = source.closing } = settings;
-  const isStopped = (): boolean => settings.signal?.aborted === true;
+  const signal = settings.signal ?? new AbortController().signal;
+  const isStopped = (): boolean => signal.aborted;
+  /** The one that a standby waits for, or its own last try. */
+  let earlier: Instance | undefined;
   const release = source.timers.hold();
   try {
     do {
       const { isRunning = false, overdue = new Map() as Overdue } = instances.get(id) ?? {};
       const instance: Instance = { isRunning: true, hasClaimed: false, isResumed: false, overdue };
       try {
+        source.stream.checkReadable();
         if (isRunning) throw alreadyRunning(settings);
         INSTANCES.set(source.store, instances.set(id, instance));
+        // It would begin again at the first record.
+        if (earlier?.consumer !== undefined)
+          await untilPatienceEnds(checkExists(earlier.consumer), { source, settings }, signal);
         while (!isStopped() && (await runOnce(source, settings, instance)) === 'truncated') instance.isResumed = true;
         return;
       } catch (error) {
-        if (!settings.standby || !mayPass(source, error) || (isStopped() && instance.hasClaimed)) throw error;
+        if (!settings.standby || !mayPass(source, instance, error) || (isStopped() && instance.hasClaimed)) throw error;
+        if (isRunning || instance.consumer !== undefined) earlier = instances.get(id);
       } finally {
         instance.isRunning = false;
         if (!isRunning && overdue.size === 0) instances.delete(id);
@@ -60,14 +68,14 @@ export async function runConsumer(source: ConsumerSource, settings: Settings): P
   }
 }
 
-function mayPass(source: ConsumerSource, error: unknown): boolean {
-  const isTaken = isMillraceError(error, 'ERR_MILLRACE_LOCKED') || isMillraceError(error, 'ERR_MILLRACE_LEASE_LOST');
-  return (isTaken && source.store.failure === undefined) || isOutage(source, error);
+function mayPass(source: ConsumerSource, { consumer }: Instance, error: unknown): boolean {
+  if (isMillraceError(error, 'ERR_MILLRACE_LEASE_LOST')) return consumer?.isTakenOver === true;
+  return isMillraceError(error, 'ERR_MILLRACE_LOCKED') ? source.store.failure === undefined : isOutage(source, error);
 }
 
 async function runOnce(source: ConsumerSource, settings: Settings, instance: Instance): Promise<'truncated' | 'ended'> {
-  source.stream.checkReadable();
   const consumer = await untilPatienceEnds(Consumer.open(source, settings), { source, settings }, settings.signal);
+  instance.consumer = consumer;
   const cleanups = [
     whenAborted(source.closing, consumer.fail),
     whenAborted(settings.signal, (reason) => consumer.stop(reason)),
@@ -105,13 +113,15 @@ function untilPatienceEnds<T>(
 
 async function unlessTruncated(consumer: Consumer, error: unknown): Promise<void> {
   if (consumer.isTruncated && isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) return;
-  if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) {
-    // The caller knows nothing of the consumer's own streams.
-    await rangeOf(consumer.source.stream);
-    if ((await consumer.source.store.catalogue.describe(consumer.state.streamId)) === undefined)
-      throw consumer.lost('was deleted');
-  }
+  if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) await checkExists(consumer);
   throw error;
+}
+
+/** Names the source or the consumer, because the caller knows nothing of the consumer's own streams. */
+async function checkExists(consumer: Consumer): Promise<void> {
+  const state = await consumer.source.store.catalogue.describe(consumer.state.streamId);
+  await rangeOf(consumer.source.stream);
+  if (state === undefined) throw consumer.lost('was deleted');
 }
 
 async function runUntilStopped(consumer: Consumer, instance: Instance): Promise<void> {

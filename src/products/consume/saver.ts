@@ -1,4 +1,5 @@
 /** Decides when a consumer's progress is saved, and how far it may run ahead of that. */
+import { onAbort } from '../../base/abort-listeners.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Backlog } from './backlog.ts';
 import type { Caution } from './caution.ts';
@@ -9,6 +10,8 @@ import { bytesOf } from './format.ts';
 /** Milliseconds from a change to its save. */
 const INTERVAL = 50;
 const UNSAVED_LETTER_BYTES: number = 8 * MIB;
+/** After so many milliseconds without a turn of the event loop, another process may have taken over. */
+const STALL = 2_500;
 
 export class Saver {
   onSaved: () => void = () => undefined;
@@ -17,6 +20,8 @@ export class Saver {
   readonly #caution: Caution;
   #attempts = 0;
   #letterBytes = 0;
+  #stalls = 0;
+  #awakeAt = Infinity;
   #last: Promise<void> = Promise.resolve();
   /** Whether the last save has yet to begin. */
   #isAhead = false;
@@ -26,11 +31,20 @@ export class Saver {
     this.#consumer = consumer;
     this.#backlog = backlog;
     this.#caution = caution;
+    if (consumer.source.isShared && !consumer.stopping.aborted)
+      onAbort(consumer.stopping, consumer.source.timers.every(STALL / 2, this.#countStall));
   }
+
+  readonly #countStall = (): void => {
+    const now = this.#consumer.source.clock.monotonic();
+    if (now - this.#awakeAt >= STALL) this.#stalls += 1;
+    this.#awakeAt = now;
+  };
 
   /** Whether further attempts have to wait for a save. */
   get isBehind(): boolean {
-    return this.#attempts >= this.#caution.allowance || this.#letterBytes >= UNSAVED_LETTER_BYTES;
+    if (this.#consumer.source.isShared) this.#countStall();
+    return this.#stalls > 0 || this.#attempts >= this.#caution.allowance || this.#letterBytes >= UNSAVED_LETTER_BYTES;
   }
 
   countAttempt(): void {
@@ -59,10 +73,11 @@ export class Saver {
     this.#isAhead = false;
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
-    const [attempts, letterBytes] = [this.#attempts, this.#letterBytes];
+    const [attempts, letterBytes, stalls] = [this.#attempts, this.#letterBytes, this.#stalls];
     await this.#backlog.save();
     this.#attempts -= attempts;
     this.#letterBytes -= letterBytes;
+    this.#stalls -= stalls;
     this.onSaved();
   }
 }
