@@ -31,6 +31,14 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
     caughtBy: MODEL,
   },
   {
+    name: 'a handler moves the offset of its consumer',
+    file: 'src/tracking/offset-guards.ts',
+    source: 'return ignored !== undefined;',
+    replacement: 'return false;',
+    breaks: 'every record is handled or becomes a dead letter',
+    caughtBy: MODEL,
+  },
+  {
     name: 'consume frees a key at its timeout',
     file: 'src/products/consume/dispatcher.ts',
     source: 'const earlier = overdue.get(queue.id);',
