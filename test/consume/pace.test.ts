@@ -76,6 +76,16 @@ test('the backlog of a key that keeps failing outlasts a trim, also behind a slo
   assert.equal((await drain(t, stream)).values.length, 12_003);
 });
 
+test('retries that keep failing take turns with new keys', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  await stream.appendMany(numbered(200));
+  const seen: number[] = [];
+  const consumer = start(t, stream, ({ offset }) => seen.push(offset) && fail(), { attempts: Infinity });
+  await consumer.when(() => seen.includes(199));
+  await consumer.stop();
+  assert.equal(Math.round(seen.indexOf(199) / 200), 2);
+});
+
 for (const isCorrected of [false, true]) {
   test(`a clock that is behind at the start parks no key, if it is ${isCorrected ? '' : 'never '}corrected`, async (t) => {
     const stream = await (await openStore(t)).stream('s');

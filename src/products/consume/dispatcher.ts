@@ -186,6 +186,8 @@ export class Dispatcher {
     } catch (error) {
       consumer.fail(error);
     }
+    // Otherwise new keys would get one turn for a whole round of retries that fail.
+    if (queue.attempts > 1) this.#intakeTurn = 0;
     this.#running.delete(queue);
     saver.soon();
     this.#ended.notify();
