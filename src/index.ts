@@ -48,7 +48,15 @@ export type { BatchRecord, ListBatch } from './record/list-batch.ts';
 export type { JsonBatch, JsonReadOptions, JsonStream } from './stream/json-stream.ts';
 export type { TrimOptions } from './stream/trim-options.ts';
 export type { RecordHeader } from './record/header-format.ts';
-export type { AppendOptions, HeaderInput, RecordInput, RecordValue } from './record/record-input.ts';
+export type {
+  AppendOptions,
+  GivenRecord,
+  HeaderInput,
+  NewRecord,
+  RecordInput,
+  RecordOptions,
+  RecordValue,
+} from './record/record-input.ts';
 export type { RecordBatch, StreamRecord } from './record/record-batch.ts';
 export type { KeyCompaction } from './record/key-compaction.ts';
 export type { Cleanup, Compression, Retention, StreamConfig, StreamDescription } from './record/stream-config.ts';

@@ -45,7 +45,11 @@ export interface BatchJudge {
 export class AtomicBatch {
   /** An upper bound of what it takes in the ring. */
   readonly bytes: number;
-  readonly #appends: readonly { readonly stream: WritableStreamState; readonly group: PlaceableGroup }[];
+  readonly appends: readonly {
+    readonly stream: WritableStreamState;
+    readonly group: PlaceableGroup;
+    readonly oldest: number | undefined;
+  }[];
   readonly #judge: BatchJudge;
   readonly #producer: RingProducer;
   readonly #firstOffsets: number[] = [];
@@ -54,10 +58,11 @@ export class AtomicBatch {
   /** Throws when a record cannot be taken, or the batch fits no block. */
   constructor(appends: readonly BatchAppend[], judge: BatchJudge, producer: RingProducer, context: GroupContext) {
     let bytes = judge.trackingBytes;
-    this.#appends = appends.map(({ stream, records }) => {
-      const exact = records instanceof RecordSpool ? records.exactGroup(context) : exactGroup(records, context);
+    this.appends = appends.map(({ stream, records }) => {
+      const exact: ReturnType<typeof exactGroup> =
+        records instanceof RecordSpool ? records.exactGroup(context) : exactGroup(records, context);
       bytes += exact.bytes;
-      return { stream, group: exact.group };
+      return { stream, group: exact.group, oldest: exact.oldest };
     });
     this.bytes = alignUp(bytes, FRAME_ALIGNMENT);
     const maxBatchBytes = blockPayloadMax(producer.geometry, BLOCK_HEADER_BYTES);
@@ -72,21 +77,21 @@ export class AtomicBatch {
   }
 
   readonly recordsOf = (of: object): number =>
-    this.#appends.reduce((sum, { stream, group }) => sum + (stream === of ? group.length : 0), 0);
+    this.appends.reduce((sum, { stream, group }) => sum + (stream === of ? group.length : 0), 0);
 
   /** Writes all of it, or refuses it. Returns false, with nothing done, when the ring is full. */
   place(appender: FrameAppender, now: number): boolean {
     const producer = this.#producer;
     // Counted only now, because a feed may have been declared while the batch waited.
     let { bytes } = this;
-    for (const { stream, group } of this.#appends) if (group.length > 0) bytes += appender.feedRoom(stream);
+    for (const { stream, group } of this.appends) if (group.length > 0) bytes += appender.feedRoom(stream);
     const maxBatchBytes = blockPayloadMax(producer.geometry, BLOCK_HEADER_BYTES);
     this.#refusal = bytes > maxBatchBytes ? batchTooLarge(bytes, maxBatchBytes) : this.#judge.refusal();
     if (this.#refusal !== undefined) return true;
     appender.finish();
     if (bytes > 0 && producer.reserve(bytes) < 0) return false;
     const block = producer.blockSequence;
-    for (const { stream, group } of this.#appends) {
+    for (const { stream, group } of this.appends) {
       this.#firstOffsets.push(stream.nextOffset);
       assert(group.place(appender, stream, 0, now, Infinity) === group.length, 'a batch has room for its records');
       appender.finish();

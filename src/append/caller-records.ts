@@ -11,7 +11,8 @@ import {
   checkRecordObject,
   checkTimestamp,
   isPlainBytes,
-  type RecordInput,
+  millisecondsOf,
+  type GivenRecord,
   type RecordValue,
 } from '../record/record-input.ts';
 import { isValue, snapshotKeyField, snapshotValue } from '../record/record-snapshot.ts';
@@ -31,28 +32,28 @@ let scratch: StagingArena | undefined;
 
 /** Calls `append` with the records, which are valid until it returns. Throws when one of them cannot be taken. */
 export function withCallerRecords<T>(
-  records: readonly RecordInput[],
+  records: readonly GivenRecord[],
   maxRecordBytes: number,
   append: (group: GroupInput) => T,
 ): T {
   checkRecordList(records);
   const { length } = records;
   const isComputed = isProxy(records);
-  const read = new Array<RecordInput>(length);
+  const read = new Array<GivenRecord>(length);
   for (let index = 0; index < length; index += 1) {
-    const record = records[index] as RecordInput;
+    const record = records[index] as GivenRecord;
     read[index] = record;
     if (isComputed || !(typeof record === 'string' || isPlainBytes(record))) {
       return withCopies(records, read, index + 1, maxRecordBytes, append);
     }
   }
-  return append(read);
+  return append(read as RecordValue[]);
 }
 
 /** The first `readCount` records are in `read` already. */
 function withCopies<T>(
-  records: readonly RecordInput[],
-  read: readonly RecordInput[],
+  records: readonly GivenRecord[],
+  read: readonly GivenRecord[],
   readCount: number,
   maxRecordBytes: number,
   append: (group: GroupInput) => T,
@@ -62,7 +63,7 @@ function withCopies<T>(
   try {
     const group = new CopiedGroup(arena, read.length, maxRecordBytes);
     for (let index = 0; index < group.length; index += 1) {
-      group.add(index, (index < readCount ? read[index] : records[index]) as RecordInput);
+      group.add(index, (index < readCount ? read[index] : records[index]) as GivenRecord);
     }
     return append(group);
   } finally {
@@ -81,14 +82,14 @@ class CopiedGroup extends StagedGroup implements RecordGroup {
     this.#maxRecordBytes = maxRecordBytes;
   }
 
-  add(index: number, record: RecordInput): void {
+  add(index: number, record: GivenRecord): void {
     if (isValue(record)) {
       this.#copy(index, null, record, undefined);
       return;
     }
     checkRecordObject(record);
     const key = snapshotKeyField(record);
-    const { timestamp } = record;
+    const timestamp = millisecondsOf(record.timestamp);
     if (timestamp !== undefined) checkTimestamp(timestamp);
     // Last, so that no getter runs between reading the value and copying it.
     this.#copy(index, key, record.value, timestamp);
@@ -109,7 +110,11 @@ class CopiedGroup extends StagedGroup implements RecordGroup {
     const stretches = new TimeStretches();
     for (let index = 0; index < timestamps.length; index += 1) stretches.add(timestamps[index] ?? context.now);
     const bytes = withFrames(this.#bytes, stretches.breaks, context);
-    return { bytes, isAtomic: isWithin({ bytes, userBytes: this.#userBytes }, blockBytes, 1) };
+    return {
+      bytes,
+      isAtomic: isWithin({ bytes, userBytes: this.#userBytes }, blockBytes, 1),
+      oldest: stretches.oldest,
+    };
   }
 
   held(arena: StagingArena): PlaceableGroup {

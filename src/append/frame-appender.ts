@@ -30,6 +30,9 @@ import type { StagingCursor } from './staging-arena.ts';
 /** A stream's state on the writing side. Owned by the thread of its lane. */
 export interface WritableStreamState extends RefusalOwner {
   readonly streamId: number;
+  readonly name?: string;
+  /** Its `retention.maxAge`, for a warning. */
+  maxAge?: number | undefined;
   /** Offset of the next record. */
   nextOffset: number;
   /** Without a WAL: records that `nextOffset` counts although their batch was refused, or still may be. */

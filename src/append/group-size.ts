@@ -33,15 +33,19 @@ export interface GroupSize {
   readonly bytes: number;
   /** Of keys, headers and values alone. */
   readonly userBytes: number;
+  /** The smallest timestamp, where records can set one. */
+  readonly oldest?: number | undefined;
 }
 
 /** Divides records into stretches that are close in time. Timestamps start at most one frame in each. */
 export class TimeStretches {
   breaks = 0;
+  oldest: number = Infinity;
   #earliest = Infinity;
   #latest = -Infinity;
 
   add(timestamp: number): void {
+    if (timestamp < this.oldest) this.oldest = timestamp;
     if (timestamp < this.#earliest) this.#earliest = timestamp;
     if (timestamp > this.#latest) this.#latest = timestamp;
     if (this.#latest - this.#earliest <= TIMESTAMP_SPREAD_MAX) return;
@@ -76,7 +80,11 @@ export function measureGroup(
     stretches.add(timestamp ?? context.now);
   }
   const eachInAFrame = bytes + records.length * frameOverhead(context);
-  return { bytes: Math.min(withFrames(bytes, stretches.breaks, context), eachInAFrame), userBytes };
+  return {
+    bytes: Math.min(withFrames(bytes, stretches.breaks, context), eachInAFrame),
+    userBytes,
+    oldest: stretches.oldest,
+  };
 }
 
 /** The `bytes` of `measureGroup`, for values that lie together. */
@@ -103,7 +111,7 @@ export function measurePackedRecords(records: PackedRecords, context: GroupConte
     bytes += records.recordBytes(index);
     stretches.add(records.timestamp(index, context.now));
   }
-  return { bytes: withFrames(bytes, stretches.breaks, context), userBytes };
+  return { bytes: withFrames(bytes, stretches.breaks, context), userBytes, oldest: stretches.oldest };
 }
 
 /** `extraFrames`: those that do not begin because one before is full. */

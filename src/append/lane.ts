@@ -6,7 +6,9 @@ import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { nextTick, queueMicrotask, setImmediate } from '../base/event-loop.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
+import { expiredWarning } from '../errors/expired-warning.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
 import { MIB, SLOTS_DEFAULT } from '../limits/limits.ts';
 import type { LatencyHistogram } from '../metrics/latency-histogram.ts';
 import { Memtable } from '../memtable/memtable.ts';
@@ -61,6 +63,8 @@ export class Lane {
   readonly #latency: AppendLatency;
   readonly #closer: BlockCloser | undefined;
   readonly #heldBack = new HeldFlushes();
+  /** By id, because the state of an idle stream is released. */
+  readonly #warnedStreams = new Set<number>();
   /** Log position one past the last closed block. */
   #closedEnd: number;
   /** The open filling had already reached its size when the last flush committed. */
@@ -272,6 +276,7 @@ export class Lane {
   ): boolean {
     if (this.#failure !== undefined) throw this.pending.refused(stream.streamId, this.#failure);
     if (!this.#isInTick) this.#beginTick();
+    if (timestamp !== undefined) this.#warnIfExpired(stream, timestamp);
     const isNext = this.#queue.length === 0;
     const time = timestamp === undefined ? this.#now : timestamp;
     if (!(isNext && isTextKey(key) && this.#appender.join(stream, key, value, this.maxRecordBytes, time, tag))) {
@@ -284,6 +289,15 @@ export class Lane {
     this.#latency.placed(this.#tick);
     this.sealer.placedSingle();
     return true;
+  }
+
+  #warnIfExpired(stream: WritableStreamState, timestamp: number | undefined): void {
+    const { streamId, maxAge } = stream;
+    if (maxAge === undefined || !Number.isSafeInteger(timestamp) || this.#warnedStreams.has(streamId)) return;
+    const warning = expiredWarning(timestamp, maxAge, this.#now);
+    if (warning === undefined) return;
+    this.#warnedStreams.add(streamId);
+    warn('MILLRACE_EXPIRED_TIMESTAMP', `stream ${stream.name}: ${warning}; timestamps are milliseconds, not seconds`);
   }
 
   #enqueueOne(
@@ -323,6 +337,7 @@ export class Lane {
     this.#sharedAck = undefined;
     const group = groupOf(records, published);
     const room = groupRoom(group, published, this.#options, this.#now);
+    this.#warnIfExpired(stream, room.oldest);
     const firstOffset = stream.nextOffset;
     if (group.length === 0) return Promise.resolve(firstOffset - (stream.unconfirmedRecords ?? 0));
     if (this.#queue.length > 0 || (room.isAtomic && !this.#appender.makeRoom(stream, room.bytes))) {
@@ -350,6 +365,7 @@ export class Lane {
     const context = { maxRecordBytes: this.maxRecordBytes, now: this.#now, extensionBytes: 0 };
     const batch = new AtomicBatch(appends, judge, this.producer, context);
     if (bounded && this.#isFull(batch.bytes)) throw this.#refused(appends);
+    for (const { stream, oldest } of batch.appends) this.#warnIfExpired(stream, oldest);
     const tick = this.#tick;
     const place = (): boolean => {
       if (this.#slice <= 0 || !batch.place(this.#appender, this.#now)) return false;

@@ -25,7 +25,7 @@ import type { StagingArena, StagingChunk, StagingCursor } from './staging-arena.
 const ATOMIC_USER_BYTES_MAX: number = MIB;
 
 /** The room that a group needs in the ring. */
-export interface GroupRoom {
+export interface GroupRoom extends Pick<GroupSize, 'oldest'> {
   /** An upper bound of the bytes that the records take as frames. */
   readonly bytes: number;
   /** Whether they enter the log in one block, so that a crash keeps all of them or none. */
@@ -88,7 +88,7 @@ class ListGroup implements RecordGroup {
       size = measureGroup(this.#records, context, exactValueRoom);
       if (isWithin(size, blockBytes, 1)) this.#roomOf = exactValueRoom;
     }
-    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1) };
+    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1), oldest: size.oldest };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
@@ -231,7 +231,7 @@ class PackedRecordGroup implements RecordGroup {
 
   measure(context: GroupContext, blockBytes: number): GroupRoom {
     const size = measurePackedRecords(this.#records, context);
-    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1) };
+    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1), oldest: size.oldest };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
@@ -278,7 +278,7 @@ export function groupRoom(
 export function exactGroup(
   records: readonly RecordInput[],
   context: GroupContext,
-): { readonly group: PlaceableGroup; readonly bytes: number } {
-  const { bytes } = measureGroup(records, context, exactValueRoom);
-  return { group: new ListGroup(records, undefined, exactValueRoom), bytes };
+): Pick<GroupSize, 'bytes' | 'oldest'> & { readonly group: PlaceableGroup } {
+  const { bytes, oldest } = measureGroup(records, context, exactValueRoom);
+  return { group: new ListGroup(records, undefined, exactValueRoom), bytes, oldest };
 }

@@ -12,6 +12,8 @@ type WarningCode =
   | 'MILLRACE_CALLBACK_FAILED'
   /** A timestamp in the future [holds up](compaction.md#times-of-a-stream) the key compaction of a stream. */
   | 'MILLRACE_COMPACTION_HELD_UP'
+  /** The [compaction options](compaction.md#options-of-commands) for commands could not be stored or used. */
+  | 'MILLRACE_COMPACTION_OPTIONS'
   /** An attempt of a consumer without the option `failed` has [failed](consume.md#failures). */
   | 'MILLRACE_CONSUMER_FAILED'
   /** So many keys of a [consumer](consume.md#limits) wait that it takes no new records until some are done. */
@@ -26,6 +28,8 @@ type WarningCode =
   | 'MILLRACE_CONSUMER_STUCK'
   /** The encoding of the [database](postgres.md) cannot hold every character of names and metadata. */
   | 'MILLRACE_DATABASE_ENCODING'
+  /** A record's timestamp was beyond its stream's [`maxAge`](deletion.md#retention) when it was appended. */
+  | 'MILLRACE_EXPIRED_TIMESTAMP'
   /** The journal of a [feed](feeds.md) keeps growing, because it cannot be moved to the object store. */
   | 'MILLRACE_FEED_JOURNAL'
   /** The prefix of a [feed](feeds.md) ends in `*`, which is not a wildcard. */

@@ -12,11 +12,12 @@ import {
 } from './header-format.ts';
 import { KeyEncoder } from './key-encoder.ts';
 import {
-  type AppendOptions,
+  type RecordOptions,
   checkAttached,
   checkKeyBytes,
   isBytes,
   isPlainBytes,
+  isPlainObject,
   keyBytes,
   type RecordValue,
   TEXT_BYTES_PER_UNIT,
@@ -29,10 +30,10 @@ let idleEncoder: KeyEncoder | undefined;
  * The key field of a record. `key` may be that of a snapshot, which holds its headers already. Throws
  * `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`.
  */
-export function keyField(key: AppendOptions['key'] | KeyField, headers: AppendOptions['headers']): KeyField {
+export function keyField(key: RecordOptions['key'] | KeyField, headers: RecordOptions['headers']): KeyField {
   // Small enough to be inlined into the loop over a batch.
   if (headers !== undefined || typeof key === 'string')
-    return encode(key as AppendOptions['key'], headers ?? NO_HEADERS);
+    return encode(key as RecordOptions['key'], headers ?? NO_HEADERS);
   return ArrayBuffer.isView(key) || !(key instanceof EncodedKey) ? keyBytes(key) : key;
 }
 
@@ -41,14 +42,17 @@ export function releaseKey(key: KeyField): void {
   if (key instanceof EncodedKey) idleEncoder?.release(key);
 }
 
-function encode(given: AppendOptions['key'], headers: unknown): KeyField {
+function encode(given: RecordOptions['key'], headers: unknown): KeyField {
   // Only long text can exceed the limit of a key.
   const key =
     typeof given === 'string' && given.length * TEXT_BYTES_PER_UNIT <= KEY_BYTES_MAX ? given : keyBytes(given);
-  if (!Array.isArray(headers)) {
-    throw invalid(`headers must be an array of [name, value] pairs, not ${shown(headers)}`);
-  }
-  return encodeKey(key, headers, headers.length);
+  const pairs = Array.isArray(headers) ? headers : pairsOf(headers);
+  return encodeKey(key, pairs, pairs.length);
+}
+
+function pairsOf(headers: unknown): unknown[] {
+  if (isPlainObject(headers)) return Object.entries(headers);
+  throw invalid(`headers must be an array of [name, value] pairs or a plain object, not ${shown(headers)}`);
 }
 
 /** Of the `count` headers, the first ones are taken from `read`. */

@@ -15,17 +15,35 @@ export type RecordValue = string | Uint8Array | null;
 export type HeaderInput = readonly [name: string, value: string | Uint8Array | null];
 
 /** What may be said of a record beside its value. */
-export interface AppendOptions {
+export interface RecordOptions {
   /** Key for compaction and readers; text goes in as UTF-8. At most 64 KiB; none by default. */
   readonly key?: string | Uint8Array | null;
   /**
-   * Kept in order; names may repeat. At most 1,024, with names of 1 to 255 bytes, and 64 KiB of names and values
-   * together, which count towards `maxRecordBytes`. More is `ERR_MILLRACE_RECORD_TOO_LARGE`. None by default.
+   * Pairs, whose names may repeat, or a plain object. Kept in order. At most 1,024, with names of 1 to 255 bytes, and
+   * 64 KiB of names and values together, which count towards `maxRecordBytes`. More is
+   * `ERR_MILLRACE_RECORD_TOO_LARGE`. None by default.
    */
+  readonly headers?: readonly HeaderInput[] | Readonly<Record<string, RecordValue>> | null;
+  /** Milliseconds since the epoch, or a date. Default: now. */
+  readonly timestamp?: number | Date;
+}
+
+/** `RecordOptions` in the forms that readers get. */
+export interface AppendOptions extends RecordOptions {
+  /** Pairs of name and value. */
   readonly headers?: readonly HeaderInput[] | null;
-  /** Milliseconds since the epoch. Default: now. */
+  /** Milliseconds since the epoch. */
   readonly timestamp?: number;
 }
+
+/** A value with its options. */
+export interface NewRecord<Value = RecordValue> extends RecordOptions {
+  /** The value; `null`, or `TOMBSTONE` in the JSON view, is a tombstone. */
+  readonly value: Value;
+}
+
+/** A record in any form that `appendMany` takes. */
+export type GivenRecord = RecordValue | NewRecord;
 
 /** A record of `appendMany`: a bare value, or one with options. */
 export type RecordInput =
@@ -46,6 +64,8 @@ const RECORD_FIELDS: ReadonlySet<string> = new Set([
   'offset',
   'epoch',
 ]);
+
+const JSON_ADVICE = '; to store objects, append them through stream.json()';
 
 /** A UTF-16 unit takes at most three bytes: a bound that needs no pass over the text. */
 export const TEXT_BYTES_PER_UNIT = 3;
@@ -84,7 +104,7 @@ export function checkKeyBytes(bytes: number): void {
 }
 
 /** Checks the options of one append: a misspelt name must not lose a key in silence. */
-export function checkAppendOptions(options: AppendOptions | undefined): void {
+export function checkAppendOptions(options: RecordOptions | undefined): void {
   if (options === undefined || hasRecordOptionsOnly(options)) return;
   if (typeof options !== 'object' || options === null) {
     throw invalid(`append options must be an object such as { key: 'k' }, not ${describe(options)}`);
@@ -124,7 +144,8 @@ function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: numbe
     if (value.length === 0) checkAttached(value);
     bytes += value.length;
   } else if (value !== null) {
-    throw invalid(`value must be a string, a Uint8Array or null, not ${describe(value)}`);
+    const advice = isPlainObject(value) || Array.isArray(value) ? JSON_ADVICE : '';
+    throw invalid(`value must be a string, a Uint8Array or null, not ${describe(value)}${advice}`);
   }
   if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
 }
@@ -138,15 +159,22 @@ export function recordTooLarge(bytes: number, maxRecordBytes: number): MillraceE
   );
 }
 
+/** Converts a date. What is invalid stays as it is, for `checkTimestamp` to refuse. */
+export function millisecondsOf(timestamp: number | Date | undefined): number | undefined {
+  if (typeof timestamp !== 'object') return timestamp;
+  const time = isDate(timestamp) ? Date.prototype.getTime.call(timestamp) : NaN;
+  return (Number.isNaN(time) ? timestamp : time) as number;
+}
+
 /** Checks a timestamp that a caller set. */
 export function checkTimestamp(timestamp: unknown): void {
   if (Number.isSafeInteger(timestamp)) return;
-  const given = isDate(timestamp) ? 'a date: pass its getTime()' : shown(timestamp);
-  throw invalid(`timestamp must be an integer number of milliseconds, not ${given}`);
+  const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
+  throw invalid(`timestamp must be an integer number of milliseconds or a Date, not ${given}`);
 }
 
 /** Checks what `appendMany` was given, its records aside. */
-export function checkRecordList(records: unknown): asserts records is readonly RecordInput[] {
+export function checkRecordList(records: unknown): asserts records is readonly GivenRecord[] {
   if (!Array.isArray(records)) throw invalid('appendMany expects an array of records');
 }
 
@@ -157,6 +185,9 @@ export function checkRecordObject(input: unknown, isPublished: boolean = false):
 }
 
 function checkOtherFields(record: object | null, isPublished: boolean): void {
+  if (isPlainObject(record) && !('value' in record)) {
+    throw invalid(`record must be a value, or an object with a value${JSON_ADVICE}`);
+  }
   checkOptionNames(record, RECORD_FIELDS, 'a record');
   const fields = record as Record<string, unknown>;
   if (!isPublished && fields.publishingId !== undefined) {
@@ -183,8 +214,14 @@ function hasUsualFields(record: object | null): boolean {
 }
 
 /** Whether an input is a bare value. `checkRecord` refuses views other than bytes. */
-export function isBareValue(input: RecordInput): input is RecordValue {
+export function isBareValue(input: GivenRecord): input is RecordValue {
   return input === null || typeof input === 'string' || ArrayBuffer.isView(input);
+}
+
+/** Whether it is an object literal of any realm, or has no prototype. */
+export function isPlainObject(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  return Reflect.getPrototypeOf(Reflect.getPrototypeOf(value) ?? Object.prototype) === null;
 }
 
 /** Whether it is a `Uint8Array` of any realm. */

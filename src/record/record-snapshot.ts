@@ -7,12 +7,14 @@ import { invalid } from '../errors/argument-checks.ts';
 import type { KeyField } from './header-format.ts';
 import { keyField } from './header-input.ts';
 import {
-  type AppendOptions,
+  type RecordOptions,
   checkRecordList,
   checkRecordObject,
   isBareValue,
   isBytes,
   isPlainBytes,
+  type GivenRecord,
+  millisecondsOf,
   type RecordInput,
   type RecordValue,
   valueRoom,
@@ -42,7 +44,7 @@ function copyOddBytes(value: Uint8Array): Uint8Array {
   }
 }
 
-export function snapshotKey(key: Key, headers: AppendOptions['headers']): KeyField {
+export function snapshotKey(key: Key, headers: RecordOptions['headers']): KeyField {
   return keyField(snapshotValue(key), headers);
 }
 
@@ -50,7 +52,7 @@ export function snapshotKey(key: Key, headers: AppendOptions['headers']): KeyFie
 export function appendKey(
   stream: { joinsText?: boolean },
   value: unknown,
-  options: AppendOptions | undefined,
+  options: RecordOptions | undefined,
 ): AppendKey {
   if (options === undefined) return null;
   const { key, headers } = options;
@@ -61,18 +63,21 @@ export function appendKey(
 }
 
 /** A plain record of fields that were already read. Its `key` holds the headers too, and is read with `keyField`. */
-export function plainRecord(value: RecordValue, field: AppendKey, timestamp: number | undefined): RecordInput {
+export function plainRecord(value: RecordValue, field: AppendKey, time: number | Date | undefined): RecordInput {
+  const timestamp = millisecondsOf(time);
   const key = encodedKey(field) as Uint8Array | null;
   if (timestamp !== undefined) return { value, key, timestamp };
   return key === null && isBareValue(value) ? value : { value, key };
 }
 
 /** Bytes still belong to the caller, unless a getter made them: the next getter may fill the same buffer. */
-export function snapshotRecord(record: RecordInput, isPublished: boolean = false): RecordInput {
-  return typeof record === 'string' || isPlainBytes(record) ? record : snapshotOther(record, isPublished);
+export function snapshotRecord(record: GivenRecord, isPublished: boolean = false): RecordInput {
+  return typeof record === 'string' || isPlainBytes(record)
+    ? (record as RecordValue)
+    : snapshotOther(record, isPublished);
 }
 
-function snapshotOther(record: RecordInput, isPublished: boolean): RecordInput {
+function snapshotOther(record: GivenRecord, isPublished: boolean): RecordInput {
   if (isValue(record)) return snapshotValue(record);
   checkRecordObject(record, isPublished);
   const key = snapshotKeyField(record);
@@ -80,11 +85,11 @@ function snapshotOther(record: RecordInput, isPublished: boolean): RecordInput {
 }
 
 /** As `isBareValue`, and also true of a proxy of bytes. */
-export function isValue(record: RecordInput): record is RecordValue {
+export function isValue(record: GivenRecord): record is RecordValue {
   return isBareValue(record) || (typeof record === 'object' && !('value' in record) && actsAsBytes(record));
 }
 
-export function snapshotKeyField(record: AppendOptions): KeyField {
+export function snapshotKeyField(record: RecordOptions): KeyField {
   return keyField(snapshotField(record, 'key', record.key), record.headers);
 }
 
@@ -108,7 +113,7 @@ export function copyRecord(record: RecordInput): RecordInput {
 }
 
 /** A caller's records as snapshots with bytes of their own. */
-export function copyRecords(records: readonly RecordInput[]): RecordInput[] {
+export function copyRecords(records: readonly GivenRecord[]): RecordInput[] {
   return snapshotRecords(records, (record) => copyRecord(snapshotRecord(record)));
 }
 

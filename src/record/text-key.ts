@@ -2,7 +2,7 @@
 import { HEADER_NAME_BYTES_MAX } from '../limits/limits.ts';
 import { HEADER_PREFIX_BYTES, type KeyField } from './header-format.ts';
 import { checkHeaderPair, encodeKey, keyField } from './header-input.ts';
-import { type AppendOptions, TEXT_BYTES_PER_UNIT } from './record-input.ts';
+import { type RecordOptions, TEXT_BYTES_PER_UNIT } from './record-input.ts';
 
 /** A length up to this is an ASCII character itself. With these limits, no encoding exceeds a limit of a record. */
 const LENGTH_MAX = 0x7f;
@@ -24,7 +24,7 @@ export type AppendKey = KeyField | TextKey;
 const NAMES: { readonly name: string; readonly heads: (string | undefined)[] }[] = [];
 
 /** As `keyField`, but returns a `TextKey` if all parts are short strings. */
-export function textKey(key: string | null | undefined, headers: AppendOptions['headers']): AppendKey {
+export function textKey(key: string | null | undefined, headers: RecordOptions['headers']): AppendKey {
   let text = key ?? '';
   const keyLength = typeof key === 'string' ? key.length : -1;
   if (keyLength > LENGTH_MAX) return keyField(key, headers);

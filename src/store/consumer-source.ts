@@ -40,7 +40,11 @@ export class ConsumerSource {
   constructor(given: unknown) {
     this.isFeed = given instanceof Feed || given instanceof JsonFeed;
     this.#isJson = given instanceof JsonStream || given instanceof JsonFeed;
-    const stream = this.isFeed || this.#isJson ? (given as { readonly target: unknown }).target : given;
+    const stream = this.isFeed
+      ? (given as { readonly target: unknown }).target
+      : given instanceof JsonStream
+        ? given.stream
+        : given;
     if (!(stream instanceof Stream))
       throw invalid('consume expects an awaited store.stream() or store.feed(), or the json() view of one');
     stream.checkAppendable();

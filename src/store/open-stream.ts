@@ -23,6 +23,7 @@ export class OpenStream implements StreamState {
   trackingBytes = 0;
   joinsText = false;
   committedEnd = 0;
+  maxAge: number | undefined;
   tracker: StreamState['tracker'];
   membership: Membership | undefined;
   handle: Stream;

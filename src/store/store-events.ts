@@ -12,6 +12,7 @@ import type {
 import { nextTick } from '../base/event-loop.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
+import type { MillraceError } from '../errors/millrace-error.ts';
 
 /**
  * What a store emits, and with which arguments. None is named `error`, which ends a program that does not listen: what
@@ -30,7 +31,7 @@ export interface StoreEvents {
    * A write failed: appends are refused until the store is opened again, reads go on. Once at most. The error is the
    * `MillraceError` that appends are refused with.
    */
-  failed: [error: unknown];
+  failed: [error: MillraceError];
   /**
    * An attempt of a flush failed: the object store or the database could not be reached, or a worker ended. It is
    * repeated, and nothing is lost; appends wait once the ring is full.

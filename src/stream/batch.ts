@@ -7,7 +7,7 @@ import { invalid } from '../errors/argument-checks.ts';
 import { namingFeed } from '../errors/feed-names.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import type { RecordInput } from '../record/record-input.ts';
+import type { GivenRecord, NewRecord } from '../record/record-input.ts';
 import { copyRecords } from '../record/record-snapshot.ts';
 import { checkReference } from '../tracking/reference.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
@@ -15,7 +15,7 @@ import type { AppendControl } from './append-control.ts';
 import type { StreamContext } from './context.ts';
 import { Feed } from './feed/feed.ts';
 import { JsonFeed } from './feed/json-feed.ts';
-import { type JsonInput, jsonInputs } from './json-input.ts';
+import { jsonInputs } from './json-input.ts';
 import { JsonStream } from './json-stream.ts';
 import { Stream } from './stream.ts';
 
@@ -45,9 +45,9 @@ export class Batch {
    * Adds records, as `appendMany` takes them. `expectedOffset` counts the batch's earlier appends to the stream; with
    * no records it is only a condition.
    */
-  append(stream: Stream, records: readonly RecordInput[], options?: AppendCondition): this;
+  append(stream: Stream, records: readonly GivenRecord[], options?: AppendCondition): this;
   /** The same for the JSON view of a stream. */
-  append<T>(stream: JsonStream<T>, records: readonly JsonInput<T>[], options?: AppendCondition): this;
+  append<T>(stream: JsonStream<T>, records: readonly NewRecord<T>[], options?: AppendCondition): this;
   /** Both forms. */
   append(stream: Stream | JsonStream<unknown>, records: readonly unknown[], options: AppendCondition = {}): this {
     return this.#add(() => {
@@ -143,7 +143,7 @@ export class Batch {
   }
 
   #join(given: Stream | JsonStream<unknown>, others: string = ''): TrackedStream {
-    const stream = given instanceof JsonStream ? given.target : given;
+    const stream = given instanceof JsonStream ? given.stream : given;
     if (stream instanceof Stream) {
       this.#streams.add(stream);
       const state = stream.stateIn(this.#context);

@@ -1,6 +1,12 @@
 /** Records of the JSON view on their way into a stream. */
 import { invalid } from '../errors/argument-checks.ts';
-import { type AppendOptions, checkRecordObject, type RecordInput } from '../record/record-input.ts';
+import {
+  type AppendOptions,
+  checkRecordObject,
+  type NewRecord,
+  type RecordInput,
+  type RecordOptions,
+} from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 
 /** One record of `appendMany`. */
@@ -23,12 +29,12 @@ function refuseNested(): never {
 }
 
 /** Snapshots of the records, with their values as JSON text. */
-export function jsonInputs(records: readonly JsonInput<unknown>[]): RecordInput[] {
+export function jsonInputs(records: readonly NewRecord<unknown>[]): RecordInput[] {
   return snapshotRecords(records, (record) => jsonInput(record, false));
 }
 
 /** The snapshot of one record. `isPublished`: it has a publishing id. */
-export function jsonInput(record: JsonInput<unknown>, isPublished: boolean): RecordInput {
+export function jsonInput(record: NewRecord<unknown>, isPublished: boolean): RecordInput {
   if (typeof record === 'object' && record !== null && !('value' in record)) {
     throw invalid('a JSON record must be an object with a value, such as { value: { id: 1 } }');
   }
@@ -40,7 +46,7 @@ export function jsonInput(record: JsonInput<unknown>, isPublished: boolean): Rec
 }
 
 /** What is stored for `value`. The key of `record` is read only for a tombstone. */
-export function storedValue(value: unknown, record: AppendOptions | undefined): string | null {
+export function storedValue(value: unknown, record: RecordOptions | undefined): string | null {
   if (typeof value !== 'object' || value === null || !Object.hasOwn(value, MARK)) return textOf(value);
   if ((record?.key ?? null) === null) throw invalid('a tombstone must have the key that it deletes');
   return null;

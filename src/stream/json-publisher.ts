@@ -1,6 +1,6 @@
 /** A publisher whose values are JSON. */
 import { takeNoOptions } from '../errors/ignored-options.ts';
-import type { AppendOptions } from '../record/record-input.ts';
+import type { NewRecord, RecordOptions } from '../record/record-input.ts';
 import { checkPublishingId } from '../tracking/publisher-call.ts';
 import type { LastIdOptions, Published, Publisher } from '../tracking/publisher.ts';
 import { type JsonInput, jsonInput, storedValue } from './json-input.ts';
@@ -28,7 +28,7 @@ export class JsonPublisher<T> {
   }
 
   /** As `Publisher.append`. A `null` value is the JSON text `null`; `TOMBSTONE` writes a tombstone. */
-  async append(publishingId: number, value: T, options?: AppendOptions): Promise<Published> {
+  async append(publishingId: number, value: T, options?: RecordOptions): Promise<Published> {
     checkPublishingId(publishingId);
     let text: string | null;
     try {
@@ -42,7 +42,7 @@ export class JsonPublisher<T> {
   }
 
   /** As `Publisher.appendMany`, of values and tombstones. */
-  appendMany(records: readonly JsonPublishedInput<T>[]): Promise<Published[]> {
+  appendMany(records: readonly (NewRecord<T> & Pick<JsonPublishedInput<T>, 'publishingId'>)[]): Promise<Published[]> {
     return this.#publisher.appendEach(records, jsonInput);
   }
 

@@ -3,15 +3,15 @@ import type { AppendCondition } from '../append/expected-offset.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { ListBatch } from '../record/list-batch.ts';
-import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
-import type { AppendOptions, RecordInput } from '../record/record-input.ts';
-import type { Publisher } from '../tracking/publisher.ts';
+import type { StreamRecord } from '../record/record-batch.ts';
+import type { NewRecord, RecordOptions } from '../record/record-input.ts';
 import type { AppendControl } from './append-control.ts';
 import { checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
-import { type JsonInput, jsonInputs, storedValue } from './json-input.ts';
+import { jsonInputs, storedValue } from './json-input.ts';
 import { JsonPublisher } from './json-publisher.ts';
 import { type JsonRecord, type OptionRules, parsed, readJson, readJsonBatches } from './json-reader.ts';
+import type { Stream } from './stream.ts';
 
 const READER: OptionRules<ReadOptions> = { names: READ_OPTIONS, check: checkReadOptions };
 
@@ -40,47 +40,39 @@ export interface JsonReadOptions extends ReadOptions {
   readonly onInvalid?: 'error' | 'skip' | ((record: StreamRecord, error: MillraceError) => unknown);
 }
 
-/** What it needs of a stream. */
-export interface JsonTarget {
-  append(value: string | null, options?: AppendOptions & AppendCondition & AppendControl): Promise<number>;
-  appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number>;
-  read(options?: ReadOptions): AsyncIterableIterator<StreamRecord>;
-  readBatches(options?: ReadOptions): AsyncIterableIterator<RecordBatch>;
-  get(offset: number): Promise<StreamRecord | undefined>;
-  info(): Promise<StreamInfo>;
-  storeOffset(reference: string, offset: number, options?: { readonly durable?: boolean }): Promise<void>;
-  queryOffset(reference: string): Promise<number | undefined>;
-  publisher(reference: string): Publisher;
-}
-
 /**
  * The JSON view of a stream, by `stream.json<Order>()`. The type is what the caller says it is: values are parsed, not
  * checked. Reading a record that is no JSON throws `ERR_MILLRACE_INVALID_ARGUMENT` with its offset.
  */
 export class JsonStream<T> {
-  readonly #stream: JsonTarget;
+  readonly #stream: Stream;
 
   static {
     takeNoOptions('stream', this.prototype, ['get', 'info', 'queryOffset', 'publisher']);
   }
 
   /** @internal */
-  constructor(stream: JsonTarget) {
+  constructor(stream: Stream) {
     this.#stream = stream;
   }
 
-  /** @internal */
-  get target(): JsonTarget {
+  /** The name of the stream. */
+  get name(): string {
+    return this.#stream.name;
+  }
+
+  /** The stream itself, for what the view lacks, such as `trim` and `configure`. */
+  get stream(): Stream {
     return this.#stream;
   }
 
   /** As `Stream.append`. A `null` value is the JSON text `null`; `TOMBSTONE` writes a tombstone. */
-  async append(value: T, options?: AppendOptions & AppendCondition & AppendControl): Promise<number> {
+  async append(value: T, options?: RecordOptions & AppendCondition & AppendControl): Promise<number> {
     return this.#stream.append(storedValue(value, options), options);
   }
 
   /** As `Stream.appendMany`, of records with a value and, where given, a key, headers and a timestamp. */
-  async appendMany(records: readonly JsonInput<T>[], options?: AppendCondition & AppendControl): Promise<number> {
+  async appendMany(records: readonly NewRecord<T>[], options?: AppendCondition & AppendControl): Promise<number> {
     return this.#stream.appendMany(jsonInputs(records), options);
   }
 

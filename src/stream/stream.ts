@@ -12,7 +12,14 @@ import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { AppendKey } from '../record/text-key.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
-import { type AppendOptions, checkAppendOptions, type RecordInput, type RecordValue } from '../record/record-input.ts';
+import {
+  checkAppendOptions,
+  type GivenRecord,
+  millisecondsOf,
+  type RecordOptions,
+  type RecordInput,
+  type RecordValue,
+} from '../record/record-input.ts';
 import { copyRecord, copyRecords, plainRecord, appendKey, snapshotValue } from '../record/record-snapshot.ts';
 import {
   haveSameSettings,
@@ -31,6 +38,7 @@ import { appendAt, appendManyAt } from '../append/conditional-append.ts';
 import { type AppendCondition, APPEND_MANY_OPTIONS, expectedOffsetOf } from '../append/expected-offset.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
+import { LineGroup } from '../append/line-group.ts';
 import type { Packed } from '../append/record-group.ts';
 import type { RecordSpool } from '../append/record-spool.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
@@ -64,7 +72,7 @@ import { namingWayOut, type TrimOptions, waitsForAppends } from './trim-options.
 import { Turns } from '../base/turns.ts';
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
-const NO_OPTIONS: AppendOptions & AppendControl = {};
+const NO_OPTIONS: RecordOptions & AppendControl = {};
 
 /**
  * A stream of an open store, by `store.stream(name)`: one handle for all who ask. Methods that write reject with
@@ -94,6 +102,7 @@ export class Stream {
     this.#config = description.config;
     this.#state = state;
     this.#context = context;
+    state.maxAge = description.config.retention.maxAge;
   }
 
   /** Its name, unique in the store. */
@@ -124,13 +133,14 @@ export class Stream {
    * Appends one record. Resolves with its offset once it is durable. Bytes are copied before the call returns, so
    * the caller may reuse its buffers at once.
    */
-  append(value: RecordValue, options?: AppendOptions & AppendCondition & AppendControl): Promise<number> {
+  append(value: RecordValue, options?: RecordOptions & AppendCondition & AppendControl): Promise<number> {
     try {
       const bytes = snapshotValue(value);
       if (options === undefined && this.#context.order.isIdle)
         return this.#lane().append(this.#state, bytes, null, undefined);
       checkAppendOptions(options);
-      const { signal, timestamp } = options ?? NO_OPTIONS;
+      const { signal, timestamp: time } = options ?? NO_OPTIONS;
+      const timestamp = millisecondsOf(time);
       const expectedOffset = options && expectedOffsetOf(options);
       const key = appendKey(this.#state, bytes, options);
       if (signal === undefined) return this.#append(bytes, key, timestamp, expectedOffset);
@@ -171,7 +181,7 @@ export class Stream {
    * prefix may be. With `expectedOffset` it is a `Batch` of one append. Waits for room however full the ring
    * is.
    */
-  appendMany(records: readonly RecordInput[], options?: AppendCondition & AppendControl): Promise<number> {
+  appendMany(records: readonly GivenRecord[], options?: AppendCondition & AppendControl): Promise<number> {
     try {
       if (options === undefined) return this.#appendMany(records);
       checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendMany');
@@ -183,7 +193,27 @@ export class Stream {
     }
   }
 
-  #appendMany(records: readonly RecordInput[], expectedOffset?: number, signal?: AbortSignal): Promise<number> {
+  /**
+   * As `appendMany` with each line of `chunk` as a value, but without a string or a view for each. A line ends at LF,
+   * which is not stored, or with the chunk. Empty lines are records too, and a CR stays in its line.
+   */
+  appendLines(chunk: Uint8Array | string, options: AppendCondition & AppendControl = {}): Promise<number> {
+    try {
+      checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendLines');
+      const { signal } = options;
+      const expectedOffset = expectedOffsetOf(options);
+      const lines = new LineGroup(chunk, this.#lane().maxRecordBytes);
+      const append = (): Promise<number> =>
+        lines.length > 0 && expectedOffset === undefined && !this.#context.order.isHeld(this.#state)
+          ? this.#lane().appendMany(this.#state, lines, undefined, undefined, signal)
+          : this.#appendMany(lines.values(), expectedOffset, signal);
+      return signal === undefined ? append() : unlessAborted(signal, append);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #appendMany(records: readonly GivenRecord[], expectedOffset?: number, signal?: AbortSignal): Promise<number> {
     const { maxRecordBytes } = this.#lane();
     if (this.#context.shared && expectedOffset === undefined && Array.isArray(records) && records.length === 0) {
       return this.#appendCopies([], undefined, signal).then((known) =>
@@ -484,9 +514,7 @@ export class Stream {
     const { coordinator, consumers } = this.#context;
     checkOptionSupport(coordinator, options);
     const configure = async (): Promise<void> => {
-      this.#config = (await coordinator.configureStream(this.streamId, (config) => configOf(options, config))).config;
-      this.#shownConfig = undefined;
-      this.#context.configured(this.#description);
+      this.#useConfig(await coordinator.configureStream(this.streamId, (config) => configOf(options, config)));
     };
     const deadline = options.deletionDeadline ?? Infinity;
     const isShorter = deadline < (this.#config.deletionDeadline ?? Infinity);
@@ -495,7 +523,11 @@ export class Stream {
 
   /** @internal Takes over what another process has set. */
   reconfigured(description: StreamDescription): void {
-    if (JSON.stringify(description.config) === JSON.stringify(this.#config)) return;
+    if (JSON.stringify(description.config) !== JSON.stringify(this.#config)) this.#useConfig(description);
+  }
+
+  #useConfig(description: StreamDescription): void {
+    this.#state.maxAge = description.config.retention.maxAge;
     this.#config = description.config;
     this.#shownConfig = undefined;
     this.#context.configured(description);

@@ -11,7 +11,10 @@ import {
   type AppendOptions,
   checkAppendOptions,
   hasRecordOptionsOnly,
+  millisecondsOf,
+  type NewRecord,
   type RecordInput,
+  type RecordOptions,
   type RecordValue,
 } from '../record/record-input.ts';
 import { plainRecord, appendKey, snapshotRecord, snapshotRecords, snapshotValue } from '../record/record-snapshot.ts';
@@ -107,7 +110,7 @@ export class Publisher {
    * Appends a record under an id that grows from call to call. An id at or below the publisher's last one is a
    * duplicate: it is answered once the original is durable, and nothing is appended.
    */
-  append(publishingId: number, value: RecordValue, options: AppendOptions = NO_OPTIONS): Promise<Published> {
+  append(publishingId: number, value: RecordValue, options: RecordOptions = NO_OPTIONS): Promise<Published> {
     return this.appendUntil(undefined, publishingId, value, options);
   }
 
@@ -119,7 +122,7 @@ export class Publisher {
     signal: AbortSignal | undefined,
     publishingId: number,
     value: RecordValue,
-    options: AppendOptions,
+    options: RecordOptions,
   ): Promise<Published> {
     if (!isPublishingId(publishingId)) return Promise.reject(invalidPublishingId(publishingId));
     try {
@@ -129,7 +132,7 @@ export class Publisher {
       }
       const bytes = snapshotValue(value);
       const key = options === NO_OPTIONS ? null : appendKey(this.#host.stream, bytes, options);
-      const { timestamp } = options;
+      const timestamp = millisecondsOf(options.timestamp);
       const appended = signal === undefined ? this.#appendNext(publishingId, bytes, key, timestamp) : undefined;
       return appended ?? this.#submitOne(publishingId, plainRecord(bytes, key, timestamp), signal);
     } catch (error) {
@@ -165,13 +168,16 @@ export class Publisher {
   }
 
   /** Appends many; ids that do not grow, also within the call, are duplicates. One answer a record, in order. */
-  appendMany(records: readonly PublishedInput[]): Promise<Published[]> {
+  appendMany(records: readonly (NewRecord & Pick<PublishedInput, 'publishingId'>)[]): Promise<Published[]> {
     return this.appendManyUntil(undefined, records);
   }
 
   /** @internal As `appendUntil`, for `appendMany`. */
-  appendManyUntil(signal: AbortSignal | undefined, records: readonly PublishedInput[]): Promise<Published[]> {
-    return this.appendEach<PublishedInput>(records, snapshotRecord, signal);
+  appendManyUntil(
+    signal: AbortSignal | undefined,
+    records: readonly (NewRecord & Pick<PublishedInput, 'publishingId'>)[],
+  ): Promise<Published[]> {
+    return this.appendEach<(typeof records)[number]>(records, snapshotRecord, signal);
   }
 
   /** @internal As `appendManyUntil`, for records in any form that `snapshot` reads. */

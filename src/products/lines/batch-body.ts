@@ -10,7 +10,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Batch, Feed, Stream } from '../../index.ts';
 import { checkStreamName, spoolMaker } from '../../internal.ts';
-import { expiredWarning } from './expired-warning.ts';
+import { expiredWarning } from '../../errors/expired-warning.ts';
 import { refuse } from './json-line.ts';
 import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';
 import { isString, scalarText, stringBytes } from './json-values.ts';

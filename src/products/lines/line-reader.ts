@@ -1,7 +1,7 @@
 /** How lines that are parsed become records. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { keyField, recordTooLarge } from '../../internal.ts';
-import { expiredWarning } from './expired-warning.ts';
+import { expiredWarning } from '../../errors/expired-warning.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { LineHeaders } from './json-content.ts';
 import { refuse, type Where } from './json-line.ts';

@@ -118,6 +118,7 @@ export function recordsOfFunction(make: (index: number) => RecordInput): OwnReco
     checkOptionNames(record, RECORD_FIELDS, 'a record');
     const { key = null, headers, timestamp } = record;
     keyField(key, headers);
+    if (!Array.isArray(headers ?? [])) throw invalid("a record's headers must be an array of [name, value] pairs");
     if (timestamp !== undefined && !Number.isSafeInteger(timestamp)) {
       throw invalid(`a record's timestamp must be an integer number of milliseconds, not ${shown(timestamp)}`);
     }

@@ -6,7 +6,7 @@ import { offsetConflict } from '../../internal.ts';
 import { LARGE_BODY_BYTES, MIB } from '../../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
 import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
-import { expiredWarning } from '../lines/expired-warning.ts';
+import { expiredWarning } from '../../errors/expired-warning.ts';
 import { singleBodyWarning } from '../lines/json-doubts.ts';
 import { checkLimits, LINE_FORMATS } from '../lines/line-reader.ts';
 import { headersOfText, type LineRecord } from '../lines/record-line.ts';

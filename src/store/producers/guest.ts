@@ -7,8 +7,8 @@ import { systemClock } from '../../base/clock.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { takeNoOptions, warnIgnored, warnOfSurplus } from '../../errors/ignored-options.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
-import { type AppendOptions, checkAppendOptions } from '../../record/record-input.ts';
-import type { RecordInput, RecordValue } from '../../record/record-input.ts';
+import { millisecondsOf, type RecordOptions, checkAppendOptions } from '../../record/record-input.ts';
+import type { GivenRecord, RecordValue } from '../../record/record-input.ts';
 import { withCallerRecords } from '../../append/caller-records.ts';
 import { appendAt, appendManyAt, type Judges } from '../../append/conditional-append.ts';
 import {
@@ -300,19 +300,19 @@ export class ProducerStream {
   }
 
   /** @internal */
-  constructor({ streamId, name, nextOffset, epoch }: GrantedStream, host: ProducerStreamHost) {
+  constructor({ streamId, name, nextOffset, epoch, maxAge }: GrantedStream, host: ProducerStreamHost) {
     this.name = name;
-    this.state = { name, streamId, nextOffset, epoch, userBytes: 0, trackingBytes: 0, joinsText: false };
+    this.state = { name, streamId, nextOffset, epoch, maxAge, userBytes: 0, trackingBytes: 0, joinsText: false };
     this.#host = host;
   }
 
   /** As `Stream.append`: resolves with the offset once the record is durable. */
-  append(value: RecordValue, options?: AppendOptions & AppendCondition): Promise<number> {
+  append(value: RecordValue, options?: RecordOptions & AppendCondition): Promise<number> {
     try {
       const bytes = snapshotValue(value);
       checkAppendOptions(options);
       if (options !== undefined) warnOfSignal(options);
-      const timestamp = options?.timestamp;
+      const timestamp = millisecondsOf(options?.timestamp);
       const expectedOffset = options && expectedOffsetOf(options);
       const key = appendKey(this.state, bytes, options);
       if (expectedOffset === undefined) return this.#lane().append(this.state, bytes, key, timestamp);
@@ -323,7 +323,7 @@ export class ProducerStream {
   }
 
   /** As `Stream.appendMany`: resolves with the first offset once all are durable. */
-  appendMany(records: readonly RecordInput[], options?: AppendCondition): Promise<number> {
+  appendMany(records: readonly GivenRecord[], options?: AppendCondition): Promise<number> {
     try {
       // Anything else is what `map` and its like pass.
       if (typeof options === 'object' && options !== null) {

@@ -99,6 +99,7 @@ export interface GrantedStream {
   readonly name: string;
   readonly nextOffset: number;
   readonly epoch: number;
+  readonly maxAge?: number | undefined;
 }
 
 /** What the store's thread knows of a publisher. */

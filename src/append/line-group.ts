@@ -1,0 +1,109 @@
+/**
+ * The lines of one `appendLines`, without an object for any of them. They pass through the kernel's memory in pieces,
+ * once to be measured and once to be placed, so a group that waits for room holds nothing but its bytes.
+ */
+import { isSharedArrayBuffer } from 'node:util/types';
+import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
+import { invalid, shown } from '../errors/argument-checks.ts';
+import { KIB } from '../limits/limits.ts';
+import { recordBytes } from '../record/frame-format.ts';
+import { PackedValues } from '../record/packed-values.ts';
+import { checkAttached, isBytes, recordTooLarge } from '../record/record-input.ts';
+import { snapshotValue } from '../record/record-snapshot.ts';
+import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
+import { type GroupContext, withFrames } from './group-size.ts';
+import { groupOf, type GroupRoom, isWithin, type PlaceableGroup, type RecordGroup } from './record-group.ts';
+
+const PIECE_BYTES: number = 64 * KIB;
+const NEWLINE = 10;
+
+let memory: LineMemory | undefined;
+
+export class LineGroup implements RecordGroup {
+  length = 0;
+  /** The lines that are not placed yet. */
+  #rest: Buffer;
+  #bytes = 0;
+  #userBytes = 0;
+
+  /** Throws when a line cannot be taken. */
+  constructor(chunk: Uint8Array | string, maxRecordBytes: number) {
+    this.#rest = bytesOf(chunk);
+    for (let rest = this.#rest; rest.length > 0;) {
+      const lines = firstLines(rest);
+      this.#count(lines, maxRecordBytes);
+      rest = behind(rest, lines, lines.length);
+    }
+  }
+
+  #count({ ranges, length }: PackedValues, maxRecordBytes: number): void {
+    for (let at = 0; at < ranges.length; at += 2) {
+      const bytes = (ranges[at + 1] as number) - (ranges[at] as number);
+      if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
+      this.#userBytes += bytes;
+      this.#bytes += recordBytes(0, bytes);
+    }
+    this.length += length;
+  }
+
+  /** Views of the lines, for the appends that take only lists. */
+  values(): Buffer[] {
+    let start = 0;
+    return Array.from({ length: this.length }, () => {
+      const line = this.#rest.subarray(start, lineEnd(this.#rest, start));
+      start += line.length + 1;
+      return line;
+    });
+  }
+
+  measure(context: GroupContext, blockBytes: number): GroupRoom {
+    const bytes = withFrames(this.#bytes, 0, context);
+    return { bytes, isAtomic: isWithin({ bytes, userBytes: this.#userBytes }, blockBytes, 1) };
+  }
+
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+    for (let left = slice; index < this.length && left > 0;) {
+      const lines = firstLines(this.#rest);
+      const count = groupOf(lines, undefined).place(appender, stream, 0, now, left);
+      if (count > 0) this.#rest = behind(this.#rest, lines, count);
+      index += count;
+      left = count < lines.length ? 0 : left - lines.bytes.length - count * recordBytes(0, 0);
+    }
+    return index;
+  }
+
+  held(): PlaceableGroup {
+    this.#rest = Buffer.from(this.#rest);
+    return this;
+  }
+}
+
+function bytesOf(chunk: unknown): Buffer {
+  if (typeof chunk === 'string') return Buffer.from(chunk);
+  const bytes = snapshotValue(chunk);
+  if (!isBytes(bytes)) throw invalid(`appendLines expects a Uint8Array or a string, not ${shown(chunk)}`);
+  checkAttached(bytes);
+  // Another thread could move the ends of lines between the two passes.
+  if (isSharedArrayBuffer(bytes.buffer)) return Buffer.from(bytes);
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+/** Returns at least one line. They are valid until the next call. */
+function firstLines(bytes: Buffer): PackedValues {
+  memory ??= lineMemory(1, PIECE_BYTES);
+  const area = memory.inputs[0] as Buffer;
+  const piece = area.subarray(0, bytes.copy(area));
+  const ranges = memory.cut(piece, false);
+  if (ranges.length > 0) return new PackedValues(piece, ranges, memory);
+  const end = lineEnd(bytes, piece.length);
+  return new PackedValues(bytes.subarray(0, end), Uint32Array.of(0, end));
+}
+
+function behind(bytes: Buffer, { ranges }: PackedValues, count: number): Buffer {
+  return bytes.subarray((ranges[2 * count - 1] as number) + 1);
+}
+
+function lineEnd(bytes: Buffer, from: number): number {
+  const end = bytes.indexOf(NEWLINE, from);
+  return end < 0 ? bytes.length : end;
+}
