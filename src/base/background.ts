@@ -6,6 +6,7 @@ import { backoff } from './backoff.ts';
 import { finishesWithin } from './bounded-wait.ts';
 import type { Announcer, ErrorMessage } from './channels.ts';
 import type { Clock } from './clock.ts';
+import { detached } from './detached.ts';
 import type { Timers } from './timers.ts';
 import { Turns } from './turns.ts';
 
@@ -142,9 +143,9 @@ export class Task {
     });
   }
 
-  /** As `run`, but never rejects. */
+  /** As `run`, for a pass that belongs to no caller. Never rejects. */
   async attempt(pass: () => Promise<unknown>): Promise<void> {
-    await Promise.allSettled([this.run(pass)]);
+    await Promise.allSettled([detached(() => this.run(pass))]);
   }
 
   /** Counts and announces a failure. Work that was cancelled or cut off by closing has not failed. */

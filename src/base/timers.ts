@@ -1,6 +1,7 @@
 import { setTimeout as sleepFor } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 import { beforeExit } from './before-exit.ts';
+import { detached } from './detached.ts';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from './event-loop.ts';
 
 /** Waiting as an interface, so that simulations drive it. Times are in milliseconds. */
@@ -17,16 +18,17 @@ export interface Timers {
   beforeExit?(action: () => void, isRepeated?: boolean): () => void;
 }
 
+/** An action runs outside the asynchronous context that set its timer. */
 export const systemTimers: Timers = {
   after: (milliseconds, action) => {
-    const timer = setTimeout(action, milliseconds);
+    const timer = detached(() => setTimeout(action, milliseconds));
     timer.unref();
     return () => {
       clearTimeout(timer);
     };
   },
   every: (milliseconds, action) => {
-    const timer = setInterval(action, milliseconds);
+    const timer = detached(() => setInterval(action, milliseconds));
     timer.unref();
     return () => {
       clearInterval(timer);

@@ -5,6 +5,7 @@
 import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
+import { detached } from '../base/detached.ts';
 import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
@@ -155,17 +156,19 @@ export class FlushScheduler {
     snapshots: FlushJob['snapshots'] = new Map(),
   ): void {
     this.counters.waiting += 1;
-    const written = ready.then(() => this.#write(lane, slots, snapshots));
-    // The commit below waits for its turn; a rejection meanwhile is handled there.
-    written.catch(() => undefined);
-    void this.#commits.take(async () => {
-      try {
-        await this.#settle(lane, slots, snapshots, await written);
-      } catch (error) {
-        this.#fail(error);
-      } finally {
-        this.counters.waiting -= 1;
-      }
+    detached(() => {
+      const written = ready.then(() => this.#write(lane, slots, snapshots));
+      // The commit below waits for its turn; a rejection meanwhile is handled there.
+      written.catch(() => undefined);
+      void this.#commits.take(async () => {
+        try {
+          await this.#settle(lane, slots, snapshots, await written);
+        } catch (error) {
+          this.#fail(error);
+        } finally {
+          this.counters.waiting -= 1;
+        }
+      });
     });
   }
 

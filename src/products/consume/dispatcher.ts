@@ -1,4 +1,5 @@
 /** Gives free slots to the queues that are ready and to new records, in turns. */
+import { AsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../base/abort-listeners.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { setImmediate } from '../../base/event-loop.ts';
@@ -92,7 +93,8 @@ export class Dispatcher {
       if (queue !== undefined) this.#start(queue);
     }
     if (backlog.hasStalled) saver.soon();
-    if (backlog.hasRecent) this.#cancelSearch ??= consumer.source.timers.after(STUCK_INTERVAL, this.#findStuck);
+    if (backlog.hasRecent)
+      this.#cancelSearch ??= consumer.source.timers.after(STUCK_INTERVAL, AsyncResource.bind(this.#findStuck));
     if (consumer.settings.untilIdle && this.#isIdle) this.#look(this.#stopAtEnd);
   };
 

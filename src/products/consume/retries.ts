@@ -1,4 +1,5 @@
 /** Holds the queues whose first record waits for its next attempt, until that is due. */
+import { AsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../base/abort-listeners.ts';
 import type { Queue } from './backlog.ts';
 import type { Consumer } from './consumer.ts';
@@ -62,7 +63,7 @@ export class Retries {
     if (next === Infinity || stopping.aborted) return;
     const longest = stored < Infinity ? CLOCK_INTERVAL : TIMER_MAX;
     const delay = Math.min(this.#own.firstTurn - this.#own.now(), stored - this.#time, longest);
-    this.#cancelTimer = source.timers.after(Math.max(0, Math.ceil(delay)), this.#release);
+    this.#cancelTimer = source.timers.after(Math.max(0, Math.ceil(delay)), AsyncResource.bind(this.#release));
   }
 }
 

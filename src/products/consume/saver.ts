@@ -1,4 +1,5 @@
 /** Decides when a consumer's progress is saved, and how far it may run ahead of that. */
+import { AsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../base/abort-listeners.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Backlog } from './backlog.ts';
@@ -57,7 +58,10 @@ export class Saver {
   }
 
   soon(): void {
-    this.#cancelTimer ??= this.#consumer.source.timers.after(INTERVAL, () => void this.now());
+    this.#cancelTimer ??= this.#consumer.source.timers.after(
+      INTERVAL,
+      AsyncResource.bind(() => void this.now()),
+    );
   }
 
   /** Resolves when all that has happened so far is durable. A failure also ends the consumer. */

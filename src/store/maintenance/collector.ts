@@ -1,4 +1,5 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
+import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
@@ -118,18 +119,20 @@ export class Collector {
   prompt(): Promise<void> {
     const allowanceBytes = this.#allowanceBytes;
     if (allowanceBytes === undefined) return Promise.resolve();
-    this.#prompted ??= this.#deletions
-      .take(async () => {
-        this.#prompted = undefined;
-        while (await this.#hasExcess(allowanceBytes())) {
-          // Every commit prompts: repeating a failure is left to the rounds.
-          if ((await this.#delete(DELETE_AT_ONCE, false, this.#isFailing)) === 0) return;
-        }
-      })
-      .catch((error: unknown) => {
-        if (!this.#isFailing) this.onFailure(error);
-        this.#isFailing = true;
-      });
+    this.#prompted ??= detached(() =>
+      this.#deletions
+        .take(async () => {
+          this.#prompted = undefined;
+          while (await this.#hasExcess(allowanceBytes())) {
+            // Every commit prompts: repeating a failure is left to the rounds.
+            if ((await this.#delete(DELETE_AT_ONCE, false, this.#isFailing)) === 0) return;
+          }
+        })
+        .catch((error: unknown) => {
+          if (!this.#isFailing) this.onFailure(error);
+          this.#isFailing = true;
+        }),
+    );
     return this.#prompted;
   }
 
