@@ -304,7 +304,7 @@ export class CompactionAgent {
     const { settings, isAgeGiven = false, areGenerationsGiven = false } = this.#options;
     this.#task.wake();
     const isHeldBack = settings.bytesPerSecond < Infinity || (isAgeGiven && settings.minFirstGenerationAge > 0);
-    return !isHeldBack && !areGenerationsGiven && !this.#task.signal.aborted;
+    return !isHeldBack && settings.minAge === 0 && !areGenerationsGiven && !this.#task.signal.aborted;
   }
 
   #throwIfStopped(): void {

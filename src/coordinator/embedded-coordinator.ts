@@ -78,6 +78,8 @@ import {
   someConfigured,
   streamRules,
   streamsWithExpiredRecords,
+  largestStreams,
+  trackedStreams,
 } from './queries/due-queries.ts';
 import { feedJournal, journalSizes, logStarts } from './queries/feed-queries.ts';
 import {
@@ -348,6 +350,14 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
 
   oversizedStreams(): Promise<OversizedStream[]> {
     return this.#ledger.scan(oversizedStreams);
+  }
+
+  largestStreams(count: number): Promise<number[]> {
+    return this.#ledger.scan((state) => largestStreams(state, count));
+  }
+
+  trackedStreams(): Promise<number[]> {
+    return this.#ledger.scan(trackedStreams);
   }
 
   streamRules(): Promise<StreamRules> {

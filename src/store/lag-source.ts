@@ -1,7 +1,7 @@
 /** The consumers of streams and feeds, for the lag metric. Opens no stream, which would push others out of memory. */
 import { READ_COST } from '../base/loop-share.ts';
 import { revisionsOf } from '../coordinator/complete/change-queries.ts';
-import { selectStreams } from '../coordinator/select-streams.ts';
+import { pagesOfStreams, selectStreams } from '../coordinator/select-streams.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { definitionOf, isIndexName } from '../record/feed-definition.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
@@ -45,6 +45,7 @@ export function lagSource(
       for await (const page of candidates(context, [
         ...(external.source?.streamIds() ?? []),
         ...context.consumers.sourceIds,
+        ...(context.shared ? [] : streams.withUnflushedTracking()),
       ])) {
         for (const stream of page) {
           await context.loopShare.pause(READ_COST);
@@ -85,6 +86,8 @@ async function* candidates(
   { coordinator, shared }: StreamContext,
   withoutOffsets: readonly number[],
 ): AsyncGenerator<readonly StreamDescription[]> {
+  const tracked = await coordinator.trackedStreams();
+  if (tracked !== undefined) return yield* pagesOfStreams(coordinator, [...new Set([...tracked, ...withoutOffsets])]);
   const hint = shared ? ({ withOffsets: true } as const) : {};
   const unlisted = new Set(withoutOffsets);
   for await (const page of streamPages({ streams: (range) => selectStreams(coordinator, { ...range, ...hint }) }, {})) {

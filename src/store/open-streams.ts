@@ -31,6 +31,7 @@ import {
 import { checkRoomToOpen, needsFlush } from './open-limit.ts';
 import { OpenStream, type Refusals } from './open-stream.ts';
 import type { StoreParts } from './parts.ts';
+import { type TopStreams, topStreams } from './stats/top-streams.ts';
 import { keptStreams, RECENT_STREAMS, StreamRegistry } from './stream-registry.ts';
 
 /** Streams whose configuration is looked up at once, besides the recently used ones. */
@@ -43,13 +44,31 @@ const EMPTY = { firstOffset: 0, nextOffset: 0, epoch: 0 };
 
 type Parts = Pick<
   StoreParts,
-  'coordinator' | 'lacksStream' | 'writer' | 'wal' | 'shared' | 'compression' | 'recovered' | 'settings' | 'background'
+  | 'coordinator'
+  | 'lacksStream'
+  | 'writer'
+  | 'wal'
+  | 'shared'
+  | 'compression'
+  | 'recovered'
+  | 'settings'
+  | 'background'
+  | 'followed'
 >;
 
 /** What a product may do with the streams of a store, mostly without opening them. */
 export type StreamCatalogue = Pick<
   OpenStreams,
-  'opened' | 'describe' | 'sizes' | 'create' | 'change' | 'deleteExactly' | 'compaction' | 'settingsRevision'
+  | 'opened'
+  | 'describe'
+  | 'sizes'
+  | 'create'
+  | 'change'
+  | 'deleteExactly'
+  | 'top'
+  | 'compaction'
+  | 'compactionGiven'
+  | 'settingsRevision'
 >;
 
 export class OpenStreams {
@@ -157,6 +176,10 @@ export class OpenStreams {
     return this.#parts.settings.compaction;
   }
 
+  get compactionGiven(): Partial<CompactionSettings> {
+    return this.#parts.settings.compactionGiven;
+  }
+
   /** The stream if it is open here. Another process may have deleted it. */
   opened(name: string): Stream | undefined {
     return this.#streams.use(name)?.handle;
@@ -185,6 +208,21 @@ export class OpenStreams {
       bytes.set(size.streamId, size.storedBytes + size.heldBytes + userBytes);
     });
     return new Map(streams.map(({ name, streamId }) => [name, bytes.get(streamId) ?? 0]));
+  }
+
+  async top(): Promise<TopStreams> {
+    this.#context.check();
+    const { coordinator, wal, followed } = this.#parts;
+    const lanes = wal === undefined ? [] : [wal.lane, ...wal.producers.unflushed()];
+    const unflushedIds = followed?.streams.heldIds ?? lanes.flatMap(({ memtable }) => [...memtable.streamIds()]);
+    return topStreams({ coordinator, tail: this.#context.tail, unflushedIds, sizes: (streams) => this.sizes(streams) });
+  }
+
+  /** The streams that may have tracking which is in no segment yet. */
+  withUnflushedTracking(): number[] {
+    const { writer, recovered, followed } = this.#parts;
+    const inLog = [...recovered].flatMap(([streamId, { tracking }]) => (tracking.length > 0 ? streamId : []));
+    return [...inLog, ...(writer?.trackers.streamIds ?? followed?.streams.heldIds ?? [])];
   }
 
   /** Creates a stream without opening it. `undefined` if the name is taken, whose stream stays as it is. */

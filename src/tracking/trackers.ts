@@ -61,6 +61,10 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
     return this.#made.size;
   }
 
+  get streamIds(): Iterable<number> {
+    return this.#made;
+  }
+
   /** The store calls it before it opens a stream. */
   attach(streams: TrackedStreams): void {
     this.#streams = streams;

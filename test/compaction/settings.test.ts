@@ -1,11 +1,8 @@
 /** Options of compaction: defaults, ranges, and the relations between them. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import {
-  COMPACTION_OPTIONS,
-  type CompactionSettings,
-  compactionSettings,
-} from '../../src/compaction/common/settings.ts';
+import { type CompactionSettings, compactionSettings } from '../../src/compaction/common/settings.ts';
+import { COMPACTION_OPTIONS } from '../../src/limits/compaction-options.ts';
 import { coded } from '../support/test-store.ts';
 
 const refused = (options: Record<string, unknown>, ...mentions: (string | RegExp)[]): void => {

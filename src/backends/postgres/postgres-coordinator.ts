@@ -56,6 +56,7 @@ import { dueStreams, oversizedStreams } from './due-streams.ts';
 import { emptiedStreams } from './emptied-streams.ts';
 import { limitedEncoding, type LimitedEncoding } from './encoding.ts';
 import { feedJournal, journalSizes, logStarts } from './feed-queries.ts';
+import { largestStreams } from './largest-streams.ts';
 import { readIdentity } from './identity.ts';
 import { findStream } from './find-stream.ts';
 import { inlineTotals, listInline, readInline } from './inline-rows.ts';
@@ -82,7 +83,7 @@ import { keepOffsets, noteRefusedIds, publisherMark, trackedOffsets } from './re
 import { keepRetention } from './retention.ts';
 import { INLINE_VERSION } from './schema-version.ts';
 import { LONG_SILENCE } from './session.ts';
-import { compactionPaused, readStoreId, setCompactionPaused } from './store-row.ts';
+import { compactionPaused, readStoreId, setCompactionPaused, storedOptions, storeOptions } from './store-row.ts';
 import { configure, removeEmptied, removeStream, truncate } from './stream-changes.ts';
 import {
   findRuns,
@@ -424,6 +425,18 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
 
   identity(): Promise<Readonly<Record<string, string>>> {
     return readIdentity(this.#database);
+  }
+
+  largestStreams(count: number): Promise<number[]> {
+    return largestStreams(this.#database, count);
+  }
+
+  storedOptions(): Promise<string> {
+    return storedOptions(this.#database);
+  }
+
+  storeOptions(text: string): Promise<void> {
+    return storeOptions(this.#database, text);
   }
 
   compactionPaused(): Promise<boolean> {

@@ -1,5 +1,5 @@
 /** What is said of the store as a whole. */
-import { required } from '../../base/assert.ts';
+import { assert, required } from '../../base/assert.ts';
 import type { Database } from './database.ts';
 
 /** Made with the schema, and never changed. */
@@ -21,4 +21,22 @@ export function setCompactionPaused(database: Database, paused: boolean): Promis
     await session.rows(text, [paused]);
     return { answer: undefined, wrote: true };
   });
+}
+
+/** They are a row of `consumer_stamps` for stream 0: a new table or column would hinder restores and subscribers. */
+export async function storedOptions(database: Database): Promise<string> {
+  if (!database.stamps.isUsable) return '';
+  const text = `SELECT reference FROM ${database.tables.consumer_stamps} WHERE stream_id = 0 ORDER BY called_at DESC`;
+  const [row] = await database.read((session) => session.rows<{ readonly reference: string }>(text));
+  return row?.reference ?? '';
+}
+
+/** Waits neither for a standby nor for long transactions, because it is a part of opening. */
+export async function storeOptions(database: Database, options: string): Promise<void> {
+  assert(/^[\w=.\n]*$/.test(options), 'options are names and numbers');
+  const { consumer_stamps, wall_clock } = database.tables;
+  const script = `SET LOCAL lock_timeout = 1000; SET LOCAL synchronous_commit = local;
+    DELETE FROM ${consumer_stamps} WHERE stream_id = 0;
+    INSERT INTO ${consumer_stamps} VALUES (0, '${options}', ${wall_clock}(), 0) ON CONFLICT DO NOTHING`;
+  await database.read((session) => session.script(script));
 }

@@ -34,9 +34,12 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   // Under steady appends, a call that took on later flushes would never end.
   const isLater = ({ generation, committedAt }: ObjectFacts): boolean => generation === 0 && committedAt > requestedAt;
   const isWanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
+  const { minAge } = request.settings;
+  const isRipe = (object: ObjectFacts): boolean => object.generation === 0 || view.now - object.committedAt >= minAge;
   let free = view.objects.filter((object) => !object.claimed && !isLater(object) && isWanted(object));
   let plans: Plan[] = [];
   for (const [rank, planner] of PLANNERS.entries()) {
+    if (rank === DEADLINE_PLANNERS.length && minAge > 0 && !force) free = free.filter(isRipe);
     const yields = (key: string): boolean => busy?.get(key) === 'merge' && DEADLINE_PLANNERS.includes(planner);
     const available = busy === undefined ? free : free.filter(({ key }) => !busy.has(key) || yields(key));
     const planned = planner({ ...request, force, limits, available });

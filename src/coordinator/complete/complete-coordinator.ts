@@ -33,6 +33,13 @@ interface Extensions extends FeedCoordinator, InlineCoordinator {
   deleteEmptied(streamIds: readonly number[]): Promise<number[]>;
   /** Keeps the ids that a conflict between processes has refused, for `publisherMark` to return in a `NotedMark`. */
   noteRefusedIds(streamId: number, reference: string, ids: NotedIds, missing: readonly NotedIds[]): Promise<void>;
+  /** The compaction options of a shared store's last writer, as text; empty without any. */
+  storedOptions(): Promise<string>;
+  storeOptions(text: string): Promise<void>;
+  /** The ids of the streams with the most bytes in segments; `undefined` if that would take a look at all. */
+  largestStreams(count: number): Promise<number[] | undefined>;
+  /** Likewise the streams that have tracking in segments, or consumers here. */
+  trackedStreams(): Promise<number[] | undefined>;
 }
 
 /**
@@ -145,6 +152,10 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     emptiedStreams: () => inner.emptiedStreams?.() ?? Promise.resolve([]),
     deleteEmptied: (streamIds) => inner.deleteEmptied?.(streamIds) ?? refuse('deleteWhenEmpty'),
     noteRefusedIds: async (...note) => inner.noteRefusedIds?.(...note),
+    storedOptions: async () => inner.storedOptions?.() ?? '',
+    storeOptions: async (text) => inner.storeOptions?.(text),
+    largestStreams: async (count) => inner.largestStreams?.(count),
+    trackedStreams: async () => inner.trackedStreams?.(),
     previewJob: async (plan) => inner.previewJob?.(plan),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),

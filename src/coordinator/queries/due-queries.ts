@@ -68,3 +68,19 @@ function firstExpiry(state: State, stream: StreamRow): number {
   }
   return oldest + maxAge;
 }
+
+export function* largestStreams(state: State, count: number): Sliced<number[]> {
+  return (yield* buildIndex(state, negatedSize)).lowest(count);
+}
+
+function negatedSize(_: State, { storedBytes }: StreamRow): number {
+  return storedBytes > 0 ? -storedBytes : Infinity;
+}
+
+export function* trackedStreams(state: State): Sliced<number[]> {
+  return [...(yield* buildIndex(state, unlessUntracked)).below(Infinity)];
+}
+
+function unlessUntracked(_: State, stream: StreamRow): number {
+  return stream.trackingRuns + stream.snapshotRuns + stream.consumers.size > 0 ? 0 : Infinity;
+}

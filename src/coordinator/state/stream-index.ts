@@ -62,6 +62,19 @@ export class StreamIndex {
     return least;
   }
 
+  /** The ids with the `count` least keys. Only blocks that may hold one are searched. */
+  lowest(count: number): number[] {
+    const found: [streamId: number, key: number][] = [];
+    for (const [firstId, block] of [...this.#blocks].sort(([, left], [, right]) => left.least - right.least)) {
+      const bound = found[count - 1]?.[1] ?? Infinity;
+      if (block.least >= bound) break;
+      if (this.#tighten(firstId, block) >= bound) continue;
+      block.keys.forEach((key, place) => key < bound && found.push([firstId + place, key]));
+      found.sort(([, left], [, right]) => left - right).splice(count);
+    }
+    return found.map(([streamId]) => streamId);
+  }
+
   /** The ids whose key is below `bound`, ascending. */
   *below(bound: number): Iterable<number> {
     const found: [number, Block][] = [];

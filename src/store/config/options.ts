@@ -13,6 +13,7 @@ import {
   SLOTS_MAX,
   SLOTS_MIN,
 } from '../../limits/limits.ts';
+import { type CompactionOptionName, TUNING, type Tuning } from '../../limits/compaction-options.ts';
 import { type MemoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 import {
   type CompactionOptions,
@@ -136,6 +137,8 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
   readonly compaction?: CompactionOptions | false;
   /** Backs the store up continuously. Not for a store with a `coordinator`. Default none. */
   readonly replica?: ReplicaOptions | false;
+  /** @internal */
+  readonly [TUNING]?: Tuning;
 }
 
 /** The options with every default filled in, but for those whose default is what an existing store has. */
@@ -168,6 +171,10 @@ export interface Settings {
   readonly areJobsGiven: boolean;
   readonly tracking: TrackingSettings;
   readonly compaction: CompactionSettings;
+  /** Those of them that were given. */
+  readonly compactionGiven: CompactionOptions;
+  /** Only where a command opens the store. */
+  readonly tuning: Tuning | undefined;
   /** Whether compaction looks for work by itself. */
   readonly compactInBackground: boolean;
   /** Whether `compaction.deleteGrace` was given: nothing is deleted earlier then. */
@@ -259,15 +266,31 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>, memory: M
     growReserve: options.growReserve === undefined ? undefined : flag('growReserve', options.growReserve),
     replica: replicaGiven(options, readOnly),
     tracking: trackingOf(options.tracking ?? {}),
-    compaction: compactionSettings(compaction, memory),
+    ...compactionOf(compaction, memory),
     memory,
     isSlotSizeGiven: (given.slotBytes ?? options.diskless?.slotBytes) !== undefined,
     isCacheGiven: options.cacheBytes !== undefined,
-    areJobsGiven: (compaction?.jobBytes ?? compaction?.maxConcurrentJobs ?? compaction?.bytesPerSecond) !== undefined,
     compactInBackground: options.compaction !== false,
-    isAgeGiven: options.compaction !== false && options.compaction?.minFirstGenerationAge !== undefined,
-    areGenerationsGiven: options.compaction !== false && options.compaction?.maxGenerations !== undefined,
-    isGraceGiven: options.compaction !== false && options.compaction?.deleteGrace !== undefined,
+    tuning: options[TUNING],
+  };
+}
+
+type CompactionFlag = 'areJobsGiven' | 'isAgeGiven' | 'areGenerationsGiven' | 'isGraceGiven';
+
+export function compactionOf(
+  given: CompactionOptions | undefined,
+  memory: MemoryPlan,
+): Pick<Settings, 'compaction' | 'compactionGiven' | CompactionFlag> {
+  const compaction = compactionSettings(given, memory);
+  const isGiven = (name: CompactionOptionName): boolean => given?.[name] !== undefined;
+  const entries = Object.entries(compaction) as [CompactionOptionName, number][];
+  return {
+    compaction,
+    compactionGiven: Object.fromEntries(entries.filter(([name]) => isGiven(name))),
+    areJobsGiven: isGiven('jobBytes') || isGiven('maxConcurrentJobs') || isGiven('bytesPerSecond'),
+    isAgeGiven: isGiven('minFirstGenerationAge'),
+    areGenerationsGiven: isGiven('maxGenerations'),
+    isGraceGiven: isGiven('deleteGrace'),
   };
 }
 

@@ -7,6 +7,7 @@ import { backoff } from '../../base/backoff.ts';
 import { Announcer } from '../../base/channels.ts';
 import type { SpillPlace } from '../../base/nameless-file.ts';
 import { closeIdleFiles, isShortage, SHORTAGE_PATIENCE, shortageError } from '../../base/descriptors.ts';
+import { detached } from '../../base/detached.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { CompactionAgent } from '../../compaction/agent.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
@@ -48,6 +49,7 @@ import type { PreparedReplica } from './open-replica.ts';
 import { inTemporaryDirectory } from './open-temporary.ts';
 import { noWriter, openWriter } from './open-writer.ts';
 import { openWithBoth } from './second-argument.ts';
+import { keepOptions, withStoredOptions } from './stored-options.ts';
 
 /** Without a WAL, appends wait for uploads: a thread runs several at once to hide a remote store's latency. */
 const UPLOADS_PER_THREAD = 4;
@@ -116,7 +118,7 @@ function openBoth(
   first: string | OpenOptions<number | 'auto'>,
   second: unknown,
 ): Promise<Store> {
-  const attempt = (settings: Settings): Promise<Store> => openPatiently(environment, settings);
+  const attempt = (settings: Settings): Promise<Store> => detached(() => openPatiently(environment, settings));
   return openWithBoth(environment, first, second, attempt).catch(rethrowDenied);
 }
 
@@ -149,8 +151,9 @@ function openBesideWal(environment: StoreEnvironment, settings: Settings): Promi
   });
 }
 
-async function openStore(environment: StoreEnvironment, settings: Settings): Promise<Store> {
+async function openStore(environment: StoreEnvironment, given: Settings): Promise<Store> {
   await loadChecksum();
+  const settings = given.tuning === undefined ? given : await withStoredOptions(environment.fileSystem, given);
   const { dir, coordinator, readOnly, diskless } = settings;
   if (coordinator !== undefined) return assemble(environment, settings, undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');
@@ -187,8 +190,7 @@ function assemble(
     const local = manifest && { ...manifest, coordinator: garbage.watched(manifest.coordinator) };
     const coordinator = local?.coordinator ?? garbage.watched(unwatched);
     const workers = settings.readOnly ? undefined : cachingPool(makePool(environment, settings), blocks, settings);
-    const closePool = async (): Promise<void> => workers?.close();
-    opened.push(closePool);
+    opened.push(async () => workers?.close());
     const guarding = { fileSystem, coordinator, objects: descriptor, fence: manifest?.lock?.fence, guard };
     const pool = workers && (await guardedPool(workers, guarding));
     const common = { settings, memory, coordinator, ...freshParts(environment, storeId) };
@@ -224,10 +226,11 @@ function assemble(
       shared: local === undefined,
       lock: local?.lock,
       lacksStream: local?.ledger?.lacks.bind(local.ledger),
-      closePool,
+      closePool: async () => workers?.close(),
       compaction,
       journals: jobs && journalMovesOf(jobs, location, garbage),
     });
+    await keepOptions(fileSystem, settings, coordinator);
     await store.ready();
     if (replica !== undefined) await replica.start();
     guard?.announceTo(announcer);

@@ -34,6 +34,8 @@ const UNRATIONED = {
   dueStreams: direct,
   emptiedStreams: direct,
   oversizedStreams: direct,
+  largestStreams: direct,
+  trackedStreams: direct,
   streamRules: direct,
   streamEnds: direct,
   someConfigured: direct,

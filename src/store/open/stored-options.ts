@@ -1,0 +1,95 @@
+/**
+ * A store keeps the compaction options of its last writer, for the commands. They are lines of `name=value`, in a file
+ * beside the manifest or with the coordinator.
+ */
+import { join, resolve } from 'node:path';
+import { messageOf } from '../../base/any-error.ts';
+import { required } from '../../base/assert.ts';
+import { changeFile, replaceFile } from '../../base/file-changes.ts';
+import type { FileSystem } from '../../base/file-system.ts';
+import { readFileAtSync, writeWhole } from '../../base/whole-file.ts';
+import type { CompactionOptions } from '../../compaction/common/settings.ts';
+import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { invalid } from '../../errors/argument-checks.ts';
+import { warn } from '../../errors/warnings.ts';
+import { closingOnFailure } from '../closing.ts';
+import { compactionOf, type Settings } from '../config/options.ts';
+import { storePaths } from '../directory/paths.ts';
+
+const OPTIONS_FILE = 'COMPACTION-OPTIONS';
+
+type OptionsPlace = Pick<CompleteCoordinator, 'storedOptions' | 'storeOptions'>;
+
+/** The settings of a command, with the store's options. A connection that this takes is handed on in them. */
+export async function withStoredOptions(fileSystem: FileSystem, settings: Settings): Promise<Settings> {
+  if (settings.coordinator === undefined) return tuned(settings, () => fileOf(fileSystem, settings).storedOptions());
+  const { deleteGrace } = settings.compaction;
+  const connected = await settings.coordinator.open({ deleteGrace }, { readOnly: settings.readOnly });
+  const result = await closingOnFailure(async (opened) => {
+    opened.push(() => connected.close());
+    const text = await completeCoordinator(connected).storedOptions();
+    return tuned(settings, async () => text);
+  });
+  if (result.compaction.deleteGrace === deleteGrace) return { ...result, coordinator: { open: async () => connected } };
+  await connected.close();
+  return result;
+}
+
+/** A command that is not there to compact goes on without compaction: the defaults could drop what should stay. */
+async function tuned(settings: Settings, read: () => Promise<string>): Promise<Settings> {
+  const { tuning, compactionGiven, memory } = settings;
+  try {
+    const options = { ...optionsIn(await read()), ...compactionGiven, ...tuning?.changes };
+    return { ...settings, ...compactionOf(options, memory) };
+  } catch (error) {
+    const problem = `the store's compaction options cannot be used: ${messageOf(error)}`;
+    if (tuning?.changes !== undefined) throw invalid(`${problem}; set them with --compaction`);
+    warn('MILLRACE_COMPACTION_OPTIONS', `${problem}; this command compacts nothing`);
+    return { ...settings, compactInBackground: false };
+  }
+}
+
+/** Writes only if they have changed. A store opens even where that fails, as on a full disk. */
+export async function keepOptions(fileSystem: FileSystem, settings: Settings, shared: OptionsPlace): Promise<void> {
+  const { tuning, compactInBackground, compactionGiven, readOnly, isTemporary } = settings;
+  const isGiven = tuning === undefined ? compactInBackground : tuning.changes !== undefined;
+  if (!isGiven || readOnly || isTemporary) return;
+  const place = settings.coordinator === undefined ? fileOf(fileSystem, settings) : shared;
+  const lines = Object.entries(compactionGiven).map(([name, value]) => `${name}=${value}\n`);
+  const text = lines.sort().join('');
+  try {
+    if (text !== (await place.storedOptions())) await place.storeOptions(text);
+  } catch (error) {
+    warn('MILLRACE_COMPACTION_OPTIONS', `commands will not know the compaction options: ${messageOf(error)}`);
+  }
+}
+
+function optionsIn(text: string): CompactionOptions {
+  const pairs = text.split('\n').flatMap((line) => (line === '' ? [] : [line.split('=')]));
+  return Object.fromEntries(pairs.map(([name = '', value]) => [name, Number(value || NaN)]));
+}
+
+function fileOf(fileSystem: FileSystem, { dir }: Settings): OptionsPlace {
+  const directory = storePaths(resolve(required(dir, 'a store without a coordinator has a directory'))).manifest;
+  const path = join(directory, OPTIONS_FILE);
+  return {
+    async storedOptions() {
+      const bytes = Buffer.alloc(sizeOf(fileSystem, path));
+      return bytes.length === 0 ? '' : bytes.toString('utf8', 0, readFileAtSync(fileSystem, path, bytes));
+    },
+    async storeOptions(text) {
+      if (text === '') await changeFile(fileSystem, { type: 'remove', path });
+      else await replaceFile(fileSystem, path, (handle) => writeWhole(handle, Buffer.from(text), 0));
+      await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
+    },
+  };
+}
+
+/** Opening reports a directory that cannot be used. */
+function sizeOf(fileSystem: FileSystem, path: string): number {
+  try {
+    return fileSystem.statSync(path)?.size ?? 0;
+  } catch {
+    return 0;
+  }
+}
