@@ -68,6 +68,7 @@ const STYLE = 'text/css; charset=utf-8';
 const PAGE_FILES: Readonly<Record<string, string>> = {
   'api.js': SCRIPT,
   'app.js': SCRIPT,
+  'attention.js': SCRIPT,
   'chart.js': SCRIPT,
   'consumers.js': SCRIPT,
   'feeds.js': SCRIPT,

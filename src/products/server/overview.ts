@@ -19,6 +19,7 @@ export async function getOverview(exchange: Exchange): Promise<void> {
     version: PACKAGE_VERSION,
     isReadOnly: appends === undefined,
     isShared: await store.isShared(),
+    failure: store.failure?.code,
     startedAt: sampler.createdAt,
     uptime: sampler.uptime,
     // Buckets are for Prometheus.
@@ -28,6 +29,10 @@ export async function getOverview(exchange: Exchange): Promise<void> {
     followers: metrics.followers,
     samples: sampler.since(since),
   });
+}
+
+export async function getStreamOverview(exchange: Exchange): Promise<void> {
+  exchange.json(await exchange.patiently(exchange.context.store.catalogue.top()));
 }
 
 /** A `page` beyond the last one gives the last. */

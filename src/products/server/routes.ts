@@ -16,7 +16,7 @@ import { readFeedRange } from './feed-read.ts';
 import { deleteFeed, getFeed, listFeeds, putFeed } from './feeds.ts';
 import { follow } from './follow.ts';
 import { HISTORY_HEADER } from './history.ts';
-import { getFeedOverview, getOverview } from './overview.ts';
+import { getFeedOverview, getOverview, getStreamOverview } from './overview.ts';
 import { readOne, readRange } from './read.ts';
 import type { Route } from './router.ts';
 import { getHealth, getMetrics, getReadiness, getStats } from './status.ts';
@@ -62,6 +62,7 @@ export const ROUTES: readonly Route[] = [
   guarded('getMetrics', 'GET', '/metrics', getMetrics),
   guarded('getStats', 'GET', '/v1/stats', getStats),
   guarded('getOverview', 'GET', '/v1/overview', getOverview, ['since']),
+  guarded('getStreamOverview', 'GET', '/v1/overview/streams', getStreamOverview),
   guarded('getFeedOverview', 'GET', '/v1/overview/feeds', getFeedOverview, ['page']),
   guarded('listStreams', 'GET', '/v1/streams', listStreams, ['prefix', 'after', 'contains', 'details', 'limit']),
   taking(HISTORY, guarded('getStream', 'GET', STREAM, getStream)),

@@ -64,8 +64,10 @@ export async function getStream(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const token = tokenOf(exchange);
   if (token !== undefined) await checkedHistory(exchange, stream, token);
+  const compaction = exchange.context.store.catalogue.compactionGiven;
   exchange.json({
     ...(await stream.info()),
+    ...(Object.keys(compaction).length > 0 && { compaction }),
     consumers: await exchange.context.store.externalConsumers.listWithStored(stream),
   });
 }

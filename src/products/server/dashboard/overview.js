@@ -1,5 +1,6 @@
 /** The store as a whole: what comes in, how fast it is durable, what is on disk, and the list of streams. */
 import { getJson } from './api.js';
+import { Attention } from './attention.js';
 import { Chart } from './chart.js';
 import { byId, element, setBar, setPairs, setRows, setText } from './dom.js';
 import { FeedList } from './feeds.js';
@@ -27,10 +28,12 @@ export class Overview {
     format: duration,
     least: 2,
   });
+  #attention = new Attention();
   #streams = new StreamList();
   #feeds = new FeedList();
 
   enter() {
+    this.#attention.reset();
     this.#streams.reset();
   }
 
@@ -63,7 +66,10 @@ export class Overview {
     drawDisk(overview);
     drawGenerations(overview.generations);
     drawCompaction(overview);
-    await this.#streams.refresh(isCurrent, !overview.isReadOnly);
+    await Promise.all([
+      this.#attention.refresh(overview, isCurrent),
+      this.#streams.refresh(isCurrent, !overview.isReadOnly),
+    ]);
     await this.#feeds.refresh(isCurrent);
   }
 
@@ -73,6 +79,7 @@ export class Overview {
     byId('slots').hidden = true;
     setPairs(byId('ring'), [['Slots in use', UNKNOWN]]);
     setPairs(byId('compaction'), [['State', UNKNOWN]]);
+    this.#attention.lose();
     this.#streams.forgetRates();
   }
 
@@ -130,19 +137,21 @@ function drawRing({ ring, wal, flush, isReadOnly }) {
   ]);
 }
 
-function drawDisk({ objects, ring, wal }) {
+function drawDisk({ objects, ring, wal, compaction }) {
   const log = ring === undefined || wal === undefined ? 0 : ring.slots * ring.slotBytes;
-  const dead = Math.max(0, objects.committedBytes - objects.liveBytes);
+  // As `millrace_dead_bytes`, which is known once compaction has looked. `objects.liveBytes` leaves out footers.
+  const dead = compaction?.survey?.deadBytes;
+  const live = Math.max(0, objects.committedBytes - (dead ?? 0));
   const total = objects.committedBytes + objects.deletingBytes;
   const share = (value) => (total === 0 ? 0 : value / total);
   setBar(byId('disk-bar'), [
-    { share: share(objects.liveBytes), tone: 'one' },
-    { share: share(dead), tone: 'two' },
+    { share: share(live), tone: 'one' },
+    { share: share(dead ?? 0), tone: 'two' },
     { share: share(objects.deletingBytes), tone: 'three' },
   ]);
   setPairs(byId('disk'), [
-    ['Live', bytes(objects.liveBytes), 'one'],
-    ['Dead, until rewritten', bytes(dead), 'two'],
+    [dead === undefined ? 'In use' : 'Live', bytes(live), 'one'],
+    ['Dead, until rewritten', dead === undefined ? UNKNOWN : bytes(dead), 'two'],
     ['Pending deletion', bytes(objects.deletingBytes), 'three'],
     ['All segments', bytes(total)],
     ...(log === 0 ? [] : [['WAL, at most', bytes(log)]]),
@@ -150,10 +159,10 @@ function drawDisk({ objects, ring, wal }) {
 }
 
 function drawGenerations(generations) {
-  const rows = generations.length > 0 ? generations : [{ generation: 0, objects: 0, bytes: 0, liveBytes: 0 }];
+  const rows = generations.length > 0 ? generations : [{ generation: 0, objects: 0, bytes: 0 }];
   const make = () => {
     const number = () => element('td', { class: 'number' });
-    return element('tr', {}, element('th', { scope: 'row' }), number(), number(), number());
+    return element('tr', {}, element('th', { scope: 'row' }), number(), number());
   };
   setRows(
     byId('generations'),
@@ -161,10 +170,9 @@ function drawGenerations(generations) {
     ({ generation }) => generation,
     make,
     (row, item) => {
-      const live = item.bytes === 0 ? '–' : `${Math.round((item.liveBytes / item.bytes) * 100)} %`;
       const merged = item.generation === 1 ? 'Merged' : `Merged, ${item.generation}`;
       const name = item.generation === 0 ? 'Appended' : item.isCompacted ? 'Key-compacted' : merged;
-      [name, count(item.objects), bytes(item.bytes), live].forEach((text, index) => setText(row.children[index], text));
+      [name, count(item.objects), bytes(item.bytes)].forEach((text, index) => setText(row.children[index], text));
     },
   );
 }
