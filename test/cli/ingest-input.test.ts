@@ -145,7 +145,7 @@ test('a quiet pipe is not waited for when Ctrl-C came before the first read', as
 test('a look at piped input leaves Node able to resolve packages behind symbolic links', async (t) => {
   const link = await newPath(t);
   symlinkSync(import.meta.dirname, link);
-  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/products/cli/ingest-input.js')}';
+  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/products/cli/input-source.js')}';
     import.meta.resolve('${pathToFileURL(link).href}/store-fixture.js');
     refuseDirectory('');
     console.log(import.meta.resolve('${pathToFileURL(link).href}/cli-process.js'));`;

@@ -5,7 +5,7 @@ import { LINE_BYTES_DEFAULT } from '../../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
 import { decoded } from '../lines/input-decoder.ts';
 import { examples } from './help.ts';
-import { refuseDirectory } from './ingest-input.ts';
+import { refuseDirectory } from './input-source.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';

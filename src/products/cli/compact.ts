@@ -4,6 +4,7 @@ import type { PlaceOptions } from '../command/open-place.ts';
 import { bytes, counted } from '../command/text.ts';
 import type { CompactSummary, Store } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
+import { type CompactionFlags, compactionOption, tuningOf } from './compaction-options.ts';
 import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
@@ -11,7 +12,7 @@ import { print, printJson } from './output.ts';
 import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
 
-interface CompactOptions extends PlaceOptions {
+interface CompactOptions extends PlaceOptions, CompactionFlags {
   readonly stream?: string;
   readonly force?: true;
   readonly pause?: true;
@@ -44,6 +45,7 @@ export function compactCommand(): Command {
       new Option('--pause', 'pause background compaction in all processes').conflicts(['resume', 'stream', 'force']),
     )
     .addOption(new Option('--resume', 'resume background compaction').conflicts(['stream', 'force']))
+    .addOption(compactionOption().conflicts(['pause', 'resume']))
     .addOption(requireOwnerOption().conflicts(['pause', 'resume']))
     .option('--json', 'print the summary as a JSON object')
     .addHelpText(
@@ -73,8 +75,9 @@ async function pause(place: Place, { pause: paused = false, json }: { pause?: bo
   else await print(paused ? 'compaction is paused for all processes, until --resume\n' : 'compaction is resumed\n');
 }
 
-async function compact(place: Place, { stream, force, json, requireOwner = false }: CompactOptions): Promise<void> {
-  const store = await openPlace(place, false, { requireOwner });
+async function compact(place: Place, options: CompactOptions): Promise<void> {
+  const { stream, force, json, requireOwner = false } = options;
+  const store = await openPlace(place, false, { requireOwner, ...tuningOf(options) });
   let result: CompactResult;
   try {
     const request = { force: force === true, ...(stream === undefined ? {} : { stream }) };

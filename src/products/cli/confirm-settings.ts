@@ -4,6 +4,7 @@ import { ReadStream } from 'node:tty';
 import { bytes, count, counted, duration, size, time } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ReadFrom, StreamInfo } from '../../index.ts';
+import type { TimeOptions } from '../../internal.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
 import { interruptible } from './interruption.ts';
 import type { StreamSettings } from './stream-settings.ts';
@@ -16,7 +17,9 @@ interface SeenRecord {
 }
 
 /** Reads the stream, wherever it is. The totals of an older server lack the timestamps of unflushed records. */
-export type ReadRecords = (options: { readonly from: ReadFrom; readonly limit: number }) => AsyncIterable<SeenRecord>;
+export type ReadRecords = (
+  options: TimeOptions & { readonly from: ReadFrom; readonly limit: number; readonly reverse?: boolean },
+) => AsyncIterable<SeenRecord>;
 
 export interface Terminal {
   readonly input: NodeJS.ReadableStream & { readonly isTTY?: boolean };

@@ -4,7 +4,16 @@ import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
-import type { Feed, ListStreamsOptions, ReadOptions, RecordBatch, Store, Stream, StreamInfo } from '../../index.ts';
+import type {
+  Feed,
+  ListStreamsOptions,
+  OpenOptions,
+  ReadOptions,
+  RecordBatch,
+  Store,
+  Stream,
+  StreamInfo,
+} from '../../index.ts';
 import {
   changeOffsets,
   type CheckOrder,
@@ -43,19 +52,19 @@ export async function openDirectory(dir: string, mode: AccessMode, objects: stri
   return storeAccessOf(store);
 }
 
-export async function openSharedFor(mode: AccessMode, options: StoreOptions): Promise<Store> {
-  const store = await asUsage(() => openInMode(mode, options));
+export async function openSharedFor(mode: AccessMode, options: StoreOptions, more: OpenOptions = {}): Promise<Store> {
+  const store = await asUsage(() => openInMode(mode, options, more));
   noteFailures(store, options.json === true);
   return store;
 }
 
 /** The commands that create a store may run for long and be its only process, so they compact. */
-async function openInMode(mode: AccessMode, options: StoreOptions): Promise<Store> {
+async function openInMode(mode: AccessMode, options: StoreOptions, more: OpenOptions): Promise<Store> {
   if (mode === 'read') return openShared(options, { readOnly: true });
   await refuseMisplaced(options);
   const diskless = { inline: options.inline === true };
   if (mode === 'write') return openShared(options, { diskless, compaction: false });
-  return openShared(options, { diskless }, (schema) => {
+  return openShared(options, { diskless, ...more }, (schema) => {
     note(`there was no store in schema ${schema}: created a new one`, options.json === true);
   });
 }
@@ -64,13 +73,14 @@ export function storeAccessOf(store: Store): StoreAccess {
   return {
     findStream: async (name) => {
       const stream = await store.findStream(name);
-      return stream && accessOf(stream);
+      return stream && accessOf(store, stream);
     },
-    stream: async (name, options) => accessOf(await store.stream(name, options)),
+    stream: async (name, options) => accessOf(store, await store.stream(name, options)),
     list: (options) => list(store, options),
     feeds: () => store.feeds(),
     feed: async (name) => feedAccessOf(await store.feed(name)),
     declareFeed: async (name, prefix) => feedAccessOf(await store.feed(name, { prefix })),
+    deleteStream: (name) => store.deleteStream(name),
     deleteFeed: (name) => store.deleteFeed(name),
     commitBatch: (body) => commitBatchBody(store, body),
     // The store has warned of a WAL that cannot be read.
@@ -79,8 +89,9 @@ export function storeAccessOf(store: Store): StoreAccess {
   };
 }
 
-function accessOf(stream: Stream): StreamAccess {
+function accessOf(store: Store, stream: Stream): StreamAccess {
   return {
+    compaction: store.catalogue.compactionGiven,
     get config() {
       return stream.config;
     },

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { bytes, type Cell, count, counted, pairs, ratio, time } from '../command/text.ts';
 import type { StreamInfo } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
+import { describeCompaction } from './compaction-options.ts';
 import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
@@ -14,7 +15,10 @@ import { describeConfig } from './stream-settings.ts';
 export function infoCommand(): Command {
   return storeCommand('info')
     .summary('describe a stream')
-    .description('Shows the contents, settings and metadata of a stream. Stored bytes are those of flushed records.')
+    .description(
+      'Shows the contents, settings and metadata of a stream, and the compaction options that the store remembers. ' +
+        'Stored bytes are those of flushed records.',
+    )
     .argument('<stream>', 'name of the stream', parseStreamName)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
@@ -32,12 +36,14 @@ async function info(location: StoreLocation, name: string, options: StoreOptions
     const stream = await existingStream(store, name);
     const found = await stream.info();
     const consumers = (await stream.offsets()).length;
+    const { compaction } = stream;
+    const tuned = describeCompaction(compaction);
     if (json === true) {
       const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
-      await printJson({ ...found, consumers, unflushedRecords });
+      await printJson({ ...found, consumers, unflushedRecords, ...(tuned.length > 0 && { compaction }) });
       return;
     }
-    await print(pairs(describe(found, consumers)));
+    await print(pairs([...describe(found, consumers), ...tuned]));
   } finally {
     await store.close();
   }

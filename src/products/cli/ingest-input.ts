@@ -1,19 +1,15 @@
-/** The input side of `millrace ingest`: its options, and standard input on the way to an appender. */
-import { type BigIntStats, fstatSync } from 'node:fs';
-import type { Readable } from 'node:stream';
+/** The input side of `millrace ingest`: its options, and one input on the way to an appender. */
+import type { BigIntStats } from 'node:fs';
 import type { Command } from 'commander';
-import { type LineMemory, lineMemory } from '../../codec/line-memory.ts';
 import { checkFormat, type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
 import { counted } from '../command/text.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
-import { KIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
 import type { Warn } from '../lines/input-forms.ts';
 import { appendLines } from '../lines/line-input.ts';
 import { parseOffset } from './arguments.ts';
-import { fileInput } from './file-input.ts';
 import { IngestAccount } from './ingest-account.ts';
 import { parseLine, withFormatOptions } from './input-format.ts';
+import { openInput } from './input-source.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
@@ -23,11 +19,9 @@ export interface InputOptions extends FormatOptions {
   readonly rejects?: string;
   readonly fromLine?: number;
   readonly json?: true;
+  /** No flag: the input at hand. Default standard input. */
+  readonly file?: string | undefined;
 }
-
-/** What one read of a pipe gives. */
-const PIPE_BYTES: number = 64 * KIB;
-const STDIN = 0;
 
 export function withInputOptions(command: Command): Command {
   return withFormatOptions(command)
@@ -38,13 +32,21 @@ export function withInputOptions(command: Command): Command {
       parseOffset,
     )
     .option('--rejects <file>', 'append rejected lines to this file and go on; otherwise the first one ends the input')
-    .option('--from-line <number>', 'skip the lines before this one, to resume where an error says', parseLine)
+    .option(
+      '--from-line <number>',
+      'skip the lines of the first input before this one, to resume where an error says',
+      parseLine,
+    )
     .hook('preAction', () => void checkFormat(command.opts<InputOptions>()));
 }
 
 /** Opens the file for rejects, which the caller closes. */
-export function openAccount({ csv, rejects, fromLine }: InputOptions, storeDirectory?: string): IngestAccount {
-  const file = rejects === undefined ? undefined : new RejectsFile(rejects, statOfInput(), storeDirectory);
+export function openAccount(
+  { csv, rejects, fromLine }: InputOptions,
+  inputs: readonly BigIntStats[],
+  storeDirectory?: string,
+): IngestAccount {
+  const file = rejects === undefined ? undefined : new RejectsFile(rejects, inputs, storeDirectory);
   return new IngestAccount(csv ? 'row' : 'line', fromLine, file);
 }
 
@@ -56,14 +58,14 @@ export async function appendInput(
   maxAge: number = Infinity,
   account?: IngestAccount,
 ): Promise<void> {
-  const { expectedOffset, json } = options;
-  const { memory, chunks, totalBytes } = openInput(signal);
+  const { expectedOffset, json, file } = options;
+  const { memory, chunks, totalBytes, close } = openInput(file, signal, expectedOffset === undefined);
   let progress = startProgress('ingest', totalBytes);
   const state = expectedOffset === undefined ? 'durable' : 'read';
   const warn: Warn = (warning) => {
     // The note must not land in the line of the progress.
     progress.end();
-    note(warning, json === true);
+    note(file === undefined ? warning : `${file}: ${warning}`, json === true);
     progress = startProgress('ingest', totalBytes);
   };
   if (account !== undefined) account.onReason = warn;
@@ -87,51 +89,7 @@ export async function appendInput(
     );
     await appender.finish();
   } finally {
+    close?.();
     progress.end();
-  }
-}
-
-interface Input {
-  readonly memory: LineMemory;
-  readonly chunks: AsyncIterable<Buffer>;
-  /** Of a file. */
-  readonly totalBytes: number | undefined;
-}
-
-/** After a plain `fstat` of a pipe, Node's module loader finds that result in its buffer and stops following links. */
-function statOfInput(): BigIntStats {
-  return fstatSync(STDIN, { bigint: true });
-}
-
-/** A directory reads as an input that is empty. `example` is a command line that does better. */
-export function refuseDirectory(example: string): void {
-  if (!statOfInput().isDirectory()) return;
-  throw new MillraceError(
-    'ERR_MILLRACE_INVALID_ARGUMENT',
-    `standard input is a directory (EISDIR): use a file or a pipe, as in \`${example}\``,
-  );
-}
-
-function openInput(signal: AbortSignal): Input {
-  if (process.stdin.isTTY) note('reading lines from the terminal; Ctrl-D ends the input', false);
-  const stat = statOfInput();
-  if (stat.isFile()) return { ...fileInput(STDIN, signal), totalBytes: Number(stat.size) };
-  return { memory: lineMemory(1, PIPE_BYTES), chunks: chunksOf(process.stdin, signal), totalBytes: undefined };
-}
-
-/** Ends without an error when the user asks to stop. */
-async function* chunksOf(input: Readable, signal: AbortSignal): AsyncGenerator<Buffer> {
-  const stop = (): void => {
-    input.destroy();
-  };
-  signal.addEventListener('abort', stop, { once: true });
-  if (signal.aborted) stop();
-  try {
-    yield* input as AsyncIterable<Buffer>;
-  } catch (error) {
-    if (!signal.aborted) throw error;
-  } finally {
-    signal.removeEventListener('abort', stop);
-    input.destroy();
   }
 }

@@ -1,6 +1,8 @@
-/** `millrace ingest`: lines on standard input become records. */
+/** `millrace ingest`: lines of standard input or of files become records. */
 import type { Command } from 'commander';
+import { required } from '../../base/assert.ts';
 import { bytes, counted } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
@@ -9,7 +11,8 @@ import { parseStreamName } from './arguments.ts';
 import { confirmBesideInput } from './confirm-settings.ts';
 import { examples } from './help.ts';
 import type { IngestAccount, Stored } from './ingest-account.ts';
-import { appendInput, type InputOptions, openAccount, refuseDirectory, withInputOptions } from './ingest-input.ts';
+import { appendInput, type InputOptions, openAccount, withInputOptions } from './ingest-input.ts';
+import { checkInput, LAST_LINES_SECONDS } from './input-source.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
@@ -29,15 +32,22 @@ interface Outcome {
   readonly rest: Stored['rest'];
 }
 
+interface Result extends Outcome {
+  readonly rejected: number;
+  readonly account: IngestAccount;
+}
+
 export function ingestCommand(): Command {
   const command = storeCommand('ingest')
-    .summary('append the lines of standard input to a stream')
+    .summary('append the lines of standard input or of files to a stream')
     .description(
-      'Durably appends the lines of standard input to a stream, one record per line. Creates the store and the ' +
-        'stream if they do not exist. Ctrl-C stops cleanly: lines already read are stored and counted. With a URL, ' +
-        'the records of other writers may lie between them, and a lost connection ends the command.',
+      'Durably appends the lines of standard input or of files to a stream, one record per line. Creates the store ' +
+        `and the stream if they do not exist. Ctrl-C stops cleanly: a pipe gets ${LAST_LINES_SECONDS} seconds to ` +
+        'end, and all whole lines read by then are stored and counted. With a URL, the records of other writers may ' +
+        'lie between them, and a lost connection ends the command.',
     )
-    .argument('<stream>', 'name of the stream', parseStreamName);
+    .argument('<stream>', 'name of the stream', parseStreamName)
+    .argument('[files...]', 'files to read in this order; - or none is standard input');
   return withStreamSettings(withInputOptions(command))
     .addOption(objectsOption())
     .addOption(inlineOption())
@@ -49,61 +59,90 @@ export function ingestCommand(): Command {
         'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
         'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
         'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
-        'cat old/*.gz | millrace ingest ./data archive --json',
+        'millrace ingest ./data archive old/*.gz --json',
         'millrace read ./data events --json | millrace ingest ./copy events --format records',
         'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
       ),
     )
-    .action((store: StoreLocation, stream: string, options: IngestOptions) =>
-      interruptible((signal) => ingest(store, stream, options, signal)),
-    );
+    .action((store: StoreLocation, stream: string, given: readonly string[], options: IngestOptions) => {
+      if (given.indexOf('-') < given.lastIndexOf('-')) throw usageError('standard input must be named only once');
+      const files = (given.length === 0 ? ['-'] : given).map((file) => (file === '-' ? undefined : file));
+      return interruptible((signal) => ingest(store, stream, files, options, signal));
+    });
 }
 
+/** Each input is decoded by itself, with its own CSV header. The first failure ends the command. */
 async function ingest(
   location: StoreLocation,
   name: string,
-  options: IngestOptions,
+  files: readonly (string | undefined)[],
+  { fromLine = 1, ...options }: IngestOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  refuseDirectory('millrace ingest ./data access < access.log');
-  const account = openAccount(options, directoryOf(location));
-  const outcome = await storeInput(location, name, account, options, signal).catch(async (error: unknown) => {
+  const { expectedOffset } = options;
+  if (expectedOffset !== undefined && files.length > 1) throw usageError('--expected-offset takes only one input');
+  const inputs = files.map(checkInput);
+  let store: StoreAccess | undefined;
+  const results: Result[] = [];
+  const thrown = await attempt(async () => {
+    for (const file of files) {
+      const given = { ...options, file, fromLine: results.length === 0 ? fromLine : 1 };
+      const account = openAccount(given, inputs, directoryOf(location));
+      const result = await accounted(account, given, async () => {
+        // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
+        store ??= await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options);
+        if (expectedOffset === undefined) return appendTo(store, name, account, given, signal);
+        return appendAt(store, name, account, { ...given, expectedOffset }, signal);
+      });
+      results.push(result);
+      if (result.failure !== undefined || signal.aborted) return;
+    }
+  });
+  // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
+  const closeFailure = await attempt(async () => store?.close());
+  const last = results.at(-1);
+  if (last === undefined) throw required(closeFailure ?? thrown, 'an input has a result or an error');
+  const stopped = expectedOffset === undefined ? interruption(signal) : undefined;
+  const failure = last.failure ?? thrown ?? closeFailure ?? stopped;
+  await printSummary(name, { ...results.reduce(sumOf), failure }, options);
+  if (failure === undefined) return;
+  const explained = last.account.explained(failure, { records: last.kept.records, rest: last.rest });
+  throw namingFile(explained, files[results.length - 1], results.length - 1);
+}
+
+/** Stores one input, and closes its file of rejects. */
+async function accounted(
+  account: IngestAccount,
+  { json }: IngestOptions,
+  store: () => Promise<Outcome>,
+): Promise<Result> {
+  const outcome = await store().catch(async (error: unknown) => {
     await account.rejects?.close(Infinity);
     throw error;
   });
-  const stored = { records: outcome.kept.records, rest: outcome.rest };
-  const { rejected, rejectedBytes } = account.rejectsOf(stored);
+  const { rejected, rejectedBytes } = account.rejectsOf({ records: outcome.kept.records, rest: outcome.rest });
   const rejectsFailure = await attempt(async () => account.rejects?.close(rejectedBytes));
-  if (rejectsFailure !== undefined && outcome.failure !== undefined)
-    note(rejectsFailure.message, options.json === true);
-  const failure = outcome.failure ?? rejectsFailure;
-  await printSummary(name, { ...outcome, failure }, rejected, account.columns, options);
-  if (failure !== undefined) throw account.explained(failure, stored);
+  if (rejectsFailure !== undefined && outcome.failure !== undefined) note(rejectsFailure.message, json === true);
+  return { ...outcome, failure: outcome.failure ?? rejectsFailure, rejected, account };
 }
 
-async function storeInput(
-  location: StoreLocation,
-  name: string,
-  account: IngestAccount,
-  options: IngestOptions,
-  signal: AbortSignal,
-): Promise<Outcome> {
-  const { expectedOffset } = options;
-  // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
-  const store = await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options);
-  let result: Outcome;
-  try {
-    result = await (expectedOffset === undefined
-      ? appendTo(store, name, account, options, signal)
-      : appendAt(store, name, account, { ...options, expectedOffset }, signal));
-  } catch (error) {
-    await store.close();
-    throw error;
-  }
-  // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
-  const closeFailure = await attempt(() => store.close());
-  const failure = result.failure ?? closeFailure ?? (expectedOffset === undefined ? interruption(signal) : undefined);
-  return { ...result, failure };
+function sumOf(earlier: Result, later: Result): Result {
+  const [first, second] = [earlier.kept, later.kept];
+  const kept = {
+    records: first.records + second.records,
+    bytes: first.bytes + second.bytes,
+    firstOffset: first.firstOffset ?? second.firstOffset,
+    nextOffset: second.nextOffset ?? first.nextOffset,
+  };
+  return { ...later, kept, rejected: earlier.rejected + later.rejected };
+}
+
+/** `done`: how many inputs came before it. */
+function namingFile(failure: Error, input: string | undefined, done: number): Error {
+  if (!isMillraceError(failure) || (input === undefined && done === 0)) return failure;
+  const advice = done === 0 ? '' : `; all inputs before ${input ?? '-'} are stored, so leave them out`;
+  const details = { ...failure.details, input: input ?? '-' };
+  return new MillraceError(failure.code, `${details.input}: ${failure.message}${advice}`, { details, cause: failure });
 }
 
 async function appendTo(
@@ -236,9 +275,7 @@ function interruption(signal: AbortSignal): MillraceError | undefined {
 
 async function printSummary(
   name: string,
-  { kept, next, failure }: Outcome,
-  rejected: number,
-  columns: readonly string[],
+  { kept, next, failure, rejected, account: { columns } }: Result,
   { json, csv, rejects }: IngestOptions,
 ): Promise<void> {
   const { firstOffset = next, nextOffset = next, records } = kept;

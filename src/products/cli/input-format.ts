@@ -26,7 +26,7 @@ export function withFormatOptions(command: Command): Command {
     .option(
       '--timestamp-field <name>',
       'parse lines as JSON objects and take the timestamp from this field: a date as in ISO 8601, RFC 2822, ' +
-        'nginx or Go, or a number since 1970',
+        'nginx or Go, or a number since 1970; Date,Time joins two fields',
     )
     .addOption(new Option('--timestamp-unit <unit>', 'unit of numbers in the timestamp field').choices(TIMESTAMP_UNITS))
     .addOption(

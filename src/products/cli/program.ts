@@ -1,6 +1,7 @@
 /** All commands under one name. */
 import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
+import { silence } from '../../errors/warnings.ts';
 import { warnOfAddress } from './bare-address.ts';
 import { warnOfParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
@@ -17,17 +18,17 @@ object with --json.
 MILLRACE_MEMORY, such as 128MiB, sets a memory budget. In a container, or on a
 machine of up to 2 GiB, the default is half of its memory.
 
-ingest, batch, configure, trim, recover, compact, gc, take-over, load, serve,
-feeds with --prefix or --delete, and offsets with --set or --delete require
-exclusive access to the store; compact --pause and --resume, gc --dry-run and
-serve --read-only do not. The other commands work while another process has the
-store open, and after a crash. They see every acknowledged record, also those
-that are only in the write-ahead log.
+ingest, batch, configure, trim, delete, recover, compact, gc, take-over, load,
+serve, feeds with --prefix or --delete, and offsets with --set or --delete
+require exclusive access to the store; compact --pause and --resume,
+gc --dry-run and serve --read-only do not. The other commands work while another
+process has the store open, and after a crash. They see every acknowledged
+record, also those that are only in the write-ahead log.
 
-ingest, batch, read, export, ls, info, offsets, feeds, configure and trim also
-take the URL of a server in place of the directory, with the token in
-MILLRACE_TOKEN. They then work beside the writer, and see every durable record
-at once.
+ingest, batch, read, export, ls, info, offsets, feeds, configure, trim and
+delete also take the URL of a server in place of the directory, with the token
+in MILLRACE_TOKEN. They then work beside the writer, and see every durable
+record at once.
 
 Those commands, serve, verify, compact, gc, objects, take-over and load also work
 on a store that processes share through PostgreSQL: replace the directory with
@@ -52,6 +53,7 @@ const COMMANDS: Readonly<Record<string, (program: Command) => Promise<Command>>>
   feeds: async () => (await import('./feeds.ts')).feedsCommand(),
   configure: async () => (await import('./configure.ts')).configureCommand(),
   trim: async () => (await import('./trim.ts')).trimCommand(),
+  delete: async () => (await import('./delete.ts')).deleteCommand(),
   verify: async () => (await import('./verify.ts')).verifyCommand(),
   recover: async () => (await import('./recover.ts')).recoverCommand(),
   compact: async () => (await import('./compact.ts')).compactCommand(),
@@ -117,6 +119,8 @@ export async function run(args: readonly string[]): Promise<void> {
   // Alone, so that it is answered with the nearest one.
   const isTypo = named !== undefined && !named.startsWith('-') && !isKnown;
   const parse = (): Promise<unknown> => program.parseAsync(isTypo ? [named] : args, { from: 'user' });
+  // These name the line or the record themselves.
+  if (named === 'ingest' || named === 'batch') silence('MILLRACE_EXPIRED_TIMESTAMP');
   // `compact` judges failed deletions itself.
   await (named === 'compact' ? parse() : notingDeletions(args.includes('--json'), parse));
 }

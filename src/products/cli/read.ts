@@ -10,7 +10,7 @@ import { printRaw, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { readFeed } from './read-feed.ts';
-import { existingStream } from './store-access.ts';
+import { existingStream, type StreamAccess } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
@@ -20,6 +20,7 @@ interface ReadCommandOptions extends StoreOptions, TimeFlags {
   readonly to?: End;
   readonly reverse?: true;
   readonly limit?: number;
+  readonly last?: number;
   readonly feed?: true;
   readonly follow?: true;
 }
@@ -49,6 +50,11 @@ export function readCommand(): Command {
       ).conflicts('follow'),
     )
     .option('--limit <count>', 'stop after this many records', parseLimit)
+    .addOption(
+      new Option('--last <count>', 'start this many records before the end, and print the oldest first, as tail does')
+        .argParser(parseLimit)
+        .conflicts(['from', 'to', 'reverse', 'feed']),
+    )
     .option(
       '--follow',
       'wait for new records until Ctrl-C, also across server restarts; they appear at once with the URL of the ' +
@@ -64,7 +70,7 @@ export function readCommand(): Command {
       'after',
       examples(
         'millrace read ./data access --limit 10',
-        'millrace read ./data access --reverse --limit 20',
+        'millrace read ./data access --last 20 --follow',
         'millrace read ./data events --since 2026-01-31T12:00:00Z --json',
         'millrace read ./data events --since 2026-01-31 --until 2026-02-01',
         'millrace read ./data --feed orders --json',
@@ -87,13 +93,15 @@ async function read(
   options: ReadCommandOptions,
   until?: AbortSignal,
 ): Promise<void> {
-  const { reverse = false, limit, to: end } = options;
-  const { from }: Place = options.from ?? { from: reverse ? 'last' : 'first' };
+  const { reverse = false, last, to: end } = options;
+  const limit = last === undefined || until !== undefined ? options.limit : Math.min(last, options.limit ?? last);
   const json = options.json === true;
   warnOfRange(options);
   const store = await accessStore(location, 'read', options);
   try {
     const stream = await existingStream(store, name, until);
+    const usual = options.from?.from ?? (reverse ? 'last' : 'first');
+    const from = last === undefined ? usual : await startOfLast(stream, last, options);
     let late: string | undefined;
     // Records in front of the limit cannot be wrong because of the end.
     const harmless = typeof from === 'object' ? undefined : limit;
@@ -122,4 +130,15 @@ async function read(
   } finally {
     await store.close();
   }
+}
+
+/** Counts records, because key compaction and time filters leave gaps in the offsets. */
+async function startOfLast(stream: StreamAccess, limit: number, times: TimeFlags): Promise<Place['from']> {
+  if (limit === 0) return 'next';
+  let found = 0;
+  for await (const { offset } of stream.read({ from: 'last', reverse: true, limit, ...timeOptionsOf(times) })) {
+    found += 1;
+    if (found === limit) return offset;
+  }
+  return 'first';
 }

@@ -36,7 +36,7 @@ export class RejectsFile {
   /** What has to come before the first line. */
   #opening: Buffer = NOTHING;
 
-  constructor(path: string, input: BigIntStats, storeDirectory: string | undefined) {
+  constructor(path: string, inputs: readonly BigIntStats[], storeDirectory: string | undefined) {
     if (path === '-') throw usageError('--rejects must name a file: standard output has the summary');
     this.#path = path;
     this.#descriptor = this.#writing(() => openSync(path, 'a'));
@@ -44,7 +44,7 @@ export class RejectsFile {
       const stat = fstatSync(this.#descriptor, { bigint: true });
       this.#isFile = stat.isFile();
       this.#earlierBytes = this.#isFile ? Number(stat.size) : 0;
-      if (!stat.isCharacterDevice() && stat.dev === input.dev && stat.ino === input.ino) {
+      if (!stat.isCharacterDevice() && inputs.some(({ dev, ino }) => dev === stat.dev && ino === stat.ino)) {
         throw usageError('--rejects must not be the input: name another file');
       }
       if (this.#earlierBytes === 0) return;

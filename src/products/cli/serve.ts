@@ -12,6 +12,7 @@ import type { ServeOptions } from '../server/options.ts';
 import { PORT_DEFAULT } from '../server/options.ts';
 import { serve } from '../server/server.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
+import { type CompactionFlags, compactionOption, tuningOf } from './compaction-options.ts';
 import { openSharedFor } from './directory-access.ts';
 import { examples } from './help.ts';
 import { warnIgnored } from './ignored-options.ts';
@@ -22,7 +23,7 @@ import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKaf
 import { openReplicated, type ReplicaFlags, replicaOptionsOf, replicaStop, withReplicaFlags } from './serve-replica.ts';
 import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
 
-interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags {
+interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags, CompactionFlags {
   readonly port: number;
   readonly host: string;
   readonly token?: string;
@@ -55,6 +56,7 @@ export function serveCommand(): Command {
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
     .option('--read-only', 'serve reads only; another process may have the store open')
     .addOption(objectsOption())
+    .addOption(compactionOption().conflicts('readOnly'))
     .addOption(requireOwnerOption())
     .addOption(inlineOption());
   return withKafkaFlags(withReplicaFlags(command))
@@ -152,14 +154,14 @@ async function openFor(
 ): Promise<Store | undefined> {
   const { readOnly, objects, json } = options;
   const replica = await replicaOptionsOf(dir, options, signal);
-  if (dir === undefined) return openSharedFor(readOnly === true ? 'read' : 'create', options);
+  if (dir === undefined) return openSharedFor(readOnly === true ? 'read' : 'create', options, tuningOf(options));
   const where = { dir, ...(await objectsGiven(objects)) };
   if (readOnly === true) return open({ ...where, readOnly });
   const made = (): void => {
     note(`there was no store in ${dir}: created a new one`, json === true);
   };
   try {
-    const writable = { ...where, requireOwner: options.requireOwner === true };
+    const writable = { ...where, ...tuningOf(options), requireOwner: options.requireOwner === true };
     return await (replica ? openReplicated({ ...writable, replica }, made, json === true) : openOrMake(writable, made));
   } catch (error) {
     if (signal.aborted && isMillraceError(error, 'ERR_MILLRACE_ABORTED')) return undefined;

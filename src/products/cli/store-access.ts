@@ -1,6 +1,7 @@
 /** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type {
+  CompactionOptions,
   Feed,
   FeedDescription,
   ListStreamsOptions,
@@ -23,6 +24,7 @@ export interface StoreAccess {
   stream(name: string, options: StreamOptions): Promise<StreamAccess>;
   /** Pages of streams, in the order of their names. */
   list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
+  deleteStream(name: string): Promise<boolean>;
   feeds(): Promise<FeedDescription[]>;
   /** Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if there is none. */
   feed(name: string, signal?: AbortSignal): Promise<FeedAccess>;
@@ -38,6 +40,8 @@ export interface StoreAccess {
 export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'info' | 'offsets' | 'trim' | 'configure'> {
   /** What appends have stored, where a batch can be stored in part or between the records of other writers. */
   readonly kept?: Kept;
+  /** The options of its store. */
+  readonly compaction?: CompactionOptions | undefined;
   read(...range: Parameters<ReadRecords>): ReturnType<ReadRecords>;
   /** Stores all records from that offset on, or none. */
   appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown>;
@@ -83,13 +87,17 @@ export interface Lines {
 export async function existingStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<StreamAccess> {
   const stream = await store.findStream(name, signal);
   if (stream !== undefined) return stream;
+  throw await noStream(store, name, signal);
+}
+
+export async function noStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<MillraceError> {
   // Only for the advice: an older server has no feeds.
   const feed = await store.feed(name, signal).catch(() => undefined);
   const advice =
     feed === undefined
       ? '"millrace ls" lists the streams'
       : 'it is a feed, so use "millrace feeds", or --feed with read and offsets';
-  throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)}: ${advice}`, {
+  return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)}: ${advice}`, {
     details: { stream: name },
   });
 }

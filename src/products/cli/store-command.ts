@@ -1,4 +1,5 @@
 /** Commands whose first argument names a store, and is left out where `--coordinator` does that. */
+import { existsSync } from 'node:fs';
 import { type Argument, Command, Option, type ParseOptionsResult } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
@@ -31,7 +32,10 @@ export class StoreCommand extends Command {
       this.registeredArguments = this.registeredArguments.slice(1);
       // The program has taken those between the command's name and the first option.
       const operands = [...(this.parent?.args.slice(1, -args.length) ?? []), ...parsed.operands];
-      if (operands.length > this.registeredArguments.length) throw surplusError(operands, args);
+      const takesFiles = this.registeredArguments.at(-1)?.variadic === true;
+      const surplus = operands.slice(this.registeredArguments.length - Number(takesFiles));
+      if (surplus.some((text) => !takesFiles || (text !== '-' && !existsSync(text))))
+        throw surplusError(operands, args, takesFiles);
       placeOf(undefined, options);
     } else if (options.inline === true) throw usageError('--inline requires --coordinator');
     return parsed;
@@ -44,12 +48,15 @@ export class StoreCommand extends Command {
   }
 }
 
-function surplusError(operands: readonly string[], args: readonly string[]): Error {
+function surplusError(operands: readonly string[], args: readonly string[], takesFiles: boolean): Error {
   const value = args.find((text, index) => args[index - 1] === '--inline' && /^(true|false|yes|no|on|off)$/.test(text));
   if (value !== undefined) return usageError(`unexpected argument '${value}': --inline takes no value`);
   // A URL may hold a password.
   const named = operands.map((text) => (/^[\w./-]+$/.test(text) ? `'${text}'` : '...')).join(', ');
-  return usageError(`too many arguments (${named}): specify either a directory or --coordinator; ${MOVE_ADVICE}`);
+  const files = takesFiles ? ', and only files that exist' : '';
+  return usageError(
+    `too many arguments (${named}): specify either a directory or --coordinator${files}; ${MOVE_ADVICE}`,
+  );
 }
 
 export function inlineOption(): Option {

@@ -2,8 +2,10 @@
 import type { Command } from 'commander';
 import { parseDirectory, SERVER_URL } from '../command/addresses.ts';
 import { usageError } from '../command/usage.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import { type AccessMode, openDirectory, openSharedFor, storeAccessOf } from './directory-access.ts';
 import { warnIgnored } from './ignored-options.ts';
+import { note } from './output.ts';
 import type { StoreAccess } from './store-access.ts';
 import { StoreCommand, type StoreOptions } from './store-command.ts';
 
@@ -39,4 +41,12 @@ export async function accessStore(
   if (objects !== undefined) throw usageError('--objects must not be used with a URL: the server knows its objects');
   const { RemoteStore } = await import('./remote/remote-store.ts');
   return new RemoteStore(location);
+}
+
+/** The removal has happened, and the room that it gave back is there for the next opening. */
+export async function closeAfterRemoval(store: StoreAccess, json: boolean): Promise<void> {
+  await store.close().catch((error: unknown) => {
+    if (!isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) throw error;
+    note('the disk was full: records that are only in the log stay there until the store is opened again', json);
+  });
 }

@@ -1,14 +1,13 @@
 /** `millrace trim`: removes the beginning of a stream. */
 import type { Command } from 'commander';
 import { counted } from '../command/text.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
 import { parseOffset, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
-import { note, print, printJson } from './output.ts';
+import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { existingStream } from './store-access.ts';
 import { ignoredInlineOption, type StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
+import { accessStore, closeAfterRemoval, storeCommand, type StoreLocation, withoutInline } from './store-location.ts';
 
 interface TrimFlags extends StoreOptions {
   readonly wait: boolean;
@@ -51,10 +50,6 @@ async function trim(
     if (json) await printJson({ stream: name, firstOffset, nextOffset, records });
     else await print(`${name} starts at offset ${firstOffset} and holds ${counted(records, 'record')}\n`);
   } finally {
-    await store.close().catch((error: unknown) => {
-      // The stream is trimmed, and the room that it gave back is there for the next opening.
-      if (!isMillraceError(error, 'ERR_MILLRACE_DISK_FULL')) throw error;
-      note('the disk was full: records that are only in the log stay there until the store is opened again', json);
-    });
+    await closeAfterRemoval(store, json);
   }
 }

@@ -3,8 +3,10 @@
  * which are most of the time that a short command takes.
  */
 import type { OpenOptions, Store } from '../../index.ts';
+import { TUNING } from '../../limits/compaction-options.ts';
 
+/** With the compaction options that the store remembers. */
 export async function open(options: OpenOptions): Promise<Store> {
   const engine = await import('../../index.ts');
-  return engine.open(options);
+  return engine.open({ [TUNING]: {}, ...options });
 }

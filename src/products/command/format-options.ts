@@ -3,6 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import { quote } from '../../errors/quote.ts';
 import { LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
 import type { TimestampUnit } from '../lines/event-time.ts';
+import { neededColumns } from '../lines/field-record.ts';
 import type { OptionNames, Warn } from '../lines/input-forms.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import type { LineInputOptions } from '../lines/line-input.ts';
@@ -56,13 +57,13 @@ export function checkFormat(given: FormatOptions): FormatOptions {
   throw usageError('--timestamp-field requires --format lines: records have their own timestamps');
 }
 
-function checkColumns(columns: readonly string[], { csv, keyField, timestampField }: FormatOptions): void {
-  if (csv === undefined) throw usageError('--columns requires --csv');
+function checkColumns(columns: readonly string[], options: FormatOptions): void {
+  if (options.csv === undefined) throw usageError('--columns requires --csv');
   const names = columns.map((name) => name.trim()).filter((name) => name !== '');
   if (names.length === 0) throw usageError('--columns must name a column, as in --columns time,item,count');
   const repeated = names.find((name, index) => names.indexOf(name) < index);
   if (repeated !== undefined) throw usageError(`--columns has ${quote(repeated)} twice: rename one`);
-  const missing = [keyField, timestampField].find((field) => field !== undefined && !names.includes(field));
+  const missing = neededColumns(options, names).find((field) => !names.includes(field));
   if (missing === undefined) return;
   throw usageError(`--columns has no column ${quote(missing)}: match its spelling, and separate the names by commas`);
 }

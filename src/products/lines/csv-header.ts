@@ -5,6 +5,7 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { reorderedTest } from './csv-reordered.ts';
 import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
+import { neededColumns } from './field-record.ts';
 import { formOf, type Warn } from './input-forms.ts';
 import { refuse } from './json-line.ts';
 
@@ -154,9 +155,7 @@ function suggestion(text: Buffer, options: HeaderOptions & { readonly headerLine
     const isReordered = reorderedTest(header.names.map((name) => name ?? ''));
     if (options.singleHeader !== true && rows.some(({ cells }) => isReordered(cells))) return undefined;
     // More text may close a quote.
-    const needed = [options.keyField, options.timestampField].flatMap((field) =>
-      field === undefined ? [] : header.names.indexOf(field),
-    );
+    const needed = neededColumns(options, header.names).map((field) => header.names.indexOf(field));
     const fits = ({ cells, text: row }: CsvRow): boolean =>
       cells.length === header.names.length && isUtf8(row) && needed.every((index) => cells[index] !== '');
     const misfits = rows.filter((row) => row.fault !== 'open' && !fits(row));
@@ -250,10 +249,10 @@ function checkFields(
   { line }: CsvRow,
   names: CsvHeader['names'],
   rows: readonly CsvRow[],
-  { keyField, timestampField }: HeaderOptions,
+  options: HeaderOptions,
   suggest: Suggest,
 ): void {
-  const missing = [keyField, timestampField].find((field) => field !== undefined && !names.includes(field));
+  const missing = neededColumns(options, names).find((field) => !names.includes(field));
   if (missing === undefined) return;
   const naming = rows.find((row) => row.line > line && row.text.includes(missing));
   const remedy = names.length === 1 ? 'set --separator if these are several' : 'match its spelling and case';

@@ -102,7 +102,7 @@ function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | 
   }
 }
 
-function textOf(json: Buffer, start: number, end: number): string {
+export function textOf(json: Buffer, start: number, end: number): string {
   if (json[start] !== QUOTE) return json.toString('utf8', start, end);
   const written = json.toString('utf8', start + 1, end - 1);
   return (written.includes('\\') ? (stringBytes(json, start, end)?.toString() ?? written) : written).trim();

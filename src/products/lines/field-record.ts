@@ -1,15 +1,16 @@
 /** A record whose value is a JSON object, and whose key or timestamp is a field of that object. */
-import { eventTimeReader, type EventTimeOptions } from './event-time.ts';
+import { quote } from '../../errors/quote.ts';
+import { eventTimeReader, type EventTimeOptions, textOf } from './event-time.ts';
 import { keyOrProblem } from './field-key.ts';
-import { JsonField } from './json-field.ts';
-import { scanLine } from './json-line.ts';
+import { JsonField, type ValueReader } from './json-field.ts';
+import { refuse, scanLine } from './json-line.ts';
 import { type MemberVisitor, OPEN_BRACE } from './json-scanner.ts';
 import type { LineRecord } from './record-line.ts';
 
 export interface FieldOptions extends EventTimeOptions {
   /** The path of the field that holds the key. */
   readonly keyField?: string | undefined;
-  /** The path of the field that holds the timestamp. */
+  /** The path of the field that holds the timestamp, or those of its parts with commas between them. */
   readonly timestampField?: string | undefined;
 }
 
@@ -18,7 +19,9 @@ export function fieldRecordReader(options: FieldOptions): (value: Buffer, line: 
   const { keyField, timestampField, names } = options;
   const advice = names.csv === undefined ? '' : `; if the input is CSV, add ${names.csv}`;
   const keys = keyField === undefined ? undefined : new JsonField<Buffer>(keyField, keyOrProblem);
-  const times = timestampField === undefined ? undefined : new JsonField(timestampField, eventTimeReader(options));
+  const readTime = eventTimeReader(options);
+  const times = timestampField === undefined ? undefined : new JsonField(timestampField, readTime);
+  const joined = timestampField?.includes(',') === true ? joinedTime(timestampField, readTime) : undefined;
   return (value, line) => {
     keys?.reset();
     times?.reset();
@@ -28,6 +31,38 @@ export function fieldRecordReader(options: FieldOptions): (value: Buffer, line: 
     };
     scanLine(value, line, visit, line === 1 && value[0] !== OPEN_BRACE ? advice : '');
     const key = keys?.valueIn(value, line) ?? null;
-    return times === undefined ? { value, key } : { value, key, timestamp: times.valueIn(value, line) };
+    if (times === undefined) return { value, key };
+    return { value, key, timestamp: times.valueIn(value, line, joined?.bind(undefined, value, line)) };
+  };
+}
+
+/** The columns that the options need. A column whose name has a comma comes before the parts of that name. */
+export function neededColumns(
+  { keyField, timestampField }: Pick<FieldOptions, 'keyField' | 'timestampField'>,
+  names: readonly (string | undefined)[],
+): string[] {
+  const times =
+    timestampField === undefined || names.includes(timestampField) ? [timestampField] : partsOf(timestampField);
+  return [keyField, ...times].filter((name) => name !== undefined);
+}
+
+function partsOf(field: string): string[] {
+  return field.includes(',') ? field.split(',').map((part) => part.trim()) : [field];
+}
+
+/** Reads the parts as one text with spaces between them. An empty time of day must not pass for midnight. */
+function joinedTime(field: string, readTime: ValueReader<number>): (value: Buffer, line: number) => number {
+  const readPart: ValueReader<string[]> = (json, start, end) => {
+    const text = textOf(json, start, end);
+    return text === '' ? 'must not be empty' : [text];
+  };
+  const parts = partsOf(field).map((path) => new JsonField(path, readPart));
+  return (value, line) => {
+    for (const part of parts) part.reset();
+    scanLine(value, line, (...member) => parts.forEach((part) => part.see(value, ...member)), '');
+    const json = Buffer.from(JSON.stringify(parts.flatMap((part) => part.valueIn(value, line)).join(' ')));
+    const time = readTime(json, 0, json.length, line);
+    if (typeof time === 'string') throw refuse(line, `field ${quote(field)} ${time}`);
+    return time;
   };
 }

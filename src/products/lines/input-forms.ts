@@ -15,8 +15,11 @@ export interface OptionNames {
 /** What is wrong with an input whose records are stored all the same. */
 export type Warn = (warning: string) => void;
 
-export const JSON_ARRAY = "the input looks like a JSON array: jq -c '.[]' puts each element on a line";
-const PRETTY_JSON = 'the input looks like pretty-printed JSON: jq -c . puts each object on a line';
+const JSON_ARRAY = "the input looks like a JSON array: jq -c '.[]' puts each element on a line";
+const FEATURES = "jq -c '.features[]' puts each feature on a line";
+const GEOJSON: string = `the input looks like GeoJSON: ${FEATURES}`;
+const PRETTY_JSON: string =
+  'the input looks like pretty-printed JSON: jq -c . puts each object on a line, or for GeoJSON ' + FEATURES;
 const CR_REMEDY = "if they end lines, convert it with tr '\\r' '\\n'";
 const CR_LINES = `the input has a line with CRs in it: ${CR_REMEDY}`;
 
@@ -24,6 +27,7 @@ const HEAD_BYTES = 300;
 const CARRIAGE_RETURN = 13;
 const CLOSE_BRACE = 0x7d;
 const ARRAY_START = /^\s*\[\s*(?:[[{"]|[-\d.]+\s*,)/;
+const COLLECTION = /^\s*\{[^{]*"type":\s*"FeatureCollection"/;
 const READ_OUTPUT = /^\s*\{\s*"offset":\s*\d+,\s*"timestamp":\s*-?\d+,\s*"key":/;
 /** By the head of a line. Binary records might begin so too, so these are not refused. */
 const SUSPECTS: readonly (readonly [signature: RegExp, form: string])[] = [
@@ -40,13 +44,16 @@ const SUSPECTS: readonly (readonly [signature: RegExp, form: string])[] = [
 
 /** The form that a line which is no JSON object suggests, with its remedy. */
 export function formOf(line: Buffer): string | undefined {
-  if (beginsLikeArray(line)) return JSON_ARRAY;
-  return spanningForm(line) ?? soleLineForm(line);
+  return listForm(line) ?? spanningForm(line) ?? soleLineForm(line);
 }
 
 /** Needs only the beginning of a line, however long it is. */
-export function beginsLikeArray(line: Buffer): boolean {
-  return ARRAY_START.test(headOf(line));
+export function listForm(line: Buffer): string | undefined {
+  return ARRAY_START.test(headOf(line)) ? JSON_ARRAY : featureForm(line);
+}
+
+function featureForm(line: Buffer): string | undefined {
+  return COLLECTION.test(headOf(line)) ? GEOJSON : undefined;
 }
 
 export function isJson(text: Buffer): boolean {
@@ -106,14 +113,14 @@ function spanningForm(line: Buffer): string | undefined {
   const suspect = SUSPECTS.find(([signature]) => signature.test(head));
   if (suspect !== undefined) return `the input looks like ${suspect[1]}`;
   if (jsonShapeOf(line) !== 'unfinished') return undefined;
-  return line[afterSpace(line, 0)] === OPEN_BRACKET ? JSON_ARRAY : PRETTY_JSON;
+  return line[afterSpace(line, 0)] === OPEN_BRACKET ? JSON_ARRAY : (featureForm(line) ?? PRETTY_JSON);
 }
 
 /** Of forms that put all records on one line. */
 function soleLineForm(line: Buffer): string | undefined {
   if (jsonShapeOf(line) === 'array') return JSON_ARRAY;
   const firstReturn = line.indexOf(CARRIAGE_RETURN);
-  return firstReturn >= 0 && firstReturn < line.length - 1 && !line.includes(0) ? CR_LINES : undefined;
+  return firstReturn >= 0 && firstReturn < line.length - 1 && !line.includes(0) ? CR_LINES : featureForm(line);
 }
 
 function jsonShapeOf(line: Buffer): 'array' | 'unfinished' | 'other' {

@@ -43,9 +43,10 @@ export class JsonField<T> {
   }
 
   /** Of the line whose members were seen. `line` is its number, for errors. */
-  valueIn(bytes: Buffer, line: number): T {
+  valueIn(bytes: Buffer, line: number, ifMissing?: () => T): T {
     let json = bytes;
     for (let level = 1; this.#matched < this.#path.length; level += 1) {
+      if (this.#matched < 0 && ifMissing !== undefined) return ifMissing();
       if (this.#matched < 0) throw this.#refusal(line, 'is missing: give its name, or a path such as user.id');
       if (level === LEVELS_MAX) throw this.#refusal(line, `must not be more than ${LEVELS_MAX} levels deep`);
       json = json.subarray(this.#start, this.#end);

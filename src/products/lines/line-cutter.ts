@@ -4,7 +4,7 @@ import type { LineMemory } from '../../codec/line-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { PackedValues } from '../../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
-import { beginsLikeArray, JSON_ARRAY } from './input-forms.ts';
+import { listForm } from './input-forms.ts';
 import type { LineMeter } from './record-meter.ts';
 
 const NEWLINE = 10;
@@ -127,7 +127,7 @@ export class LineCutter {
     const { length: bytes } = beginning;
     const measured = bytes > this.#measuredBytes ? {} : { bytes, maxRecordBytes: this.#maxLineBytes };
     const line = this.#lines + 1;
-    const advice = beginsLikeArray(beginning) ? JSON_ARRAY : 'each record must be one line that ends with a newline';
+    const advice = listForm(beginning) ?? 'each record must be one line that ends with a newline';
     return new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
       `line ${line} exceeds ${this.#maxLineBytes} bytes: ${advice}`,

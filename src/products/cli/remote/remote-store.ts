@@ -32,7 +32,9 @@ import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
 
 /** Older servers have no metadata. */
-type Described = Omit<StreamInfo, 'metadata'> & Partial<StreamInfo> & { readonly consumers: unknown };
+type Described = Omit<StreamInfo, 'metadata'> &
+  Partial<StreamInfo> &
+  Pick<StreamAccess, 'compaction'> & { readonly consumers: unknown };
 
 interface Listing {
   readonly streams: readonly Described[];
@@ -58,8 +60,8 @@ export class RemoteStore implements StoreAccess {
   async findStream(name: string, signal?: AbortSignal): Promise<StreamAccess | undefined> {
     const path = pathOf(name);
     try {
-      const { config } = await this.#client.json<Described>({ path, signal }, 'durableOffset');
-      return new RemoteStream(this.#client, path, config);
+      const { config, compaction } = await this.#client.json<Described>({ path, signal }, 'durableOffset');
+      return Object.assign(new RemoteStream(this.#client, path, config), { compaction });
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return undefined;
       throw error;
@@ -101,8 +103,16 @@ export class RemoteStore implements StoreAccess {
     return remoteFeed(this.#client, path, { name, prefix });
   }
 
+  deleteStream(name: string): Promise<boolean> {
+    return this.#delete(pathOf(name));
+  }
+
   deleteFeed(name: string): Promise<boolean> {
-    const deleting = outcomeOf(this.#client.noContent({ method: 'DELETE', path: pathOf(name, FEEDS) }));
+    return this.#delete(pathOf(name, FEEDS));
+  }
+
+  #delete(path: string): Promise<boolean> {
+    const deleting = outcomeOf(this.#client.noContent({ method: 'DELETE', path }));
     const deleted = deleting.then(() => true);
     return unlessGone(deleted, false);
   }
