@@ -1,4 +1,4 @@
-/** The decisions about slot files as files, each under the label that `docs/reference/recovery.md` explains. */
+/** The decisions about slot files as files, each under its label in `docs/internals/recovery-rules.md`. */
 import assert from 'node:assert/strict';
 import { before, beforeEach, describe, it } from 'node:test';
 import { viewOf } from '../../src/base/bytes.ts';

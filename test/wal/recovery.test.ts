@@ -1,5 +1,5 @@
 /**
- * The decisions about blocks, under the labels that `docs/reference/recovery.md` explains, and torn writes of every
+ * The decisions about blocks, under their labels in `docs/internals/recovery-rules.md`, and torn writes of every
  * shape.
  */
 import assert from 'node:assert/strict';
@@ -226,7 +226,7 @@ describe('the place where a block is due', () => {
 
 describe('the page of recovery', () => {
   it('explains every row of both tables, in their order and with their decisions', () => {
-    const page = readFileSync(new URL('../../../docs/reference/recovery.md', import.meta.url), 'utf8');
+    const page = readFileSync(new URL('../../../docs/internals/recovery-rules.md', import.meta.url), 'utf8');
     const rows = [...page.matchAll(/^\| ([FB]\d) \| [^|]+ \| ([^|]+) \|/gm)].map(([, label, decision]) => [
       label,
       decision,
