@@ -50,7 +50,6 @@ export { namingWayOut } from './stream/trim-options.ts';
 export { changeOffsets, isFeed, type OffsetChanges, trackingStreamOf } from './stream/offset-changes.ts';
 export type { ExternalPosition, PositionSource } from './store/stats/external-consumers.ts';
 export { LAG_SERIES_MAX } from './store/stats/lag-gauge.ts';
-export { STREAMS_LISTED } from './tracking/tracking-totals.ts';
 
 // What `millrace/consume` reads, and the streams in which it keeps its state.
 export { ConsumerSource } from './store/consumer-source.ts';

@@ -45,6 +45,13 @@ suite('structure', () => {
   test('every source folder has a rank', () => expectNone(foldersWithoutRank(paths)));
   test('imports go to lower ranks only', () => expectNone(rankViolations(sources)));
   test('products reach the engine only through its boundary', () => expectNone(boundaryViolations(sources)));
+  test('the boundary does not widen: these counts may only be lowered', () => {
+    const lists = textOf('src/internal.ts').match(/(?<=^export (type )?\{)[^}]*/gm) ?? [];
+    const names = lists.flatMap((list) => list.split(',')).filter((name) => name.trim() !== '');
+    const members = (textOf('src/store/store.ts') + textOf('src/stream/stream.ts')).match(/@internal/g);
+    assert.doesNotMatch(textOf('src/internal.ts'), /export (type )?\*/);
+    assert.deepEqual({ names: names.length, members: members?.length }, { names: 76, members: 36 });
+  });
   test('imports form no cycle', () => expectNone(importCycles(engine)));
   test('what installs the packages needs none', () => {
     assert.ok(paths.includes('scripts/prepare.mjs'));

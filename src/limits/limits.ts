@@ -120,3 +120,6 @@ export const TRACKING_FRAME_BYTES_MAX: number = 16 * KIB;
 assert(TRACKING_FRAME_BYTES_MAX + 4 * PAGE_BYTES <= SLOT_BYTES_MIN, 'a tracking frame fits the smallest slot');
 /** Runs with tracking since the last snapshot: they bound what opening a stream reads. */
 export const TRACKING_RUNS_MAX = 256;
+
+/** Streams that the statistics of tracking look at, and that may wait to be counted. */
+export const STREAMS_LISTED = 1_024;

@@ -1,9 +1,7 @@
 /** The statistics of all trackers, as running totals: asking for them costs the same however many streams are open. */
 import { lru } from '../base/lru.ts';
+import { STREAMS_LISTED } from '../limits/limits.ts';
 import type { TrackerStats } from './tracker.ts';
-
-/** Streams that the statistics look at, and that may wait to be counted. */
-export const STREAMS_LISTED = 1_024;
 
 /** Of all streams together. */
 export interface TrackingStats {

@@ -204,6 +204,21 @@ suite('ingest', () => {
     });
   }
 
+  test('after Ctrl-C, a pipe may still deliver whole lines', async () => {
+    const fixture = await storeWith({});
+    const child = startCli('ingest', fixture.store, 'lines', '--json');
+    const result = finished(child);
+    child.stdin.write('one\n');
+    await recordsArrive(fixture.store, 1);
+    child.kill('SIGINT');
+    child.stdin.write('two\n');
+    await recordsArrive(fixture.store, 2);
+    child.stdin.end('three\nhalf a li');
+    assert.equal((await result).code, 1);
+    assert.deepEqual(await valuesOf(fixture.store, 'lines'), ['one', 'two', 'three']);
+    fixture.remove();
+  });
+
   test('a store that another process writes to is refused', async () => {
     const fixture = await storeWith({});
     const writer = await startWriter(fixture.store, 'lines', 1, 1);

@@ -180,6 +180,24 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.equal(await versionOf('whole'), SCHEMA_VERSION);
   });
 
+  test('the schema remembers compaction options, and its server ranks the streams', async (t) => {
+    const place = placeOf('tuned');
+    for (const name of ['s', 'gone']) await host.run(['ingest', name, ...place], 'a\n');
+    await host.run(['compact', '--compaction', 'deleteGrace=5m', ...place]);
+    const url = await urlOf(started(t, 'serve', '--port', '0', '--json', '--compaction', 'minAge=1h', ...place));
+    const { compaction } = JSON.parse((await host.run(['info', 's', '--json', ...place])).stdout);
+    assert.deepEqual(compaction, { minAge: 3_600_000, deleteGrace: 300_000 });
+    const largest = async (): Promise<string[]> => {
+      const top = (await (await fetch(new URL('/v1/overview/streams', url))).json()) as { largest: { name: string }[] };
+      return top.largest.map(({ name }) => name);
+    };
+    assert.equal((await largest()).length, 2);
+    await host.run(['ingest', 'large', ...place], Array.from({ length: 500 }, (_, line) => line).join('\n'));
+    await host.run(['delete', 'gone', ...place]);
+    assert.deepEqual(await largest(), ['large', 's']);
+    assert.equal((await host.run(['verify', ...place])).code, 0);
+  });
+
   test('load writes and removes only its own streams, and does not print the URL of the database', async () => {
     const place = placeOf('loaded');
     await host.run(['ingest', 'load-00000', ...place], 'kept\n');

@@ -20,7 +20,7 @@ const settings = compactionSettings();
 
 function plan(
   objects: readonly ObjectFacts[],
-  more: { force?: boolean; streamId?: number; now?: number; limits?: JobLimits } = {},
+  more: { force?: boolean; streamId?: number; now?: number; limits?: JobLimits; settings?: typeof settings } = {},
 ): JobPlan[] {
   const { now, ...rest } = more;
   return planJobs({ view: viewOf(objects, now), settings, ...rest });
@@ -164,6 +164,18 @@ test('an object of 30 days is rewritten', () => {
     plan([object(30 * DAY, old)]).map(({ hints }) => hints['reason']),
     ['lifetime'],
   );
+});
+
+test('a merged object is left alone for minAge, except under a deadline or with force', () => {
+  const tuned = { settings: compactionSettings({ minAge: DAY }) };
+  const dirty = { generation: 1, bytes: 64 * MIB, liveBytes: MIB, cleanBytes: MIB };
+  const young = Array.from({ length: 4 }, () => object(DAY - 1, dirty));
+  assert.equal(plan(young).length, 1);
+  assert.deepEqual(plan(young, tuned), []);
+  assert.equal(plan(young, { ...tuned, force: true }).length, 1);
+  assert.equal(plan([object(DAY, dirty)], tuned).length, 1);
+  assert.equal(plan([object(HOUR, { ...dirty, generation: 0 })], tuned).length, 1);
+  assert.equal(plan([object(HOUR, { ...dirty, rewriteBy: START })], tuned).length, 1);
 });
 
 test('superseded tracking is removed from a quarter on', () => {

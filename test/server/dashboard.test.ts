@@ -99,6 +99,25 @@ async function refreshes(page: Page, count: number): Promise<void> {
   for (let done = 0; done < count; done += 1) await page.waitForRequest(/v1\/overview\?/);
 }
 
+test('the overview leads with failures and lag, and calls no live byte dead', { skip: reason }, async (t) => {
+  const { store, server } = await filled(t);
+  await store.flush();
+  await store.compact();
+  const { page, errors } = await openPage(t, server.url);
+  await page.waitForSelector('#largest a:text("orders")');
+  assert.deepEqual(
+    [await textOf(page, '#behind'), await textOf(page, '#busiest')],
+    ['billing on orders60', 'orders65'],
+  );
+  assert.match(await textOf(page, '#disk'), /Dead, until rewritten0 B/);
+  assert.match(await textOf(page, '#overview section'), /Failures\s*None/);
+  const stats = { ...store.stats(), background: { expiry: { failures: 2, lastError: 'ERR_X', lastSuccessAt: 0 } } };
+  t.mock.method(store, 'stats', () => stats);
+  await page.waitForSelector('#failures dd:text("2 failures, last ERR_X")');
+  await expectAccessible(page, 'with a failure');
+  assert.deepEqual(errors, []);
+});
+
 suite('dashboard: feeds', { skip: reason }, () => {
   test('are listed in pages, if there are any', async (t) => {
     const { store, server } = await served(t);

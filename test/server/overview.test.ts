@@ -2,11 +2,39 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { openMemoryCoordinator } from '../../src/testing/index.ts';
+import { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { Sampler } from '../../src/products/server/sampler.ts';
 import { numbered } from '../support/test-store.ts';
 import { served } from './server-fixture.ts';
 
 suite('overview', () => {
+  test('ranks and lags follow changes, and look at no more rows beside ten times as many idle streams', async (t) => {
+    const rowsBeside = async (idle: number): Promise<number> => {
+      const { store } = await served(t);
+      await Promise.all(numbered(idle, 'idle-').map(async (name) => (await store.stream(name)).append('x')));
+      await store.flush();
+      const [large, busy, gone] = [await store.stream('large'), await store.stream('busy'), await store.stream('gone')];
+      for (const stream of [large, gone]) await stream.appendMany(numbered(2_000));
+      await large.storeOffset('slow', 0);
+      await store.flush();
+      await store.compact({ force: true });
+      await Promise.all([store.catalogue.top(), store.lagGauge.refresh()]);
+      await store.deleteStream('gone');
+      await busy.appendMany(numbered(50));
+      await store.flush();
+      await busy.appendMany(numbered(7));
+      const { mock } = t.mock.getter(StreamRow.prototype, 'name');
+      const [{ busiest, largest }] = await Promise.all([store.catalogue.top(), store.lagGauge.refresh()]);
+      assert.deepEqual(busiest, [{ name: 'busy', records: 57 }]);
+      assert.deepEqual([largest?.length, largest?.[0]?.name, largest?.[1]?.name], [5, 'large', 'busy']);
+      assert.equal(store.lagGauge.largest()[0]?.lag, 1_999);
+      const rows = mock.callCount();
+      mock.restore();
+      return rows;
+    };
+    assert.equal(await rowsBeside(100), await rowsBeside(1_000));
+  });
+
   test('samples tell what happened since the one before, and only new ones are sent', async (t) => {
     const client = await served(t);
     let now = 1_000;

@@ -107,8 +107,6 @@ export function completeCoordinator<Inner extends Coordinator>(inner: Inner): In
 }
 
 function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
-  const unsupported = (feature: Feature): Error => new MillraceError('ERR_MILLRACE_UNSUPPORTED', REFUSALS[feature]);
-  const refuse = (feature: Feature): Promise<never> => Promise.reject(unsupported(feature));
   const supports = (feature: Feature): boolean => {
     if (feature === 'keyCompaction') return inner.storesKeyCompaction === true;
     return feature === 'metadata' ? inner.storesMetadata === true : inner[METHODS[feature]] !== undefined;
@@ -140,23 +138,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
       if (!supports(feature)) throw unsupported(feature);
     },
     commitBatches: (commit) => inner.commitBatches?.(commit) ?? refuse('batches'),
-    declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
-    feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
-    logStarts: (prefix, limit) => inner.logStarts?.(prefix, limit) ?? refuse('feeds'),
-    journalSizes: () => inner.journalSizes?.() ?? Promise.resolve([]),
-    enableInline: () => inner.enableInline?.() ?? refuse('inline'),
-    reserveInline: (count) => inner.reserveInline?.(count) ?? refuse('inline'),
-    readInline: (keys) => inner.readInline?.(keys) ?? refuse('inline'),
-    inlineTotals: () => inner.inlineTotals?.() ?? refuse('inline'),
-    listInline: () => inner.listInline?.() ?? Promise.resolve([]),
-    emptiedStreams: () => inner.emptiedStreams?.() ?? Promise.resolve([]),
-    deleteEmptied: (streamIds) => inner.deleteEmptied?.(streamIds) ?? refuse('deleteWhenEmpty'),
-    noteRefusedIds: async (...note) => inner.noteRefusedIds?.(...note),
-    storedOptions: async () => inner.storedOptions?.() ?? '',
-    storeOptions: async (text) => inner.storeOptions?.(text),
-    largestStreams: async (count) => inner.largestStreams?.(count),
-    trackedStreams: async () => inner.trackedStreams?.(),
-    previewJob: async (plan) => inner.previewJob?.(plan),
+    ...extensionsOf(inner),
     identity: () => inner.identity?.() ?? Promise.resolve({}),
     correctClock: () => inner.correctClock?.() ?? Promise.resolve(),
     hasRoomForDates: () => inner.hasRoomForDates?.() ?? Promise.resolve(false),
@@ -181,4 +163,34 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     watchConfigs,
     shortestDeadline: async () => (await watchConfigs()()).shortestDeadline,
   };
+}
+
+function extensionsOf(inner: Partial<Extensions>): Extensions {
+  return {
+    declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
+    feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
+    logStarts: (prefix, limit) => inner.logStarts?.(prefix, limit) ?? refuse('feeds'),
+    journalSizes: () => inner.journalSizes?.() ?? Promise.resolve([]),
+    enableInline: () => inner.enableInline?.() ?? refuse('inline'),
+    reserveInline: (count) => inner.reserveInline?.(count) ?? refuse('inline'),
+    readInline: (keys) => inner.readInline?.(keys) ?? refuse('inline'),
+    inlineTotals: () => inner.inlineTotals?.() ?? refuse('inline'),
+    listInline: () => inner.listInline?.() ?? Promise.resolve([]),
+    emptiedStreams: () => inner.emptiedStreams?.() ?? Promise.resolve([]),
+    deleteEmptied: (streamIds) => inner.deleteEmptied?.(streamIds) ?? refuse('deleteWhenEmpty'),
+    noteRefusedIds: async (...note) => inner.noteRefusedIds?.(...note),
+    storedOptions: async () => inner.storedOptions?.() ?? '',
+    storeOptions: async (text) => inner.storeOptions?.(text),
+    largestStreams: async (count) => inner.largestStreams?.(count),
+    trackedStreams: async () => inner.trackedStreams?.(),
+    previewJob: async (plan) => inner.previewJob?.(plan),
+  };
+}
+
+function unsupported(feature: Feature): Error {
+  return new MillraceError('ERR_MILLRACE_UNSUPPORTED', REFUSALS[feature]);
+}
+
+function refuse(feature: Feature): Promise<never> {
+  return Promise.reject(unsupported(feature));
 }

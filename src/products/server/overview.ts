@@ -2,7 +2,7 @@
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { FeedDescription, Store } from '../../index.ts';
-import { STREAMS_LISTED } from '../../internal.ts';
+import { STREAMS_LISTED } from '../../limits/limits.ts';
 import type { Exchange } from './exchange.ts';
 
 const PAGE_FEEDS = 10;

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+import { served } from '../server/server-fixture.ts';
+import { warningsOf } from '../support/coded-warnings.ts';
+import { StoreFolder } from '../support/test-store.ts';
+import { CliHost, runCli } from './cli-process.ts';
+
+const host = new CliHost();
+after(() => host.end());
+const EAGER = { minFirstGenerationAge: 0, maxFirstGenerationAge: 0 };
+
+async function optionsOf(location: string): Promise<unknown> {
+  return JSON.parse((await host.run(['info', location, 's', '--json'])).stdout).compaction;
+}
+
+test('commands use the options of the last writer, and programs only their own', async (t) => {
+  const folder = new StoreFolder(t);
+  await (await folder.open({ compaction: EAGER })).close();
+  const store = await folder.open({ compaction: false });
+  for (const value of ['a', 'b']) await (await store.stream('s')).append(value).then(() => store.flush());
+  assert.equal((await store.compact()).jobs, 0);
+  await store.close();
+  assert.match((await host.run(['compact', folder.dir])).stdout, /^1 job/);
+  await host.run(['ingest', folder.dir, 's'], 'c\n');
+  assert.deepEqual(await optionsOf(folder.dir), EAGER);
+  await host.run(['compact', folder.dir, '--compaction', 'maxFirstGenerationAge=default', '--compaction', 'minAge=7d']);
+  for (const wrong of ['minAge', 'minage=1d', 'minAge=40d', 'minInputs=2.5', 'dirtyRatio=x', 'targetBytes=1'])
+    assert.notEqual((await host.run(['compact', folder.dir, '--compaction', wrong])).code, 0, wrong);
+  assert.deepEqual(await optionsOf(folder.dir), { minFirstGenerationAge: 0, minAge: 7 * 86_400_000 });
+  assert.match((await host.run(['info', folder.dir, 's'])).stdout, /compaction\.minAge +7 ?d/);
+  await (await folder.open()).close();
+  assert.equal(await optionsOf(folder.dir), undefined);
+});
+
+test('info gets the options from a server', async (t) => {
+  const { store, server } = await served(t, {}, { compaction: EAGER });
+  await store.stream('s');
+  assert.deepEqual(await optionsOf(server.url), EAGER);
+});
+
+test('invalid options stop only compaction, and a store that cannot keep its options opens', async (t) => {
+  const folder = new StoreFolder(t);
+  await (await folder.open()).close();
+  writeFileSync(folder.path('manifest', 'COMPACTION-OPTIONS'), 'tombstoneRetention=\n');
+  assert.match((await host.run(['compact', folder.dir])).stderr, /INVALID_ARGUMENT.*tombstoneRetention/);
+  const { code, stderr } = await runCli(['ingest', folder.dir, 's'], 'a\n');
+  assert.deepEqual([code, /compacts nothing/.test(stderr)], [0, true]);
+  assert.equal((await host.run(['compact', folder.dir, '--compaction', 'tombstoneRetention=7d'])).code, 0);
+  mkdirSync(folder.path('manifest', 'COMPACTION-OPTIONS.tmp'));
+  const warnings = warningsOf(t, 'MILLRACE_COMPACTION_OPTIONS');
+  await folder.open({ compaction: EAGER });
+  assert.equal(warnings().length, 1);
+});

@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test, type TestContext } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import { StoreFolder } from '../support/test-store.ts';
+import { CliHost } from './cli-process.ts';
+
+const host = new CliHost();
+after(() => host.end());
+
+function withFiles(t: TestContext, ...contents: (string | Buffer)[]) {
+  const { dir, parent } = new StoreFolder(t);
+  const files = contents.map((content, index) => {
+    writeFileSync(join(parent, `${index}.txt`), content);
+    return join(parent, `${index}.txt`);
+  });
+  const ingest = (...args: string[]) => host.run(['ingest', dir, 's', '--json', ...args]);
+  const read = async (...args: string[]) => (await host.run(['read', dir, 's', ...args])).stdout.trim().split('\n');
+  return { dir, parent, files, ingest, read };
+}
+
+test('each file has its own encoding, header and last line, and all have one summary', async (t) => {
+  const { files, ingest, read } = withFiles(t, 'a,b\n1,2', '', gzipSync('b;a\n3;4\n'));
+  const { records, firstOffset, nextOffset, complete } = JSON.parse((await ingest('--csv', ...files)).stdout);
+  assert.deepEqual([records, firstOffset, nextOffset, complete], [2, 0, 2, true]);
+  assert.deepEqual(await read(), ['{"a":"1","b":"2"}', '{"b":"3","a":"4"}']);
+});
+
+test('a failure names its file, and resuming there stores each line once', async (t) => {
+  const { parent, files, ingest, read } = withFiles(t, '{"k":1}\n', '{"k":2}\nbad\n{"k":3}\n', '{"k":4}\nworse\n');
+  const failed = await ingest('--key-field', 'k', ...files);
+  assert.equal(JSON.parse(failed.stdout).records, 2);
+  assert.match(failed.stderr, /1\.txt: line 2.*--from-line 2; all inputs before .*1\.txt are stored/);
+  const rejects = join(parent, 'rejects');
+  const resumed = await ingest('--key-field', 'k', '--from-line', '2', '--rejects', rejects, ...files.slice(1));
+  assert.deepEqual([JSON.parse(resumed.stdout).rejected, readFileSync(rejects, 'utf8')], [2, 'bad\nworse\n']);
+  assert.deepEqual(await read(), ['{"k":1}', '{"k":2}', '{"k":3}', '{"k":4}']);
+});
+
+test('a wrong list of files creates nothing', async (t) => {
+  const { dir, parent, files, ingest } = withFiles(t, 'a\n', 'b\n');
+  for (const more of [
+    [join(parent, 'missing')],
+    [parent],
+    ['-', '-'],
+    ['--expected-offset', '0'],
+    ['--rejects', ...files.slice(1)],
+  ])
+    assert.equal((await ingest(...files, ...more)).code, 2, more.join(' '));
+  assert.equal(existsSync(dir), false);
+});
+
+test('a timestamp may be in two columns, unless one column has both names', async (t) => {
+  const { files, ingest, read } = withFiles(
+    t,
+    'D,T\n1970-01-02,00:00:01\n',
+    'D,T;D;T\n1970-01-03;x;y\n',
+    'D,T\n1970-01-02,\n',
+  );
+  assert.match(
+    (await ingest('--csv', '--timestamp-field', 'D,T', ...files)).stderr,
+    /2\.txt: line 2.*must not be empty/,
+  );
+  assert.deepEqual(
+    (await read('--json')).map((line) => JSON.parse(line).timestamp),
+    [86_401_000, 172_800_000],
+  );
+});
+
+test('a header that differs from --columns in case is skipped', async (t) => {
+  const { files, ingest, read } = withFiles(t, 'Day,Item\n1,oats\n');
+  assert.match((await ingest('--csv', '--columns', 'day,item', ...files)).stderr, /repeats the header/);
+  assert.deepEqual(await read(), ['{"day":"1","item":"oats"}']);
+});
+
+test('the advice for GeoJSON leads to its features, however it is laid out', async (t) => {
+  const collection = { type: 'FeatureCollection', features: [{ type: 'Feature' }] };
+  const { files, ingest } = withFiles(t, JSON.stringify(collection), JSON.stringify(collection, null, 2));
+  for (const file of files) assert.match((await ingest(file)).stderr, /jq -c '\.features\[\]'/);
+});
