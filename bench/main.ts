@@ -48,7 +48,7 @@ async function bench(options: BenchOptions): Promise<number> {
 
 function earlierResults(): Results {
   if (existsSync(COMMITTED_RESULTS)) return readResults(COMMITTED_RESULTS);
-  throw new Error('--check needs bench/results.json: create it with npm run bench -- --json bench/results.json');
+  throw new Error('--check needs an earlier run: save one with npm run bench -- --json bench/results.json');
 }
 
 function chosenWorkloads(only: readonly string[]): Workload[] {

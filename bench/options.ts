@@ -35,7 +35,8 @@ Compares millrace with a baseline measured in the same run: the cost of a copy a
   --dir <path>      working directory, on a real disk (default .data in the current directory, or the system's
                     temporary directory)
   --json <file>     write the results as JSON
-  --check           compare the ratios with bench/results.json; exit 1 if one is worse by more than the noise
+  --check           compare the ratios with a run saved by --json bench/results.json; exit 1 if one is worse by
+                    more than the noise
   --list            print the names of the workloads
 `;
 

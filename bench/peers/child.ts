@@ -156,7 +156,7 @@ async function fill(
   return { log, records };
 }
 
-async function read({ open, gets }: Peer, job: PeerJob): Promise<PeerValues> {
+async function read({ open }: Peer, job: PeerJob): Promise<PeerValues> {
   const { records, recordBytes, reads } = job;
   const log = await open({ ...job, ...new Producer([]).answers });
   const found = await log.count();
@@ -164,19 +164,16 @@ async function read({ open, gets }: Peer, job: PeerJob): Promise<PeerValues> {
   // Once to compile the code and to fill the page cache.
   await scanAll(log, records, recordBytes);
   const scanned = await scanAll(log, records, recordBytes, job.timed);
-  const single = gets === false ? {} : await getsOf(log, records, reads, recordBytes);
+  const gets = await getMany(log, records, reads, recordBytes);
+  const { p50, p99 } = await getOneByOne(log, records, reads, recordBytes);
   await log.close();
   return known({
     scan: scanned.records / scanned.seconds,
     'scan processor time a million records': scanned.processorSeconds / (scanned.records / MILLION),
-    ...single,
+    gets,
+    'get p50': p50,
+    'get p99': p99,
   });
-}
-
-async function getsOf(log: PeerLog, records: number, reads: number, recordBytes: number): Promise<PeerValues> {
-  const gets = await getMany(log, records, reads, recordBytes);
-  const { p50, p99 } = await getOneByOne(log, records, reads, recordBytes);
-  return { gets, 'get p50': p50, 'get p99': p99 };
 }
 
 /** From nothing to a log that has given its last record and taken another one. */

@@ -21,8 +21,6 @@ export interface Peer {
   readonly groups: 1 | 2;
   /** Whether records can be read back. */
   readonly reads: boolean;
-  /** Whether a record can be read by its number. Default true. */
-  readonly gets?: boolean;
   /** More streams than this are not what it is made for. Default unlimited. */
   readonly streamsMax?: number;
   /** Whether it can refuse an append that does not get the number that its writer expects. Default false. */
@@ -82,18 +80,6 @@ export interface PeerLog extends PeerWriter<Buffer> {
   get(index: number): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Calls `visit` with every record in order. */
   scan(visit: (value: Uint8Array) => void): Promise<void>;
-}
-
-/** Of stream and record: sorts as numbers do. */
-export function keyBuffer(stream: number, index: number): Buffer {
-  const key = Buffer.allocUnsafe(10);
-  key.writeUInt32BE(stream, 0);
-  key.writeUIntBE(index, 4, 6);
-  return key;
-}
-
-export function indexOfKey(key: Uint8Array): number {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).readUIntBE(4, 6);
 }
 
 /** For logs that cannot be read. */

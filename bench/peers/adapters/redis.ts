@@ -2,7 +2,7 @@
 import { loadPackage } from '../packages.ts';
 import type { Peer, PeerLog, PeerOptions } from '../peer.ts';
 import { type ServerProgram, programPath } from '../servers/program.ts';
-import { freePorts, LOOPBACK, Server } from '../servers/server.ts';
+import { freePort, LOOPBACK, Server } from '../servers/server.ts';
 
 /** What is used of the package. */
 interface RedisModule {
@@ -33,11 +33,7 @@ interface Transaction {
 /** Identifier, and fields with their values in turn. */
 type Entry = readonly [Buffer, readonly [Buffer, Buffer]];
 
-const PROGRAM: ServerProgram = {
-  name: 'redis-server',
-  versionArguments: ['--version'],
-  packageName: 'redis-server',
-};
+const PROGRAM: ServerProgram = { name: 'redis-server', packageName: 'redis-server' };
 const SCAN_AT_ONCE = 1_000;
 
 export const redis: Peer = {
@@ -55,7 +51,7 @@ export const redis: Peer = {
 };
 
 export async function startRedis(dir: string): Promise<{ server: Server; client: Client; port: number }> {
-  const [port] = (await freePorts(1)) as [number];
+  const port = await freePort();
   const server = new Server({ dir, path: programPath(PROGRAM)!, args: argumentsOf(dir, port) });
   const client = await server.ready(() => connectTo(port));
   return { server, client, port };

@@ -1,10 +1,11 @@
 /**
- * A server as a child process: on loopback, on ports that nobody uses, with everything it writes below the directory of
+ * A server as a child process: on loopback, on a port that nobody uses, with everything it writes below the directory of
  * its peer. It is ended by its process id.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { appendFileSync, closeSync, openSync, readFileSync } from 'node:fs';
-import { connect, createServer } from 'node:net';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { peakBytes, processorSeconds, startTime } from './usage.ts';
@@ -20,8 +21,6 @@ export interface ServerStart {
   readonly dir: string;
   readonly path: string;
   readonly args: readonly string[];
-  /** The whole environment of the server. Default: this process's. */
-  readonly environment?: NodeJS.ProcessEnv;
 }
 
 export class Server {
@@ -32,10 +31,10 @@ export class Server {
   #ended = false;
 
   /** Starts the program; `ready` says when it answers. */
-  constructor({ dir, path, args, environment }: ServerStart) {
+  constructor({ dir, path, args }: ServerStart) {
     this.#log = join(dir, 'server.log');
     const log = openSync(this.#log, 'a');
-    this.#child = spawn(path, args, { cwd: dir, env: environment, stdio: ['ignore', log, log] });
+    this.#child = spawn(path, args, { cwd: dir, stdio: ['ignore', log, log] });
     closeSync(log);
     const { pid } = this.#child;
     if (pid !== undefined) appendFileSync(join(dir, NOTE), `${pid} ${startTime(pid) ?? 0}\n`);
@@ -65,7 +64,7 @@ export class Server {
     }
   }
 
-  /** Processor time so far, with that of its own child processes; `NaN` where the system does not tell. */
+  /** Processor time so far; `NaN` where the system does not tell. */
   processorSeconds(): number {
     return processorSeconds(this.#child.pid!);
   }
@@ -94,36 +93,13 @@ export class Server {
   }
 }
 
-/** Resolves when something listens there. */
-export function accepts(port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(port, LOOPBACK, () => {
-      socket.destroy();
-      resolve();
-    });
-    socket.once('error', reject);
-  });
-}
-
-/** Ports of loopback that nobody listens on. They are different from each other. */
-export async function freePorts(count: number): Promise<number[]> {
-  const listeners = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const listener = createServer();
-      await new Promise<void>((resolve, reject) => {
-        listener.once('error', reject).listen(0, LOOPBACK, resolve);
-      });
-      return listener;
-    }),
-  );
-  return Promise.all(
-    listeners.map(async (listener) => {
-      const address = listener.address();
-      await new Promise((resolve) => listener.close(resolve));
-      if (address === null || typeof address === 'string') throw new Error('a listener on loopback has no port');
-      return address.port;
-    }),
-  );
+/** A port of loopback that nobody listens on. */
+export async function freePort(): Promise<number> {
+  const listener = createServer().listen(0, LOOPBACK);
+  await once(listener, 'listening');
+  const { port } = listener.address() as AddressInfo;
+  await once(listener.close(), 'close');
+  return port;
 }
 
 /** Ends what was started for the directory and still runs, because the process that started it was killed. */

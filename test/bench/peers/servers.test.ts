@@ -1,13 +1,21 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { absenceOf } from '../../../bench/peers/servers/program.ts';
-import { accepts, endLeftServers, freePorts, Server } from '../../../bench/peers/servers/server.ts';
+import { endLeftServers, freePort, Server } from '../../../bench/peers/servers/server.ts';
 
 /** Listens on the port that it is given, and ends when it is asked to. */
 const LISTENER = "require('node:net').createServer().listen(Number(process.argv[1]), '127.0.0.1')";
+
+async function accepts(port: number): Promise<void> {
+  const socket = connect(port, '127.0.0.1');
+  await once(socket, 'connect');
+  socket.destroy();
+}
 
 suite('servers of the comparison', () => {
   const dir = mkdtempSync(join(tmpdir(), 'millrace-test-servers-'));
@@ -20,7 +28,7 @@ suite('servers of the comparison', () => {
   }
 
   test('are waited for, and are gone when they were stopped', async () => {
-    const [port] = (await freePorts(1)) as [number];
+    const port = await freePort();
     const server = start(LISTENER, String(port));
     await server.ready(() => accepts(port));
     await server.stop();
@@ -38,7 +46,7 @@ suite('servers of the comparison', () => {
   const skip = process.platform === 'linux' ? false : 'only /proc tells a process from a later one with its number';
 
   test('that were left behind are ended by what was noted of them, and no later process is', { skip }, async () => {
-    const [port] = (await freePorts(1)) as [number];
+    const port = await freePort();
     const server = start(LISTENER, String(port));
     await server.ready(() => accepts(port));
     const ownNumber = `${process.pid} 1\n`;
@@ -58,14 +66,9 @@ suite('servers of the comparison', () => {
     assert.ok(Number.isNaN(server.processorSeconds()));
   });
 
-  test('get ports that are different from each other', async () => {
-    const ports = await freePorts(4);
-    assert.equal(new Set(ports).size, 4);
-  });
-
   test('that are not installed are missed with the remedy', () => {
     assert.match(absenceOf({ name: 'no-such-server', packageName: 'no-such' })!, /apt-get install no-such$/);
-    assert.equal(absenceOf({ name: 'node', packageName: 'nodejs', places: [process.execPath] }), undefined);
+    assert.equal(absenceOf({ name: 'node', packageName: 'nodejs' }), undefined);
     assert.equal(absenceOf(undefined), undefined);
   });
 });

@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
-import { indexOfKey, keyBuffer } from '../../../bench/peers/peer.ts';
 import { recordGroups, recordPool } from '../../../src/products/load/records.ts';
 
 suite('records', () => {
@@ -29,18 +27,5 @@ suite('records', () => {
 
   test('too short for their fields are refused', () => {
     assert.throws(() => recordPool(20), RangeError);
-  });
-});
-
-suite('keys of peers', () => {
-  test('sort as stream and index do', () => {
-    const place = fc.tuple(fc.integer({ min: 0, max: 2 ** 32 - 1 }), fc.integer({ min: 0, max: 2 ** 48 - 1 }));
-    fc.assert(
-      fc.property(place, place, (left, right) => {
-        const expected = Math.sign(left[0] - right[0]) || Math.sign(left[1] - right[1]);
-        assert.equal(Buffer.compare(keyBuffer(...left), keyBuffer(...right)), expected);
-        assert.equal(indexOfKey(keyBuffer(...left)), left[1]);
-      }),
-    );
   });
 });
