@@ -1,6 +1,6 @@
 /**
  * `npm start`: the main job on real input. A child process ingests durably and is killed midway; this process recovers
- * the store, proves by hash that every acknowledged record is there, ingests the rest, and reads everything back.
+ * the store, verifies that every acknowledged record is there, ingests the rest, and reads everything back.
  */
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { join, resolve } from 'node:path';

@@ -2,12 +2,6 @@
 import type { Stream } from '../../src/index.ts';
 import type { Expectation } from './expectation.ts';
 import type { Plan } from './plan.ts';
-import { RecordDigest } from './record-digest.ts';
-
-export interface CheckedRead {
-  readonly records: number;
-  readonly bytes: number;
-}
 
 /**
  * Reads every stream to its end. The acknowledged records must be there, whole and in order; behind them may come
@@ -19,52 +13,25 @@ export async function checkStreams(
   plan: Plan,
   expectation: Expectation,
   progress: (bytes: number) => void,
-): Promise<CheckedRead> {
-  let records = 0;
+): Promise<void> {
   let bytes = 0;
   for (const [index, stream] of streams.entries()) {
-    const digest = await readStream(stream, plan, expectation, index, (read) => {
-      progress(bytes + read);
-    });
-    records += digest.records;
-    bytes += digest.bytes;
-    expectation.advance(index, digest.records);
-    if (digest.value() !== expectation.hash(index)) {
-      throw new Error(`${stream.name}: the records after the acknowledged ones differ from those appended`);
+    const failure = (text: string): Error => new Error(`${stream.name}: ${text}`);
+    let next = 0;
+    for await (const batch of stream.readBatches({ from: 'first' })) {
+      for (let record = 0; record < batch.length; record += 1, next += 1) {
+        if (batch.offset(record) !== next) throw failure(`offset ${batch.offset(record)} follows ${next - 1}`);
+        const expected = plan.value(index, next);
+        if (batch.timestamp(record) !== plan.timestamp(next) || batch.value(record)?.equals(expected) !== true) {
+          throw failure(`the record at offset ${next} differs from what was appended`);
+        }
+        bytes += expected.length;
+      }
+      progress(bytes);
     }
+    const [acknowledged, total] = [expectation.records(index), plan.totals[index]!];
+    if (next < acknowledged) throw failure(`${acknowledged} records were acknowledged, but only ${next} were found`);
+    if (next > total) throw failure(`found ${next} records, expected at most ${total}`);
+    expectation.advance(index, next);
   }
-  return { records, bytes };
-}
-
-async function readStream(
-  stream: Stream,
-  plan: Plan,
-  expectation: Expectation,
-  index: number,
-  progress: (bytes: number) => void,
-): Promise<RecordDigest> {
-  const acknowledged = expectation.records(index);
-  const hash = expectation.hash(index);
-  const digest = new RecordDigest();
-  const total = plan.totals[index] ?? 0;
-  let proven = acknowledged === 0;
-  for await (const batch of stream.readBatches({ from: 'first' })) {
-    for (let record = 0; record < batch.length; record += 1) {
-      const offset = batch.offset(record);
-      const value = batch.value(record);
-      if (offset !== digest.records) throw new Error(`${stream.name}: offset ${offset} follows ${digest.records - 1}`);
-      if (value === null) throw new Error(`${stream.name}: the record at offset ${offset} has no value`);
-      digest.add(batch.timestamp(record), value);
-      if (digest.records !== acknowledged) continue;
-      if (digest.value() !== hash)
-        throw new Error(`${stream.name}: an acknowledged record differs from what was appended`);
-      proven = true;
-    }
-    progress(digest.bytes);
-  }
-  if (!proven)
-    throw new Error(`${stream.name}: ${acknowledged} records were acknowledged, but only ${digest.records} were found`);
-  if (digest.records > total)
-    throw new Error(`${stream.name}: found ${digest.records} records, expected at most ${total}`);
-  return digest;
 }

@@ -1,16 +1,15 @@
-/** What must be in the store: per stream, the digest of the records that were acknowledged, from the plan alone. */
+/** How many records of the plan each stream must hold. Timed phases update it, so it does no work per record. */
 import type { Plan } from './plan.ts';
-import { RecordDigest } from './record-digest.ts';
 
 export class Expectation {
   readonly #plan: Plan;
-  readonly #digests: readonly RecordDigest[];
+  readonly #records: number[];
   /** Acknowledged ranges behind one that is not acknowledged yet: next by first. */
   readonly #ahead: readonly Map<number, number>[];
 
   constructor(plan: Plan) {
     this.#plan = plan;
-    this.#digests = plan.corpus.map(() => new RecordDigest());
+    this.#records = plan.corpus.map(() => 0);
     this.#ahead = plan.corpus.map(() => new Map<number, number>());
   }
 
@@ -29,35 +28,21 @@ export class Expectation {
 
   /** Counts everything up to `next` as acknowledged. */
   advance(stream: number, next: number): void {
-    const digest = this.#digest(stream);
-    for (let index = digest.records; index < next; index += 1) {
-      digest.add(this.#plan.timestamp(index), this.#plan.value(stream, index));
-    }
+    this.#records[stream] = next;
   }
 
   /** Acknowledged records of a stream, without any that an unacknowledged one comes before. */
   records(stream: number): number {
-    return this.#digest(stream).records;
-  }
-
-  /** Their digest. */
-  hash(stream: number): bigint {
-    return this.#digest(stream).value();
+    return this.#records[stream]!;
   }
 
   /** Acknowledged bytes of all streams. */
   get bytes(): number {
-    return this.#digests.reduce((sum, { bytes }) => sum + bytes, 0);
+    return this.#plan.bytesThrough(this.#records);
   }
 
   /** Acknowledged records of all streams. */
   get totalRecords(): number {
-    return this.#digests.reduce((sum, { records }) => sum + records, 0);
-  }
-
-  #digest(stream: number): RecordDigest {
-    const digest = this.#digests[stream];
-    if (digest === undefined) throw new RangeError(`stream ${stream} does not exist`);
-    return digest;
+    return this.#records.reduce((sum, records) => sum + records, 0);
   }
 }

@@ -30,11 +30,18 @@ export class Plan {
   readonly totals: readonly number[];
   readonly totalBytes: number;
   readonly #batchRecords: readonly number[];
+  /** For each stream, the bytes before each record of its corpus. */
+  readonly #bytesBefore: readonly (readonly number[])[];
 
   /** Every stream repeats its records as often as the others do, until all together hold at least `bytes`. */
   constructor(corpus: readonly CorpusStream[], bytes: number) {
     const corpusBytes = corpus.reduce((sum, stream) => sum + stream.bytes, 0);
     this.corpus = corpus;
+    this.#bytesBefore = corpus.map(({ records }) => {
+      const sums = [0];
+      for (const { length } of records) sums.push(sums.at(-1)! + length);
+      return sums;
+    });
     let passes = bytes / corpusBytes;
     let totals = this.#totalsFor(passes);
     // A part of a pass may hold the shorter records.
@@ -85,10 +92,7 @@ export class Plan {
 
   #streamBytes(stream: number, position: number): number {
     const { records, bytes } = this.#corpusOf(stream);
-    const passes = Math.floor(position / records.length);
-    let sum = passes * bytes;
-    for (let index = passes * records.length; index < position; index += 1) sum += this.value(stream, index).length;
-    return sum;
+    return Math.floor(position / records.length) * bytes + this.#bytesBefore[stream]![position % records.length]!;
   }
 
   #corpusOf(stream: number): CorpusStream {

@@ -63,6 +63,7 @@ export function reportText(figures: Figures): string {
       `replayed ${count(recovery.walRecords)} records from the write-ahead log`,
     `durability   all ${count(recovery.acknowledged)} acknowledged records survived, intact and in order ` +
       `(plus ${count(recovery.unreported)} whose acknowledgement was lost in the kill)`,
+    'verification after each read, an untimed pass compared every record with its source',
     `compression  ${bytes(userBytes)} in ${streams} streams stored as ${bytes(storedBytes)}: ` +
       `${(userBytes / storedBytes).toFixed(2)}x`,
     `data         ${directory} (${kept ? 'kept' : 'deleted'}; WAL ${WAYS[walMode] ?? walMode})`,

@@ -1,6 +1,5 @@
 /** One run from an empty directory to the figures. Throws at the first record that is not what it must be. */
-import { loadChecksum } from '../../src/codec/checksum.ts';
-import { startProgress } from '../../src/products/cli/progress.ts';
+import { loadProgress, startProgress } from '../../src/products/cli/progress.ts';
 import { counted } from '../../src/products/command/text.ts';
 import { open, type Store, type Stream } from '../../src/index.ts';
 import { checkStreams } from './check.ts';
@@ -25,7 +24,7 @@ export interface RunOptions {
 }
 
 export async function run({ bytes, dir, keep, signal }: RunOptions): Promise<Figures> {
-  await loadChecksum();
+  await loadProgress();
   const begun = performance.now();
   const plan = new Plan(loadCorpus(), bytes);
   const expectation = new Expectation(plan);
@@ -37,12 +36,13 @@ export async function run({ bytes, dir, keep, signal }: RunOptions): Promise<Fig
   try {
     const streams = await openStreams(store, plan);
     const { recovery: found } = store.stats();
-    const proven = await checkPhase('check after recovery', streams, plan, expectation);
+    const proven = await readPhase('read after recovery', streams, plan, expectation);
     signal.throwIfAborted();
     const rest = await ingestPhase(store, streams, plan, expectation);
     signal.throwIfAborted();
-    const readBack = await checkPhase('read everything back', streams, plan, expectation);
-    checkComplete(readBack, plan);
+    const readBack = await readPhase('read everything back', streams, plan, expectation);
+    const planned = plan.totals.reduce((sum, total) => sum + total, 0);
+    checkSize(readBack, planned, plan.totalBytes);
     const infos = await Promise.all(streams.map((stream) => stream.info()));
     return {
       phases: [crashed, proven, rest, readBack],
@@ -92,22 +92,36 @@ async function crashPhase(
   }
 }
 
-async function checkPhase(
+/** Times a plain read, then verifies in a second pass. In the other order, the check would warm the caches. */
+async function readPhase(
   name: string,
   streams: readonly Stream[],
   plan: Plan,
   expectation: Expectation,
 ): Promise<Phase> {
-  const bar = startProgress(name, expectation.bytes);
   const start = performance.now();
+  const read = await readAll(streams);
+  const phase = { name, ...read, duration: performance.now() - start };
+  const bar = startProgress('verify', read.bytes);
   try {
-    const { records, bytes } = await checkStreams(streams, plan, expectation, (read) => {
-      bar.update(read, '');
-    });
-    return { name, records, bytes, duration: performance.now() - start };
+    await checkStreams(streams, plan, expectation, (bytes) => bar.update(bytes, ''));
+    checkSize(phase, expectation.totalRecords, expectation.bytes);
+    return phase;
   } finally {
     bar.end();
   }
+}
+
+async function readAll(streams: readonly Stream[]): Promise<Pick<Phase, 'records' | 'bytes'>> {
+  let records = 0;
+  let bytes = 0;
+  for (const stream of streams) {
+    for await (const batch of stream.readBatches({ from: 'first' })) {
+      for (let record = 0; record < batch.length; record += 1) bytes += batch.value(record)?.length ?? 0;
+      records += batch.length;
+    }
+  }
+  return { records, bytes };
 }
 
 async function ingestPhase(
@@ -143,8 +157,7 @@ async function ingestPhase(
   }
 }
 
-function checkComplete({ records, bytes }: Phase, plan: Plan): void {
-  const planned = plan.totals.reduce((sum, total) => sum + total, 0);
-  if (records === planned && bytes === plan.totalBytes) return;
-  throw new Error(`read ${records} records (${bytes} bytes), but appended ${planned} (${plan.totalBytes} bytes)`);
+function checkSize(read: Phase, records: number, bytes: number): void {
+  if (read.records === records && read.bytes === bytes) return;
+  throw new Error(`read ${read.records} records (${read.bytes} bytes), but appended ${records} (${bytes} bytes)`);
 }

@@ -1,13 +1,11 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import fc from 'fast-check';
+import { checkStreams } from '../../../bench/start/check.ts';
 import type { CorpusStream } from '../../../bench/start/corpus.ts';
 import { Expectation } from '../../../bench/start/expectation.ts';
 import { Plan } from '../../../bench/start/plan.ts';
-import { RecordDigest } from '../../../bench/start/record-digest.ts';
-import { loadChecksum } from '../../../src/codec/checksum.ts';
-
-await loadChecksum();
+import { open, type RecordInput } from '../../../src/index.ts';
 
 function corpusOf(name: string, values: readonly string[]): CorpusStream {
   const records = values.map((value) => Buffer.from(value));
@@ -46,7 +44,7 @@ suite('benchmark plan', () => {
 });
 
 suite('benchmark expectation', () => {
-  test('acknowledgements in any order come to the digest of the records in order', () => {
+  test('acknowledgements in any order come to the same records and bytes', () => {
     const plan = new Plan(CORPUS, 400_000);
     const [, total = 0] = plan.totals;
     const cuts = fc.uniqueArray(fc.integer({ min: 1, max: total - 1 }), { maxLength: 6 });
@@ -59,10 +57,10 @@ suite('benchmark expectation', () => {
           const [range] = ranges.splice((order.next().value ?? 0) % ranges.length, 1);
           if (range !== undefined) expectation.acknowledge(1, range.first, range.next);
         }
-        const digest = new RecordDigest();
-        for (let index = 0; index < total; index += 1) digest.add(plan.timestamp(index), plan.value(1, index));
+        let bytes = 0;
+        for (let index = 0; index < total; index += 1) bytes += plan.value(1, index).length;
         assert.equal(expectation.records(1), total);
-        assert.equal(expectation.hash(1), digest.value());
+        assert.equal(expectation.bytes, bytes);
       }),
       { numRuns: 30 },
     );
@@ -76,20 +74,29 @@ suite('benchmark expectation', () => {
     assert.equal(expectation.records(0), 9);
   });
 
-  test('a digest tells apart what differs in a byte, in order, in a timestamp, or in where records are cut', () => {
-    const digestOf = (...records: readonly (readonly [number, string])[]): bigint => {
-      const digest = new RecordDigest();
-      for (const [timestamp, value] of records) digest.add(timestamp, Buffer.from(value));
-      return digest.value();
+  test('the check catches a wrong, missing or surplus record, and accepts an unreported one', async (t) => {
+    const store = await open({ temporary: true });
+    t.after(() => store.close());
+    const plan = new Plan([corpusOf('letters', ['ab', 'c', 'd'])], 4);
+    const at = (index: number, value: string): RecordInput => ({ value, timestamp: plan.timestamp(index) });
+    let streams = 0;
+    const check = async (...records: RecordInput[]): Promise<number> => {
+      const stream = await store.stream(`case-${streams++}`);
+      await stream.appendMany(records);
+      const expectation = new Expectation(plan);
+      expectation.acknowledge(0, 0, 2);
+      await checkStreams([stream], plan, expectation, () => undefined);
+      return expectation.records(0);
     };
-    const digests = [
-      digestOf([1, 'ab'], [2, 'c']),
-      digestOf([1, 'ab'], [2, 'd']),
-      digestOf([2, 'c'], [1, 'ab']),
-      digestOf([1, 'ab'], [3, 'c']),
-      digestOf([1, 'a'], [2, 'bc']),
-      digestOf([1, 'ab']),
-    ];
-    assert.equal(new Set(digests).size, digests.length);
+    const [first, second, third] = [at(0, 'ab'), at(1, 'c'), at(2, 'd')];
+    assert.equal(await check(first, second), 2);
+    assert.equal(await check(first, second, third), 3);
+    await assert.rejects(check(first, at(1, 'x')), /offset 1 differs/);
+    await assert.rejects(check(first, at(2, 'c')), /offset 1 differs/);
+    await assert.rejects(check(second, first), /offset 0 differs/);
+    await assert.rejects(check(at(0, 'a'), at(1, 'bc')), /offset 0 differs/);
+    await assert.rejects(check(first, second, at(2, 'x')), /offset 2 differs/);
+    await assert.rejects(check(first), /2 records were acknowledged, but only 1/);
+    await assert.rejects(check(first, second, third, at(3, 'ab')), /expected at most 3/);
   });
 });
