@@ -1,4 +1,4 @@
-/** A figure as the row of a table: for the terminal and for the report. */
+/** A figure as the row of a table. */
 import { figureLabel, formatSpread, formatSubject, formatValue } from './format.ts';
 import { type FigureResult, ratioOf, targetText, verdictOf } from './results.ts';
 import { spreadOf } from './statistics.ts';

@@ -1,5 +1,5 @@
 /** Figures of benchmarks as text. */
-import { scaled, short, shortScaled, significant } from '../src/products/report/format.ts';
+import { scaled, significant } from '../src/products/report/format.ts';
 import type { Spread } from './statistics.ts';
 import type { Subject, Unit } from './workload.ts';
 
@@ -24,37 +24,26 @@ export function peerLabel(name: string): string {
 
 /** `1.23M/s`, `456 MB/s`, `0.12 ms`. */
 export function formatValue(value: number, unit: Unit): string {
-  return formatWith(value, unit, significant, scaled);
-}
-
-/** As `formatValue`, for a mark of an axis: without zeros that say nothing. */
-export function formatTick(value: number, unit: Unit): string {
-  return formatWith(value, unit, short, shortScaled);
-}
-
-type Formatter = (value: number) => string;
-
-function formatWith(value: number, unit: Unit, plain: Formatter, large: Formatter): string {
   switch (unit) {
     case 'records/s':
     case 'operations/s':
-      return `${large(value)}/s`;
+      return `${scaled(value)}/s`;
     case 'bytes/s':
-      return `${plain(value / 1e6)} MB/s`;
+      return `${significant(value / 1e6)} MB/s`;
     case 'bytes':
-      return `${plain(value / MEBIBYTE)} MiB`;
+      return `${significant(value / MEBIBYTE)} MiB`;
     case 'records':
     case 'operations':
       return value.toLocaleString('en-US');
     case 'share':
-      return plain(value);
+      return significant(value);
     case 'seconds':
-      return `${plain(value)} s`;
+      return `${significant(value)} s`;
     case 'B':
     case 'ms':
     case 'us':
     case 'ns':
-      return `${plain(value)} ${unit}`;
+      return `${significant(value)} ${unit}`;
   }
 }
 

@@ -1,7 +1,7 @@
 /** Measures one workload: warm-up rounds that are thrown away, then rounds in which both sides take turns. */
 import type { FigureResult, WorkloadResult } from './results.ts';
 import { quietRound, type Steal } from './steal.ts';
-import type { Round, Series, Session, Setting, Workload } from './workload.ts';
+import type { Round, Session, Setting, Workload } from './workload.ts';
 
 const WARM_UPS_DEFAULT = 1;
 
@@ -16,13 +16,12 @@ export async function measure(
   const session = await workload.prepare(setting);
   try {
     for (let warmUp = 0; warmUp < (workload.warmUps ?? WARM_UPS_DEFAULT); warmUp += 1) await session.round();
-    const { taken, steal, series } = await takeRounds(session, Math.min(rounds, workload.roundsMax ?? rounds), repeats);
+    const { taken, steal } = await takeRounds(session, Math.min(rounds, workload.roundsMax ?? rounds), repeats);
     return {
       name: workload.name,
       what: workload.what,
       floor: workload.floor,
       figures: workload.figures.map((figure) => ({ ...figure, ...samplesOf(figure.name, taken) })),
-      ...(series === undefined ? {} : { series }),
       steal,
       seconds: (performance.now() - begun) / 1_000,
     };
@@ -35,19 +34,15 @@ async function takeRounds(
   session: Session,
   rounds: number,
   repeats: number,
-): Promise<{ taken: Round[]; steal: Steal[]; series: Series | undefined }> {
-  const attempt = async (): Promise<{ round: Round; series: Series | undefined }> => {
+): Promise<{ taken: Round[]; steal: Steal[] }> {
+  const attempt = (): Promise<Round> => {
     // Garbage of a round is not the next one's to collect.
     (globalThis as { gc?: () => void }).gc?.();
-    return { round: await session.round(), series: session.series?.() };
+    return session.round();
   };
   const kept = [];
   for (let round = 0; round < rounds; round += 1) kept.push(await quietRound(attempt, repeats));
-  return {
-    taken: kept.map(({ value }) => value.round),
-    steal: kept.map(({ steal }) => steal),
-    series: kept.at(-1)?.value.series,
-  };
+  return { taken: kept.map(({ value }) => value), steal: kept.map(({ steal }) => steal) };
 }
 
 function samplesOf(name: string, rounds: readonly Round[]): Pick<FigureResult, 'millrace' | 'floor'> {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Ballast } from './ballast.ts';
 import { compare, comparisonText } from './check.ts';
 import { machineFacts, requireDisk } from '../src/products/command/machine.ts';
-import { type BenchOptions, COMMITTED_RESULTS, HELP, makeDirectory, parseBenchOptions } from './options.ts';
+import { type BenchOptions, HELP, makeDirectory, parseBenchOptions, SAVED_RESULTS } from './options.ts';
 import { resultsText } from './output.ts';
 import { runChild } from './processes.ts';
 import { commandOf, millraceVersion } from './provenance.ts';
@@ -47,7 +47,7 @@ async function bench(options: BenchOptions): Promise<number> {
 }
 
 function earlierResults(): Results {
-  if (existsSync(COMMITTED_RESULTS)) return readResults(COMMITTED_RESULTS);
+  if (existsSync(SAVED_RESULTS)) return readResults(SAVED_RESULTS);
   throw new Error('--check needs an earlier run: save one with npm run bench -- --json bench/results.json');
 }
 

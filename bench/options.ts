@@ -122,5 +122,5 @@ export function makeDirectory(path: string): string {
 
 /** The folder of the benchmarks in the checkout, where runs that are compared with are kept. */
 export const SOURCES: string = join(import.meta.dirname, '..', '..', 'bench');
-export const COMMITTED_RESULTS: string = join(SOURCES, 'results.json');
+export const SAVED_RESULTS: string = join(SOURCES, 'results.json');
 export const COMMITTED_PEER_RESULTS: string = join(SOURCES, 'peers', 'results.json');

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import type { Machine } from '../src/products/command/machine.ts';
 import { type Spread, spreadOf } from './statistics.ts';
 import type { Steal, StealSummary } from './steal.ts';
-import type { Figure, Series, Subject, Target } from './workload.ts';
+import type { Figure, Subject, Target } from './workload.ts';
 
 export const RESULTS_VERSION = 1;
 
@@ -19,7 +19,6 @@ export interface WorkloadResult {
   readonly what: string;
   readonly floor: string;
   readonly figures: readonly FigureResult[];
-  readonly series?: Series;
   /** One for each round. */
   readonly steal?: readonly Steal[];
   /** Why there are no figures. */

@@ -49,14 +49,6 @@ export interface Round {
   readonly floor: Values;
 }
 
-/** What a round shows over time, for plots. */
-export interface Series {
-  readonly name: string;
-  /** The first column is seconds since the start. */
-  readonly columns: readonly string[];
-  readonly rows: readonly (readonly number[])[];
-}
-
 export interface Setting {
   /** An empty directory of this workload alone. */
   readonly dir: string;
@@ -70,8 +62,6 @@ export interface Setting {
 export interface Session {
   /** Measures both sides once, close to each other. */
   round(): Promise<Round>;
-  /** Of the last round. */
-  series?(): Series;
   close(): Promise<void>;
 }
 

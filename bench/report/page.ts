@@ -1,25 +1,98 @@
-/** The page around the sections. */
-import type { PeerResults } from '../peers/results.ts';
-import type { Results } from '../results.ts';
-import { BAR_STYLE } from './bars.ts';
-import { benchSection } from './bench-section.ts';
+/** One run of `bench:peers` as a page. It leaves out the reference build, so every figure is from one commit. */
+import { machineText } from '../../src/products/command/machine.ts';
+import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 import { htmlPage } from '../../src/products/report/page.ts';
-import { peerSection } from './peer-section.ts';
-import { factsSection, summarySection } from './summary-section.ts';
+import { formatValue, peerLabel } from '../format.ts';
+import { isOwn, judgeBudgets, JUDGED } from '../peers/budgets.ts';
+import { AGAINST } from '../peers/peer.ts';
+import { lengthsOf, type PeerResults } from '../peers/results.ts';
+import { isNoisy, stealText } from '../steal.ts';
+import { type Comparison, comparisons } from './comparisons.ts';
 
-export interface ReportInput {
-  readonly bench: Results | undefined;
-  readonly peers: PeerResults | undefined;
+/** Titles, each with the names that its figure has in the results. */
+type Measures = Readonly<Record<string, readonly string[]>>;
+
+const WRITES: Measures = {
+  'Write rate': ['rate'],
+  'Write p99': ['p99', 'ack p99'],
+  'CPU time per write': ['CPU time per operation', 'processor time a million records'],
+  'Peak memory': ['peak memory'],
+};
+const READS: Measures = { 'Scan rate': ['scan'], 'Get rate': ['gets'], 'Get p99': ['get p99'], Reopening: ['time'] };
+const STYLE = `
+.met { font-weight: 600; } small { display: block; color: var(--soft); font-size: 0.75rem; font-weight: 400; }
+table { width: 100%; } pre { white-space: pre-wrap; }`;
+
+export function reportPage(results: PeerResults): string {
+  const { peers, machine, command, startedAt, steal } = results;
+  const build = peers.find(({ name }) => name === JUDGED)?.versions ?? JUDGED;
+  const rivals = peers.filter(({ name, durable }) => durable && !isOwn(name));
+  const targets = judgeBudgets(results).filter(({ rival }) => rival !== AGAINST);
+  const met = targets.filter(({ verdict }) => verdict === 'met');
+  const body = [
+    `<p>Each ratio divides the median of ${escape(build)} by that of the peer that is best in that figure.`,
+    'All sync before they acknowledge. Higher is better for rates, and lower for the rest.</p>',
+    headline(results),
+    ...warnings(results).map((text) => `<p class="missed">${escape(text)}</p>`),
+    section('Writes', WRITES, results),
+    section('Reads and recovery', READS, results),
+    '<h2>The run</h2>',
+    `<p>millrace met ${met.length} of its ${targets.length} targets. ${escape(lengthsOf(results))}</p>`,
+    `<p>Peers: ${escape(rivals.map(({ versions }) => versions).join(', '))}.</p>`,
+    `<pre>${escape([machineText(machine), `Started ${startedAt}`, stealText(steal), command].join('\n'))}</pre>`,
+  ];
+  return htmlPage('millrace benchmarks', body, STYLE);
 }
 
-/** At least one of both is there. */
-export function reportPage({ bench, peers }: ReportInput): string {
-  const runs = [peers, bench].filter((run) => run !== undefined);
-  const parts = [
-    summarySection(bench, peers),
-    factsSection(runs),
-    ...(peers === undefined ? [] : [peerSection(peers)]),
-    ...(bench === undefined ? [] : [benchSection(bench)]),
+function headline(results: PeerResults): string {
+  const rows = measured({ ...WRITES, ...READS }, results).map(({ title, all }): Cell[] => [
+    title,
+    ...[all[0]!, all.at(-1)!].map((one) => ratioCell(one, one.workload)),
+    `${all.filter(({ advantage }) => advantage < 1).length} of ${all.length}`,
+  ]);
+  if (rows.length === 0) return '<p class="missed">No workload has figures for both millrace and a peer.</p>';
+  return htmlTable(['Figure', 'Worst', 'Best', 'Workloads lost'], rows);
+}
+
+/** The rows are sorted by the first column, worst first. */
+function section(heading: string, measures: Measures, results: PeerResults): string {
+  const columns = measured(measures, results);
+  const names = new Set(columns.flatMap(({ all }) => all.map(({ workload }) => workload)));
+  const rows = [...names].map((name): Cell[] => {
+    const { what } = results.workloads.find((workload) => workload.name === name)!;
+    const cells = columns.map(({ all }) => {
+      const one = all.find(({ workload }) => workload === name);
+      if (one === undefined) return '-';
+      // Seconds per million records equal microseconds per record.
+      const value = formatValue(one.value, one.unit === 'seconds' ? 'us' : one.unit);
+      return ratioCell(one, `against ${one.peer}`, `${value}, `);
+    });
+    return [{ html: `${escape(name)}<small class="prose">${escape(what)}</small>` }, ...cells];
+  });
+  if (rows.length === 0) return '';
+  return `<h2>${heading}</h2>${htmlTable(['Workload', ...columns.map(({ title }) => title)], rows)}`;
+}
+
+function measured(measures: Measures, results: PeerResults): { title: string; all: Comparison[] }[] {
+  return Object.entries(measures)
+    .map(([title, names]) => ({ title, all: comparisons(results, names) }))
+    .filter(({ all }) => all.length > 0);
+}
+
+function ratioCell({ ratio, advantage }: Comparison, note: string, prefix = ''): Cell {
+  const [style, word] = advantage < 1 ? ['missed', 'loss'] : ['met', advantage > 1 ? 'win' : 'tie'];
+  return { html: `${prefix}<span class="${style}">${ratio.toFixed(2)}x ${word}</span><small>${escape(note)}</small>` };
+}
+
+function warnings({ quick, steal, absent, workloads }: PeerResults): string[] {
+  return [
+    ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
+    ...(isNoisy(steal) ? [stealText(steal)] : []),
+    ...absent.map(({ name, reason }) => `Skipped ${name}: ${reason}`),
+    ...workloads.flatMap(({ name, rows }) =>
+      rows.flatMap(({ peer, failure }) =>
+        failure === undefined ? [] : `${peerLabel(peer)} failed ${name}: ${failure}`,
+      ),
+    ),
   ];
-  return htmlPage('millrace benchmarks', parts, BAR_STYLE);
 }

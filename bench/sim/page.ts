@@ -3,7 +3,7 @@ import { shortScaled } from '../../src/products/report/format.ts';
 import { escape, htmlTable } from '../../src/products/report/html.ts';
 import { linePlot } from '../../src/products/report/line-plot.ts';
 import { htmlPage } from '../../src/products/report/page.ts';
-import { BAR_STYLE, barChart } from '../report/bars.ts';
+import { BAR_STYLE, barChart } from './bars.ts';
 import { scaleOf } from './cost.ts';
 import type { SimResult, VariantResult } from './result.ts';
 import { FIGURE_ROWS, JOB_HEADING, jobRows, scalingText } from './table.ts';

@@ -4,7 +4,7 @@ import { KIB, MIB, SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../src/limits/li
 import { runClosedLoop } from '../closed-loop.ts';
 import { Floor } from '../floor.ts';
 import { recordGroups, recordPool } from '../../src/products/load/records.ts';
-import { takeTurns, type Series, type Session, type Setting, type Values, type Workload } from '../workload.ts';
+import { takeTurns, type Session, type Setting, type Values, type Workload } from '../workload.ts';
 import { openStream } from './sizes.ts';
 
 const RECORD_BYTES = KIB;
@@ -51,28 +51,23 @@ async function prepare(setting: Setting): Promise<Session> {
   const groupBytes = GROUP_RECORDS * RECORD_BYTES;
   const warmUp = { calls: Math.ceil(Math.min(setting.sustainedBytes / 8, 4 * RING_BYTES) / groupBytes) };
   let calls = warmUp.calls;
-  let memory = new MemoryCurve(0);
 
   const millrace = async (): Promise<Values> => {
-    memory = new MemoryCurve(groupBytes);
     const delay = monitorEventLoopDelay({ resolution: 1 });
     const processor = process.cpuUsage();
     delay.enable();
-    memory.start();
+    const endWatch = watchMemory();
     const { seconds } = await runClosedLoop({
       window: WINDOW,
       count: calls,
-      append: async (index) => {
-        await stream.appendMany(groups[index % groups.length]!);
-        memory.add();
-      },
+      append: (index) => stream.appendMany(groups[index % groups.length]!),
     });
-    memory.stop();
+    const peakBytes = endWatch();
     delay.disable();
     await store.flush();
     return {
       ...valuesOf(calls, seconds, process.cpuUsage(processor)),
-      'peak memory': memory.peakBytes,
+      'peak memory': peakBytes,
       'event-loop delay p99': delay.percentile(99) / NANOSECONDS_PER_MILLISECOND,
     };
   };
@@ -90,7 +85,6 @@ async function prepare(setting: Setting): Promise<Session> {
       calls = Math.ceil(setting.sustainedBytes / groupBytes);
       return values;
     },
-    series: () => memory.series(),
     close: async () => {
       floor.close();
       await store.close();
@@ -108,42 +102,12 @@ function valuesOf(calls: number, seconds: number, processor: NodeJS.CpuUsage): V
   };
 }
 
-/** Resident memory of the process, and what was acknowledged, over time. */
-class MemoryCurve {
-  readonly #groupBytes: number;
-  readonly #rows: number[][] = [];
-  #begun = 0;
-  #bytes = 0;
-  #timer: NodeJS.Timeout | undefined;
-  peakBytes = 0;
-
-  constructor(groupBytes: number) {
-    this.#groupBytes = groupBytes;
-  }
-
-  start(): void {
-    this.#begun = performance.now();
-    this.#timer = setInterval(() => this.#sample(), SAMPLE_INTERVAL);
-    this.#sample();
-  }
-
-  add(): void {
-    this.#bytes += this.#groupBytes;
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
-    this.#sample();
-  }
-
-  series(): Series {
-    return { name: 'memory', columns: ['seconds', 'resident bytes', 'acknowledged bytes'], rows: this.#rows };
-  }
-
-  #sample(): void {
-    const resident = process.memoryUsage.rss();
-    this.peakBytes = Math.max(this.peakBytes, resident);
-    const seconds = Math.round(performance.now() - this.#begun) / 1_000;
-    this.#rows.push([seconds, resident, this.#bytes]);
-  }
+/** Returns a function that ends the watch and returns the peak of the resident memory. */
+function watchMemory(): () => number {
+  const samples = [process.memoryUsage.rss()];
+  const timer = setInterval(() => samples.push(process.memoryUsage.rss()), SAMPLE_INTERVAL);
+  return () => {
+    clearInterval(timer);
+    return Math.max(...samples, process.memoryUsage.rss());
+  };
 }

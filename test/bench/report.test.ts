@@ -2,9 +2,28 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { resultsText } from '../../bench/output.ts';
 import { peerResultsText } from '../../bench/peers/output.ts';
+import { AGAINST } from '../../bench/peers/peer.ts';
 import { reportPage } from '../../bench/report/page.ts';
-import { PEER_RESULTS_VERSION, type PeerResults } from '../../bench/peers/results.ts';
-import { figure, resultsOf, targeted } from './fixture.ts';
+import { PEER_RESULTS_VERSION, type PeerResults, type PeerWorkloadResult } from '../../bench/peers/results.ts';
+import { figure, resultsOf } from './fixture.ts';
+
+function workload(name: string, rate: number[], p99: number[]): PeerWorkloadResult {
+  return {
+    name,
+    what: 'records',
+    figures: [
+      { name: 'rate', unit: 'records/s', better: 'higher' },
+      { name: 'p99', unit: 'ms', better: 'lower' },
+    ],
+    rows: [
+      { peer: 'millrace', samples: { rate, p99 } },
+      { peer: AGAINST, samples: { rate: [777], p99: [0.777] } },
+      { peer: 'unsynced', samples: { rate: [999] }, failure: 'it <crashed>' },
+      { peer: 'fast', samples: { rate: [10], p99: [8] } },
+      { peer: 'steady', samples: { rate: [2], p99: [4] } },
+    ],
+  };
+}
 
 const peers: PeerResults = {
   ...resultsOf([]),
@@ -15,60 +34,48 @@ const peers: PeerResults = {
   minutes: 20,
   absent: [{ name: 'remote', reason: 'remote-server is not installed' }],
   peers: [
-    { name: 'millrace', versions: '', guarantee: 'on disk', durable: true },
-    { name: 'swift', versions: 'swift 1.0', guarantee: 'in the page cache', durable: false },
+    { name: 'millrace', versions: 'millrace (new commit)', guarantee: '', durable: true },
+    { name: AGAINST, versions: 'millrace (old commit)', guarantee: '', durable: true },
+    ...['unsynced', 'fast', 'steady'].map((name) => ({
+      name,
+      versions: '',
+      guarantee: '',
+      durable: name !== 'unsynced',
+    })),
   ],
   workloads: [
-    {
-      name: 'ingest-1k-4096',
-      what: 'records',
-      figures: [{ name: 'rate', unit: 'records/s', better: 'higher' }],
-      rows: [
-        { peer: 'millrace', samples: { rate: [10, 20, 30] } },
-        { peer: 'swift', samples: {}, failure: 'it <crashed>' },
-      ],
-    },
+    workload('ingest-1k-4096', [10, 20, 90], [12]),
+    workload('untargeted', [5], [1]),
+    workload('empty', [], []),
   ],
 };
 
 suite('the report', () => {
-  const target = { subject: 'ratio', bound: 'at least', limit: 0.9 } as const;
-  const memory = figure({ name: 'peak memory', unit: 'bytes', better: 'lower', millrace: [5], floor: [] });
-  const [workload] = resultsOf([targeted(target), memory]).workloads;
-  const series = {
-    name: 'memory',
-    columns: ['seconds', 'resident bytes'],
-    rows: [
-      [0, 4],
-      [1, 5],
-    ],
-  };
-  const page = reportPage({ bench: resultsOf([], { workloads: [{ ...workload!, series }] }), peers });
+  const page = reportPage(peers);
+  const [headline = '', writes = ''] = page.split('<h2>').map((html) => html.replaceAll(/(<[^>]+>|\s)+/g, ' '));
 
   test('needs nothing from anywhere else', () => {
-    assert.doesNotMatch(page, /(src|href)=(?!"#)|@import|url\(/);
+    assert.doesNotMatch(page, /(src|href)=|@import|url\(/);
   });
 
-  test('shows bars with their targets, the curve of memory, verdicts and how to repeat it', () => {
-    assert.match(page, /<i class="bar millrace" style="width:[\d.]+%"/);
-    assert.match(page, /<i class="mark" style="left:[\d.]+%"/);
-    assert.match(page, /<path class="line part-0" d="M[\d. ]+L[\d. ]+"/);
-    assert.match(page, /<span class="missed">missed<\/span>/);
-    assert.match(page, /npm run bench --/);
-    assert.match(page, /npm run bench:peers --/);
+  test('leads with the worst and the best of each figure, whether or not it has a target', () => {
+    assert.match(headline, /Write rate 0.50x loss untargeted 2.00x win ingest-1k-4096 1 of 2/);
+    assert.match(headline, /Write p99 3.00x loss ingest-1k-4096 0.25x win untargeted 1 of 2/);
   });
 
-  test('marks engines that acknowledge early, and says what failed, as text', () => {
-    assert.match(page, /swift \*/);
-    assert.match(page, /it &lt;crashed&gt;/);
-    assert.doesNotMatch(page, /<crashed>/);
+  test('lists the worst rate first, and compares each figure with its best durable peer', () => {
+    assert.match(writes, /untargeted .* 0.50x loss against fast .* 0.25x win against steady ingest-1k-4096/);
   });
 
-  test('says beside each number what an acknowledgement means, and who is not there', () => {
-    assert.match(page, /millrace <small>on disk<\/small>/);
-    assert.match(page, /remote-server is not installed/);
-    assert.match(page, /Targets against the best engine/);
-    assert.match(page, />not measured</);
+  test('shows one commit', () => {
+    assert.match(headline, /new commit/);
+    assert.doesNotMatch(page, /old commit|777/);
+  });
+
+  test('says what failed or is missing, as text', () => {
+    assert.match(headline, /it &lt;crashed&gt;/);
+    assert.match(headline, /remote-server is not installed/);
+    assert.match(reportPage({ ...peers, workloads: [] }), /No workload has figures/);
   });
 
   test('marks a noisy run and gives the command, as the text does', () => {
@@ -78,25 +85,13 @@ suite('the report', () => {
       for (const output of [
         resultsText(bench),
         peerResultsText({ ...peers, steal }),
-        reportPage({ bench, peers }),
-        reportPage({ bench: undefined, peers: { ...peers, steal } }),
+        reportPage({ ...peers, steal }),
       ]) {
         assert.equal(output.includes('NOISY RUN: steal time stayed above 5% in burst'), noisy.length > 0);
         assert.match(output, /at most 27\.0%/);
         assert.match(output, /npm run bench(:peers)? --/);
       }
     }
-  });
-
-  test('leads to its parts', () => {
-    const targets = [...page.matchAll(/href="#(\w+)"/g)].map(([, target]) => target!);
-    assert.ok(targets.length >= 4);
-    for (const target of targets) assert.match(page, new RegExp(`id="${target}"`));
-  });
-
-  test('is made of either part alone', () => {
-    assert.doesNotMatch(reportPage({ bench: resultsOf([figure()]), peers: undefined }), /Compared with other engines/);
-    assert.doesNotMatch(reportPage({ bench: undefined, peers }), /Compared with the baseline/);
   });
 
   test('holds no number that is not one', () => {
