@@ -5,6 +5,7 @@ import { coordinatorCommit, coordinatorFind } from './micro/coordinator.ts';
 import { frameRead, frameWrite } from './micro/frames.ts';
 import { memtableAdd, memtableFind, ringAppend, ringStaged } from './micro/ring.ts';
 import type { Workload } from './workload.ts';
+import { appendLines } from './workloads/append-lines.ts';
 import { burst } from './workloads/burst.ts';
 import { idleFollowers } from './workloads/idle-followers.ts';
 import { ingest } from './workloads/ingest.ts';
@@ -41,6 +42,7 @@ export const WORKLOADS: readonly Workload[] = [
   window(64),
   window(1),
   ingest,
+  ...(process.platform === 'linux' ? [appendLines] : []),
   sustained,
   manyStreams(1_000, { subject: 'ratio', bound: 'at least', limit: 0.9 }),
   manyStreams(10_000, { subject: 'ratio', bound: 'at least', limit: 0.6, goal: 0.8 }),
