@@ -177,13 +177,13 @@ async function read({ open }: Peer, job: PeerJob): Promise<PeerValues> {
 }
 
 /** From nothing to a log that has given its last record and taken another one. */
-async function reopen({ open, groups, gets }: Peer, job: PeerJob): Promise<PeerValues> {
+async function reopen({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
   const { corpus, streams, recordBytes } = job;
   const producer = new Producer(poolOf(corpus, recordBytes));
   const begun = performance.now();
   const log = await open({ ...job, ...producer.answers });
   const found = await log.count();
-  if (found > 0 && gets !== false) await log.get(found - 1);
+  if (found > 0) await log.get(found - 1);
   await producer.run(log, { window: 1, groups, streams, records: 1, seconds: Infinity });
   const milliseconds = performance.now() - begun;
   await log.close();

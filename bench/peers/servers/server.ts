@@ -1,5 +1,5 @@
 /**
- * A server as a child process: on loopback, on a port that nobody uses, with everything it writes below the directory of
+ * A server as a child process: on loopback, on a free port, with everything it writes below the directory of
  * its peer. It is ended by its process id.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
