@@ -37,12 +37,15 @@ export class LineGroup implements RecordGroup {
   }
 
   #count({ ranges, length }: PackedValues, maxRecordBytes: number): void {
+    let [userBytes, framedBytes] = [0, 0];
     for (let at = 0; at < ranges.length; at += 2) {
       const bytes = (ranges[at + 1] as number) - (ranges[at] as number);
       if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
-      this.#userBytes += bytes;
-      this.#bytes += recordBytes(0, bytes);
+      userBytes += bytes;
+      framedBytes += recordBytes(0, bytes);
     }
+    this.#userBytes += userBytes;
+    this.#bytes += framedBytes;
     this.length += length;
   }
 

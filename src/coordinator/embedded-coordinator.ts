@@ -208,8 +208,8 @@ export class EmbeddedCoordinator implements Coordinator, FeedCoordinator {
     return this.#ledger.scan(emptiedStreams);
   }
 
-  deleteEmptied(streamIds: readonly number[]): Promise<number[]> {
-    return this.#ledger.change((state) => deleteEmptied(state, streamIds));
+  deleteEmptied(streamIds: readonly number[], rule?: 'unwritten'): Promise<number[]> {
+    return this.#ledger.change((state) => deleteEmptied(state, streamIds, rule));
   }
 
   findStream(name: string): Promise<StreamDescription | undefined> {

@@ -155,8 +155,7 @@ export class ConsumerStates implements ConsumerTies {
     if (dead === undefined || namesakes.some((found) => found !== undefined)) return;
     if (Object.keys({ ...dead.config.retention, ...dead.config.metadata }).length > 0) return;
     if ((await this.#list(consumerPrefixOf(dead.streamId))).length > 0) return;
-    const handle = (await streams.findIndex(name))?.handle;
-    if (handle !== undefined && (await rangeOf(handle)).nextOffset === 0) await streams.delete(name, handle.streamId);
+    await streams.deleteEmptied([dead], 'unwritten');
   }
 
   /** Deletes orphans and erases forbidden copies. Rounds rest after their first success. */

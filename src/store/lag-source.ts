@@ -87,7 +87,10 @@ async function* candidates(
   withoutOffsets: readonly number[],
 ): AsyncGenerator<readonly StreamDescription[]> {
   const tracked = await coordinator.trackedStreams();
-  if (tracked !== undefined) return yield* pagesOfStreams(coordinator, [...new Set([...tracked, ...withoutOffsets])]);
+  if (tracked !== undefined) {
+    yield* pagesOfStreams(coordinator, [...new Set([...tracked, ...withoutOffsets])]);
+    return;
+  }
   const hint = shared ? ({ withOffsets: true } as const) : {};
   const unlisted = new Set(withoutOffsets);
   for await (const page of streamPages({ streams: (range) => selectStreams(coordinator, { ...range, ...hint }) }, {})) {

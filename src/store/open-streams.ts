@@ -302,12 +302,12 @@ export class OpenStreams {
    * Deletes those of the streams that are still empty, with one write. The coordinator knows only flushed records, so
    * streams in use here are left out. Calls that come meanwhile wait, and then go on or find their stream deleted.
    */
-  async deleteEmptied(streams: readonly StreamDescription[]): Promise<void> {
+  async deleteEmptied(streams: readonly StreamDescription[], rule?: 'unwritten'): Promise<void> {
     const idle = new Map(streams.filter((stream) => !this.#isInUse(stream)).map((stream) => [stream.streamId, stream]));
     if (idle.size === 0) return;
     const opened = [...idle.keys()].flatMap((streamId) => this.#streams.find(streamId) ?? []);
     const releases = opened.map((open) => this.#context.order.hold(open, () => true));
-    const deletion = this.#parts.coordinator.deleteEmptied([...idle.keys()]).then((gone) => {
+    const deletion = this.#parts.coordinator.deleteEmptied([...idle.keys()], rule).then((gone) => {
       for (const streamId of gone) {
         this.#streams.find(streamId)?.handle.markDeleted();
         this.#deleted(required(idle.get(streamId), 'only named streams are deleted'));

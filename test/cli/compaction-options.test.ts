@@ -11,7 +11,7 @@ after(() => host.end());
 const EAGER = { minFirstGenerationAge: 0, maxFirstGenerationAge: 0 };
 
 async function optionsOf(location: string): Promise<unknown> {
-  return JSON.parse((await host.run(['info', location, 's', '--json'])).stdout).compaction;
+  return (JSON.parse((await host.run(['info', location, 's', '--json'])).stdout) as Record<string, unknown>).compaction;
 }
 
 test('commands use the options of the last writer, and programs only their own', async (t) => {

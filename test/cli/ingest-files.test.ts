@@ -9,6 +9,8 @@ import { CliHost } from './cli-process.ts';
 const host = new CliHost();
 after(() => host.end());
 
+const parse = (text: string) => JSON.parse(text) as Record<string, unknown>;
+
 function withFiles(t: TestContext, ...contents: (string | Buffer)[]) {
   const { dir, parent } = new StoreFolder(t);
   const files = contents.map((content, index) => {
@@ -22,7 +24,7 @@ function withFiles(t: TestContext, ...contents: (string | Buffer)[]) {
 
 test('each file has its own encoding, header and last line, and all have one summary', async (t) => {
   const { files, ingest, read } = withFiles(t, 'a,b\n1,2', '', gzipSync('b;a\n3;4\n'));
-  const { records, firstOffset, nextOffset, complete } = JSON.parse((await ingest('--csv', ...files)).stdout);
+  const { records, firstOffset, nextOffset, complete } = parse((await ingest('--csv', ...files)).stdout);
   assert.deepEqual([records, firstOffset, nextOffset, complete], [2, 0, 2, true]);
   assert.deepEqual(await read(), ['{"a":"1","b":"2"}', '{"b":"3","a":"4"}']);
 });
@@ -30,11 +32,11 @@ test('each file has its own encoding, header and last line, and all have one sum
 test('a failure names its file, and resuming there stores each line once', async (t) => {
   const { parent, files, ingest, read } = withFiles(t, '{"k":1}\n', '{"k":2}\nbad\n{"k":3}\n', '{"k":4}\nworse\n');
   const failed = await ingest('--key-field', 'k', ...files);
-  assert.equal(JSON.parse(failed.stdout).records, 2);
+  assert.equal(parse(failed.stdout).records, 2);
   assert.match(failed.stderr, /1\.txt: line 2.*--from-line 2; all inputs before .*1\.txt are stored/);
   const rejects = join(parent, 'rejects');
   const resumed = await ingest('--key-field', 'k', '--from-line', '2', '--rejects', rejects, ...files.slice(1));
-  assert.deepEqual([JSON.parse(resumed.stdout).rejected, readFileSync(rejects, 'utf8')], [2, 'bad\nworse\n']);
+  assert.deepEqual([parse(resumed.stdout).rejected, readFileSync(rejects, 'utf8')], [2, 'bad\nworse\n']);
   assert.deepEqual(await read(), ['{"k":1}', '{"k":2}', '{"k":3}', '{"k":4}']);
 });
 
@@ -63,7 +65,7 @@ test('a timestamp may be in two columns, unless one column has both names', asyn
     /2\.txt: line 2.*must not be empty/,
   );
   assert.deepEqual(
-    (await read('--json')).map((line) => JSON.parse(line).timestamp),
+    (await read('--json')).map((line) => parse(line).timestamp),
     [86_401_000, 172_800_000],
   );
 });

@@ -185,7 +185,10 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     for (const name of ['s', 'gone']) await host.run(['ingest', name, ...place], 'a\n');
     await host.run(['compact', '--compaction', 'deleteGrace=5m', ...place]);
     const url = await urlOf(started(t, 'serve', '--port', '0', '--json', '--compaction', 'minAge=1h', ...place));
-    const { compaction } = JSON.parse((await host.run(['info', 's', '--json', ...place])).stdout);
+    const { compaction } = JSON.parse((await host.run(['info', 's', '--json', ...place])).stdout) as Record<
+      string,
+      unknown
+    >;
     assert.deepEqual(compaction, { minAge: 3_600_000, deleteGrace: 300_000 });
     const largest = async (): Promise<string[]> => {
       const top = (await (await fetch(new URL('/v1/overview/streams', url))).json()) as { largest: { name: string }[] };

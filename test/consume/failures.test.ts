@@ -4,6 +4,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test } from 'node:test';
 import { Signal } from '../../src/base/signal.ts';
 import { consume } from '../../src/products/consume/index.ts';
+import { OpenStreams } from '../../src/store/open-streams.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
 import { coded, collect, numbered, openStore, texts } from '../support/test-store.ts';
 import { drain, fail, hang, HOUR, keyed, start } from './running.ts';
@@ -174,4 +175,22 @@ test('a record without room for headers goes round a circle of feeds once', asyn
   for (const [name, next] of ['ab', 'bc', 'ca', 'ab', 'bc'])
     await consume(await store.feed(name!, { prefix: name! }), 'c', fail, { ...ONCE, deadLetter: `${next}-dead` });
   assert.equal((await texts((await store.stream('b-dead')).read())).length, 2);
+});
+
+test('an acknowledged first record keeps a stream of dead letters from going with its source', async (t) => {
+  const store = await openStore(t);
+  await consume(await store.stream('jobs'), 'c', String, ONCE);
+  const { name } = (await store.streams()).find((stream) => stream.name !== 'jobs')!;
+  const dead = await store.stream(name);
+  // The append comes when the store has found the stream empty, and is about to delete it.
+  let appended: Promise<number> | undefined;
+  for (const method of ['delete', 'deleteEmptied'] as const) {
+    const original = Reflect.get(OpenStreams.prototype, method) as (...args: unknown[]) => Promise<unknown>;
+    t.mock.method(OpenStreams.prototype, method, async function (this: OpenStreams, ...args: unknown[]) {
+      if (JSON.stringify(args).includes(name)) await (appended ??= dead.append('mine')).then(() => store.flush());
+      return original.apply(this, args);
+    });
+  }
+  await store.deleteStream('jobs');
+  assert.deepEqual([await appended, String((await dead.get(0))?.value)], [0, 'mine']);
 });

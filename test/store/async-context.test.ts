@@ -31,7 +31,9 @@ test('flushes and merges belong neither to the request that appended nor to the 
 test('nor to a request that imports the library', async (t) => {
   t.after(() => requests.disable());
   const url = `${import.meta.resolve('../../src/base/detached.js')}?again`;
-  const { detached } = await requests.run('import', () => import(url));
+  const { detached } = (await requests.run('import', () => import(url))) as {
+    detached: (work: () => unknown) => unknown;
+  };
   assert.equal(
     detached(() => requests.getStore()),
     undefined,

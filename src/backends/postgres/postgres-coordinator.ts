@@ -201,8 +201,8 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
     return emptiedStreams(this.#database, this.#settings.completesSchema ?? this.#settings.migrate);
   }
 
-  deleteEmptied(streamIds: readonly number[]): Promise<number[]> {
-    return removeEmptied(this.#database, streamIds);
+  deleteEmptied(streamIds: readonly number[], rule?: 'unwritten'): Promise<number[]> {
+    return removeEmptied(this.#database, streamIds, rule);
   }
 
   findStream(name: string): Promise<StreamDescription | undefined> {

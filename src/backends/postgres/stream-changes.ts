@@ -103,7 +103,7 @@ export function removeStream(database: Database, streamId: number): Promise<bool
 }
 
 /** A commit locks its streams too, so it either shows in their rows here or finds them deleted. */
-export function removeEmptied(database: Database, streamIds: readonly number[]): Promise<number[]> {
+export function removeEmptied(database: Database, streamIds: readonly number[], rule?: 'unwritten'): Promise<number[]> {
   return change(
     database,
     async (loader) => {
@@ -113,7 +113,7 @@ export function removeEmptied(database: Database, streamIds: readonly number[]):
       await loader.loadLists(empty.map((streamId) => ({ stream_id: streamId, first: 0, last: FAR })));
       await loader.lockObjects(loader.excerpt.objectNumbers());
     },
-    (state) => deleteEmptied(state, streamIds),
+    (state) => deleteEmptied(state, streamIds, rule),
   );
 }
 

@@ -29,8 +29,8 @@ interface Extensions extends FeedCoordinator, InlineCoordinator {
   previewJob(plan: JobPlan): Promise<Job | undefined>;
   /** The streams that are due under `retention.deleteWhenEmpty`, by ascending id. */
   emptiedStreams(): Promise<number[]>;
-  /** Deletes those of the streams that are still due, in one step with that check. Returns those that are gone. */
-  deleteEmptied(streamIds: readonly number[]): Promise<number[]>;
+  /** Deletes those that are still due, or still `unwritten`, in one step with that check. Returns those now gone. */
+  deleteEmptied(streamIds: readonly number[], rule?: 'unwritten'): Promise<number[]>;
   /** Keeps the ids that a conflict between processes has refused, for `publisherMark` to return in a `NotedMark`. */
   noteRefusedIds(streamId: number, reference: string, ids: NotedIds, missing: readonly NotedIds[]): Promise<void>;
   /** The compaction options of a shared store's last writer, as text; empty without any. */
@@ -177,7 +177,7 @@ function extensionsOf(inner: Partial<Extensions>): Extensions {
     inlineTotals: () => inner.inlineTotals?.() ?? refuse('inline'),
     listInline: () => inner.listInline?.() ?? Promise.resolve([]),
     emptiedStreams: () => inner.emptiedStreams?.() ?? Promise.resolve([]),
-    deleteEmptied: (streamIds) => inner.deleteEmptied?.(streamIds) ?? refuse('deleteWhenEmpty'),
+    deleteEmptied: (...request) => inner.deleteEmptied?.(...request) ?? refuse('deleteWhenEmpty'),
     noteRefusedIds: async (...note) => inner.noteRefusedIds?.(...note),
     storedOptions: async () => inner.storedOptions?.() ?? '',
     storeOptions: async (text) => inner.storeOptions?.(text),

@@ -18,7 +18,7 @@ export function compactionOption(): Option {
     '--compaction <name=value>',
     'change a compaction option that the store remembers, as in tombstoneRetention=7d or targetBytes=default; ' +
       'can be repeated',
-  ).argParser((text, before: readonly Change[] = []) => [...before, parseChange(text)]);
+  ).argParser((text, before?: readonly Change[]) => [...(before ?? []), parseChange(text)]);
 }
 
 export function tuningOf({ compaction = [] }: CompactionFlags): Partial<OpenOptions> {

@@ -9,9 +9,9 @@ export const BATCH_BUGS: readonly PlantedBug[] = [
     name: 'batch written with a block for each append',
     file: 'src/append/atomic-batch.ts',
     source: `    const block = producer.blockSequence;
-    for (const { stream, group } of this.#appends) {`,
+    for (const { stream, group } of this.appends) {`,
     replacement: `    let block = producer.blockSequence;
-    for (const { stream, group } of this.#appends) {
+    for (const { stream, group } of this.appends) {
       producer.closeBlock();
       block = producer.blockSequence;`,
     breaks: ATOMIC,
