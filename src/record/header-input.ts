@@ -52,7 +52,9 @@ function encode(given: RecordOptions['key'], headers: unknown): KeyField {
 
 function pairsOf(headers: unknown): unknown[] {
   if (isPlainObject(headers)) return Object.entries(headers);
-  throw invalid(`headers must be an array of [name, value] pairs or a plain object, not ${shown(headers)}`);
+  const given =
+    typeof headers === 'object' ? 'an instance of a class: spread a Map or Headers into an array' : shown(headers);
+  throw invalid(`headers must be an array of [name, value] pairs or a plain object, not ${given}`);
 }
 
 /** Of the `count` headers, the first ones are taken from `read`. */

@@ -19,7 +19,7 @@ export interface RecordOptions {
   /** Key for compaction and readers; text goes in as UTF-8. At most 64 KiB; none by default. */
   readonly key?: string | Uint8Array | null;
   /**
-   * Pairs, whose names may repeat, or a plain object. Kept in order. At most 1,024, with names of 1 to 255 bytes, and
+   * A plain object, or pairs, which keep order and may repeat names. At most 1,024, with names of 1 to 255 bytes, and
    * 64 KiB of names and values together, which count towards `maxRecordBytes`. More is
    * `ERR_MILLRACE_RECORD_TOO_LARGE`. None by default.
    */
@@ -186,7 +186,9 @@ export function checkRecordObject(input: unknown, isPublished: boolean = false):
 
 function checkOtherFields(record: object | null, isPublished: boolean): void {
   if (isPlainObject(record) && !('value' in record)) {
-    throw invalid(`record must be a value, or an object with a value${JSON_ADVICE}`);
+    const [first] = Object.keys(record).filter((name) => !RECORD_FIELDS.has(name));
+    if (first !== undefined)
+      throw invalid(`a record has the unknown field ${shown(first)}, and no value${JSON_ADVICE}`);
   }
   checkOptionNames(record, RECORD_FIELDS, 'a record');
   const fields = record as Record<string, unknown>;

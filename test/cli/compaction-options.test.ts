@@ -42,7 +42,7 @@ test('info gets the options from a server', async (t) => {
 test('invalid options stop only compaction, and a store that cannot keep its options opens', async (t) => {
   const folder = new StoreFolder(t);
   await (await folder.open()).close();
-  writeFileSync(folder.path('manifest', 'COMPACTION-OPTIONS'), 'tombstoneRetention=\n');
+  writeFileSync(folder.path('manifest', 'COMPACTION-OPTIONS'), 'ofLaterRelease=1\ntombstoneRetention=\n');
   assert.match((await host.run(['compact', folder.dir])).stderr, /INVALID_ARGUMENT.*tombstoneRetention/);
   const { code, stderr } = await runCli(['ingest', folder.dir, 's'], 'a\n');
   assert.deepEqual([code, /compacts nothing/.test(stderr)], [0, true]);

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { StoreFolder } from '../support/test-store.ts';
-import { CliHost } from './cli-process.ts';
+import { CliHost, finished, MAIN } from './cli-process.ts';
 
 const host = new CliHost();
 after(() => host.end());
@@ -71,13 +72,19 @@ test('a timestamp may be in two columns, unless one column has both names', asyn
 });
 
 test('a header that differs from --columns in case is skipped', async (t) => {
-  const { files, ingest, read } = withFiles(t, 'Day,Item\n1,oats\n');
+  const { files, ingest, read } = withFiles(t, 'Day,Item\n1,oats\nDAY,item\n');
   assert.match((await ingest('--csv', '--columns', 'day,item', ...files)).stderr, /repeats the header/);
-  assert.deepEqual(await read(), ['{"day":"1","item":"oats"}']);
+  assert.deepEqual(await read(), ['{"day":"1","item":"oats"}', '{"day":"DAY","item":"item"}']);
 });
 
 test('the advice for GeoJSON leads to its features, however it is laid out', async (t) => {
   const collection = { type: 'FeatureCollection', features: [{ type: 'Feature' }] };
   const { files, ingest } = withFiles(t, JSON.stringify(collection), JSON.stringify(collection, null, 2));
   for (const file of files) assert.match((await ingest(file)).stderr, /jq -c '\.features\[\]'/);
+});
+
+test('a forgotten stream name is noticed, as in ingest ./data *.txt', async (t) => {
+  const { dir, parent } = withFiles(t, 'a\n', 'b\n');
+  const { stderr } = await finished(spawn(process.execPath, [MAIN, 'ingest', dir, '0.txt', '1.txt'], { cwd: parent }));
+  assert.match(stderr, /0\.txt is taken as the name of the stream/);
 });

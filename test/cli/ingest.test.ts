@@ -214,7 +214,7 @@ suite('ingest', () => {
     child.stdin.write('two\n');
     await recordsArrive(fixture.store, 2);
     child.stdin.end('three\nhalf a li');
-    assert.equal((await result).code, 1);
+    assert.match((await result).stderr, /ABORTED.*all whole lines that it wrote are kept/);
     assert.deepEqual(await valuesOf(fixture.store, 'lines'), ['one', 'two', 'three']);
     fixture.remove();
   });

@@ -134,6 +134,14 @@ test('a second signal ends a command at once, with the exit code of shells', asy
   fixture.remove();
 });
 
+test('the Ctrl-C that npx forwards is no second signal', async () => {
+  const fixture = await storeOfSegments();
+  const args = ['--import', hook('SIGINT', 'listening', 2), MAIN, 'verify', fixture.store];
+  const { stderr } = await finished(spawn(process.execPath, args, { env: { ...process.env, npm_command: 'exec' } }));
+  assert.match(stderr, ABORTED);
+  fixture.remove();
+});
+
 test('verify says that it did not finish', async () => {
   const fixture = await storeOfSegments();
   const { code, stdout, stderr } = await runInterrupted(hook('SIGINT', 'listening'), 'verify', fixture.store);

@@ -24,11 +24,17 @@ export function setCompactionPaused(database: Database, paused: boolean): Promis
 }
 
 /** They are a row of `consumer_stamps` for stream 0: a new table or column would hinder restores and subscribers. */
-export async function storedOptions(database: Database): Promise<string> {
-  if (!database.stamps.isUsable) return '';
-  const text = `SELECT reference FROM ${database.tables.consumer_stamps} WHERE stream_id = 0 ORDER BY called_at DESC`;
-  const [row] = await database.read((session) => session.rows<{ readonly reference: string }>(text));
-  return row?.reference ?? '';
+export function storedOptions(database: Database): Promise<string> {
+  const { consumer_stamps } = database.tables;
+  const mayRead = `SELECT WHERE has_table_privilege(to_regclass($1), 'SELECT')
+    AND NOT (pg_is_in_recovery()
+      AND (SELECT relpersistence = 'u' FROM pg_catalog.pg_class WHERE oid = to_regclass($1)))`;
+  const text = `SELECT reference FROM ${consumer_stamps} WHERE stream_id = 0 ORDER BY called_at DESC`;
+  return database.read(async (session) => {
+    // A standby cannot read an unlogged table.
+    if ((await session.rows(mayRead, [consumer_stamps])).length === 0) return '';
+    return (await session.rows<{ readonly reference: string }>(text))[0]?.reference ?? '';
+  });
 }
 
 /** Waits neither for a standby nor for long transactions, because it is a part of opening. */

@@ -8,7 +8,7 @@ import { type CompactionFlags, compactionOption, tuningOf } from './compaction-o
 import { judgeDeletion, notingDeletions } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
 
@@ -78,6 +78,7 @@ async function pause(place: Place, { pause: paused = false, json }: { pause?: bo
 async function compact(place: Place, options: CompactOptions): Promise<void> {
   const { stream, force, json, requireOwner = false } = options;
   const store = await openPlace(place, false, { requireOwner, ...tuningOf(options) });
+  if (options.compaction) note('the store remembers these options, for all streams and later commands', json === true);
   let result: CompactResult;
   try {
     const request = { force: force === true, ...(stream === undefined ? {} : { stream }) };

@@ -22,6 +22,7 @@ export class IngestAccount {
   onReason: Warn | undefined;
   /** Of a CSV input. The summary shows them, because nothing tells a title above a table of text from its header. */
   columns: readonly string[] = [];
+  hasPipeEnded = false;
 
   constructor(noun: 'line' | 'row', fromLine: number | undefined, rejects: RejectsFile | undefined) {
     this.noun = noun;

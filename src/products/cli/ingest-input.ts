@@ -59,7 +59,7 @@ export async function appendInput(
   account?: IngestAccount,
 ): Promise<void> {
   const { expectedOffset, json, file } = options;
-  const { memory, chunks, totalBytes, close } = openInput(file, signal, expectedOffset === undefined);
+  const { memory, chunks, totalBytes, close, pipe } = openInput(file, signal, expectedOffset === undefined);
   let progress = startProgress('ingest', totalBytes);
   const state = expectedOffset === undefined ? 'durable' : 'read';
   const warn: Warn = (warning) => {
@@ -77,6 +77,7 @@ export async function appendInput(
       doneBytes += chunk.length;
       progress.update(doneBytes, `${counted(appender.kept.records, 'record')} ${state}`);
     }
+    if (account !== undefined) account.hasPipeEnded = pipe?.readableEnded === true;
     // Of a line that the user cut off, nobody knows whether it was whole.
     signal.throwIfAborted();
   }

@@ -1,4 +1,5 @@
 /** `millrace ingest`: lines of standard input or of files become records. */
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { required } from '../../base/assert.ts';
 import { bytes, counted } from '../command/text.ts';
@@ -14,7 +15,7 @@ import type { IngestAccount, Stored } from './ingest-account.ts';
 import { appendInput, type InputOptions, openAccount, withInputOptions } from './ingest-input.ts';
 import { checkInput, LAST_LINES_SECONDS } from './input-source.ts';
 import { interruptible } from './interruption.ts';
-import { note, print, printJson } from './output.ts';
+import { note, print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { RenewingTarget } from './renewing-target.ts';
 import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
@@ -34,6 +35,7 @@ interface Outcome {
 
 interface Result extends Outcome {
   readonly rejected: number;
+  readonly columns: readonly string[];
   readonly account: IngestAccount;
 }
 
@@ -82,6 +84,8 @@ async function ingest(
   const { expectedOffset } = options;
   if (expectedOffset !== undefined && files.length > 1) throw usageError('--expected-offset takes only one input');
   const inputs = files.map(checkInput);
+  if (files[0] !== undefined && name.includes('.') && !files.includes(name) && existsSync(name))
+    warn(`${name} is taken as the name of the stream, and is not read`, options.json === true);
   let store: StoreAccess | undefined;
   const results: Result[] = [];
   const thrown = await attempt(async () => {
@@ -102,7 +106,7 @@ async function ingest(
   const closeFailure = await attempt(async () => store?.close());
   const last = results.at(-1);
   if (last === undefined) throw required(closeFailure ?? thrown, 'an input has a result or an error');
-  const stopped = expectedOffset === undefined ? interruption(signal) : undefined;
+  const stopped = expectedOffset === undefined ? interruption(signal, last.account.hasPipeEnded) : undefined;
   const failure = last.failure ?? thrown ?? closeFailure ?? stopped;
   await printSummary(name, { ...results.reduce(sumOf), failure }, options);
   if (failure === undefined) return;
@@ -123,7 +127,7 @@ async function accounted(
   const { rejected, rejectedBytes } = account.rejectsOf({ records: outcome.kept.records, rest: outcome.rest });
   const rejectsFailure = await attempt(async () => account.rejects?.close(rejectedBytes));
   if (rejectsFailure !== undefined && outcome.failure !== undefined) note(rejectsFailure.message, json === true);
-  return { ...outcome, failure: outcome.failure ?? rejectsFailure, rejected, account };
+  return { ...outcome, failure: outcome.failure ?? rejectsFailure, rejected, columns: account.columns, account };
 }
 
 function sumOf(earlier: Result, later: Result): Result {
@@ -134,7 +138,8 @@ function sumOf(earlier: Result, later: Result): Result {
     firstOffset: first.firstOffset ?? second.firstOffset,
     nextOffset: second.nextOffset ?? first.nextOffset,
   };
-  return { ...later, kept, rejected: earlier.rejected + later.rejected };
+  const columns = [...new Set([...earlier.columns, ...(second.records > 0 ? later.columns : [])])];
+  return { ...later, kept, columns, rejected: earlier.rejected + later.rejected };
 }
 
 /** `done`: how many inputs came before it. */
@@ -267,15 +272,18 @@ async function attempt(work: () => Promise<void>): Promise<Error | undefined> {
   }
 }
 
-function interruption(signal: AbortSignal): MillraceError | undefined {
+/** A pipe that has ended may still be incomplete, because the signal also reaches a writer such as `cat`. */
+function interruption(signal: AbortSignal, hasPipeEnded: boolean = false): MillraceError | undefined {
   if (!signal.aborted) return undefined;
-  const message = `${String(signal.reason)} stopped the ingest before the input ended: the records counted are kept`;
-  return new MillraceError('ERR_MILLRACE_ABORTED', message);
+  const what = hasPipeEnded
+    ? 'may have stopped the writer of the input early: all whole lines that it wrote are kept'
+    : 'stopped the ingest before the input ended: the records counted are kept';
+  return new MillraceError('ERR_MILLRACE_ABORTED', `${String(signal.reason)} ${what}`);
 }
 
 async function printSummary(
   name: string,
-  { kept, next, failure, rejected, account: { columns } }: Result,
+  { kept, next, failure, rejected, columns }: Result,
   { json, csv, rejects }: IngestOptions,
 ): Promise<void> {
   const { firstOffset = next, nextOffset = next, records } = kept;

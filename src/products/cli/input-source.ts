@@ -32,6 +32,7 @@ interface Input {
   /** Of a file. */
   readonly totalBytes?: number;
   readonly close?: () => void;
+  readonly pipe?: Readable;
 }
 
 /** After a plain `fstat` of a pipe, Node's module loader finds that result in its buffer and stops following links. */
@@ -73,8 +74,8 @@ export function openInput(file: string | undefined, signal: AbortSignal, mayLing
   const named = (): Readable => (stat.isFIFO() ? new Socket({ fd, writable: false }) : createReadStream('', { fd }));
   const isTerminal = file === undefined && process.stdin.isTTY;
   if (isTerminal) note('reading lines from the terminal; Ctrl-D ends the input', false);
-  const chunks = chunksOf(file === undefined ? process.stdin : named(), signal, mayLinger && !isTerminal);
-  return { memory: lineMemory(1, PIPE_BYTES), chunks };
+  const pipe = file === undefined ? process.stdin : named();
+  return { memory: lineMemory(1, PIPE_BYTES), chunks: chunksOf(pipe, signal, mayLinger && !isTerminal), pipe };
 }
 
 /** A blocking call would wait for the writer of a named pipe, and no signal could end that. */

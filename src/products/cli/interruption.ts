@@ -1,5 +1,6 @@
 /** Ctrl-C and SIGTERM end every command: at once, or in order for as long as it makes progress. */
 import { constants } from 'node:os';
+import { systemClock } from '../../base/clock.ts';
 import { LOOK_INTERVAL, noteProgress, StallWatch } from '../../base/stall-watch.ts';
 import { isOutcomeAwaited } from '../command/awaited-outcomes.ts';
 import { unwrittenBytes } from './output.ts';
@@ -7,6 +8,8 @@ import { unwrittenBytes } from './output.ts';
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 /** What shells report for a process that a signal ended. */
 const SIGNAL_EXIT_BASE = 128;
+/** `npx` forwards a Ctrl-C that the terminal has sent to this process too, within so many milliseconds. */
+const ECHO_TIME = 250;
 
 /** Calls of `interruptible` that are running. */
 let listening = 0;
@@ -30,8 +33,11 @@ export function endOnSignals(): void {
  */
 export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
+  let echoesUntil = -Infinity;
   const interrupt = (name: NodeJS.Signals): void => {
+    if (name === 'SIGINT' && systemClock.monotonic() < echoesUntil) return;
     if (controller.signal.aborted) endBy(name);
+    if (name === 'SIGINT' && 'npm_command' in process.env) echoesUntil = systemClock.monotonic() + ECHO_TIME;
     endWhenStalled(name);
     controller.abort(name);
   };

@@ -106,12 +106,15 @@ function givenHeader(
   if (columns.length === 1 && given === undefined && SEPARATORS.some((each) => columns[0]?.includes(each)))
     options.warn(`--columns names one column, ${quote(columns.join())}: separate several names by commas`);
   const names = columns.map((name) => name.trim() || undefined);
+  const written = first.cells.length === names.length ? first.cells.map((cell) => cell.trim()) : undefined;
+  // A first row with these names, in upper or lower case, is skipped as any repeated header is.
+  const isNames = written?.every((cell, index) => cell.toLowerCase() === (names[index] ?? '').toLowerCase()) === true;
   // The header's line may be among the empty ones that were skipped.
-  if (first.line !== options.headerLine) return { separator, names, end: start, nextLine: line };
+  if (first.line !== options.headerLine)
+    return { separator, names, replaced: isNames ? written : undefined, end: start, nextLine: line };
   if (first.fault === 'open' && canWait) return undefined;
   if (first.fault === 'open' || first.fault === 'unpaired') throw refuse(first.line, QUOTE_FAULTS[first.fault]);
-  const replaced = first.cells.length === names.length ? first.cells.map((cell) => cell.trim()) : undefined;
-  return { separator, names, replaced, end: start + first.text.length + 1, nextLine: first.nextLine };
+  return { separator, names, replaced: written, end: start + first.text.length + 1, nextLine: first.nextLine };
 }
 
 function writtenHeader(

@@ -116,7 +116,7 @@ export class CsvTable implements Table {
   }
 
   /** Written as text, because an object would reorder names that are numbers, and treat `__proto__` specially. */
-  #jsonOf(row: CsvRow, { names, separator, replaced }: CsvHeader): Buffer {
+  #jsonOf(row: CsvRow, { names, separator }: CsvHeader): Buffer {
     const { line, cells, fault } = row;
     if (fault !== undefined) throw refuse(line, QUOTE_FAULTS[fault]);
     if (isEmptyRow(row)) return BLANK;
@@ -128,11 +128,7 @@ export class CsvTable implements Table {
         `the row must have as many cells as ${this.#source}, ${names.length}, not ${cells.length}${advice}`,
       );
     }
-    // Names that the user has typed may differ in case from those in the input.
-    const isTyped = this.#options.columns !== undefined && replaced === undefined;
-    const isName = (cell: string, name?: string): boolean =>
-      isTyped ? cell.toLowerCase() === name?.toLowerCase() : cell === name;
-    if (cells.every((cell, index) => isName(cell.trim(), this.#names[index]))) {
+    if (cells.every((cell, index) => cell.trim() === this.#names[index])) {
       // In a single column, it may as well be a value.
       const isSkipped = names.length > 1;
       const fate = isSkipped ? 'skipped without --single-header, but a title above them counts as data' : 'stored';

@@ -230,9 +230,9 @@ function assemble(
       compaction,
       journals: jobs && journalMovesOf(jobs, location, garbage),
     });
-    await keepOptions(fileSystem, settings, coordinator);
     await store.ready();
     if (replica !== undefined) await replica.start();
+    await keepOptions(fileSystem, settings, coordinator);
     guard?.announceTo(announcer);
     return store;
   });

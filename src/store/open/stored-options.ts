@@ -8,10 +8,10 @@ import { required } from '../../base/assert.ts';
 import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readFileAtSync, writeWhole } from '../../base/whole-file.ts';
-import type { CompactionOptions } from '../../compaction/common/settings.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
+import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
 import { closingOnFailure } from '../closing.ts';
 import { compactionOf, type Settings } from '../config/options.ts';
 import { storePaths } from '../directory/paths.ts';
@@ -42,8 +42,8 @@ async function tuned(settings: Settings, read: () => Promise<string>): Promise<S
     const options = { ...optionsIn(await read()), ...compactionGiven, ...tuning?.changes };
     return { ...settings, ...compactionOf(options, memory) };
   } catch (error) {
-    const problem = `the store's compaction options cannot be used: ${messageOf(error)}`;
-    if (tuning?.changes !== undefined) throw invalid(`${problem}; set them with --compaction`);
+    const problem = `the compaction options, with those that the store remembers, cannot be used: ${messageOf(error)}`;
+    if (tuning?.changes !== undefined) throw invalid(`${problem}; --compaction sets each`);
     warn('MILLRACE_COMPACTION_OPTIONS', `${problem}; this command compacts nothing`);
     return { ...settings, compactInBackground: false };
   }
@@ -64,8 +64,12 @@ export async function keepOptions(fileSystem: FileSystem, settings: Settings, sh
   }
 }
 
+/** A later release may have added a name. */
 function optionsIn(text: string): CompactionOptions {
-  const pairs = text.split('\n').flatMap((line) => (line === '' ? [] : [line.split('=')]));
+  const pairs = text
+    .split('\n')
+    .map((line) => line.split('='))
+    .filter(([name = '']) => Object.hasOwn(COMPACTION_OPTIONS, name));
   return Object.fromEntries(pairs.map(([name = '', value]) => [name, Number(value || NaN)]));
 }
 
