@@ -29,6 +29,7 @@ test('commands use the options of the last writer, and programs only their own',
     assert.notEqual((await host.run(['compact', folder.dir, '--compaction', wrong])).code, 0, wrong);
   assert.deepEqual(await optionsOf(folder.dir), { minFirstGenerationAge: 0, minAge: 7 * 86_400_000 });
   assert.match((await host.run(['info', folder.dir, 's'])).stdout, /compaction\.minAge +7 ?d/);
+  assert.match((await host.run(['dump', folder.path('manifest', 'COMPACTION-OPTIONS')])).stdout, /minAge=604800000/);
   await (await folder.open()).close();
   assert.equal(await optionsOf(folder.dir), undefined);
 });

@@ -40,7 +40,7 @@ async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns
     loopShare: new LoopShare(),
     check: () => undefined,
   } as unknown as StreamContext;
-  const description = { streamId: STREAM_ID, name: 'a', config: {} } as StreamDescription;
+  const description = { streamId: STREAM_ID, name: 'a', config: { retention: {} } } as StreamDescription;
   const state = { ...newStream(STREAM_ID), name: 'a', firstOffset: 0, committedEnd: 0, tracker: undefined };
   return { stream: new Stream(description, state, context), refreshes: () => refreshes };
 }

@@ -65,6 +65,6 @@ describe('the timestamp of a record', () => {
     for (const timestamp of [NaN, Infinity, 0.5, 2 ** 53, '5', null, undefined, new Date(0)]) {
       assert.throws(() => checkTimestamp(timestamp), INVALID);
     }
-    assert.throws(() => checkTimestamp(new Date(0)), { ...INVALID, message: /a date: pass its getTime\(\)/ });
+    assert.throws(() => checkTimestamp(new Date(NaN)), { ...INVALID, message: /an invalid date/ });
   });
 });

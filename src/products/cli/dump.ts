@@ -9,11 +9,13 @@ import { pairs, table } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { LOCK_FILE } from '../../store/directory/lock.ts';
+import { OPTIONS_FILE } from '../../store/directory/paths.ts';
 import { cleanMarkDumper } from './dump/clean-mark-dump.ts';
 import { type DumpOptions, type Dumper, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
 import { identityDumper } from './dump/identity-dump.ts';
 import { openInput, type InputFile } from './dump/input-file.ts';
 import { manifestDumper } from './dump/manifest-dump.ts';
+import { optionsDumper } from './dump/options-dump.ts';
 import { segmentDumper } from './dump/segment-dump.ts';
 import { slotDumper } from './dump/slot-dump.ts';
 import { examples } from './help.ts';
@@ -80,11 +82,12 @@ function followed(path: string): string {
 
 async function recognize(input: InputFile): Promise<Dumper> {
   if (basename(input.name) === LOCK_FILE) throw notDumpable(input, 'it is only the lock file');
+  if (basename(input.name) === OPTIONS_FILE) return optionsDumper;
   if (input.size === 0) throw notDumpable(input, 'it is empty');
   const start = new Uint8Array(MAGIC_READ_BYTES);
   start.set(await input.read(0, Math.min(input.size, start.length)));
   const view = viewOf(start);
-  const found = DUMPERS.find(({ magic }) => view.getUint32(magic.position, true) === magic.value);
+  const found = DUMPERS.find(({ magic }) => magic && view.getUint32(magic.position, true) === magic.value);
   if (found !== undefined) return found;
   throw notDumpable(input, `not a store file, or its header is corrupt: it starts with ${hexadecimal(start)}`);
 }

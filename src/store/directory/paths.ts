@@ -37,6 +37,8 @@ export const REPLICA_FILE = 'REPLICA';
 export const SENT_FILE = 'SENT';
 /** Says which opening of the store wrote which part of the WAL. */
 export const SESSIONS_FILE = 'SESSIONS';
+/** Beside the manifest, holds the compaction options of the last writer. */
+export const OPTIONS_FILE = 'COMPACTION-OPTIONS';
 /** Among the WAL files, names the last session. Every release removes a file of this name as it opens and closes. */
 export const SESSION_TOKEN = 'lane-000.clean.tmp';
 

@@ -14,9 +14,7 @@ import { warn } from '../../errors/warnings.ts';
 import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
 import { closingOnFailure } from '../closing.ts';
 import { compactionOf, type Settings } from '../config/options.ts';
-import { storePaths } from '../directory/paths.ts';
-
-const OPTIONS_FILE = 'COMPACTION-OPTIONS';
+import { OPTIONS_FILE, storePaths } from '../directory/paths.ts';
 
 type OptionsPlace = Pick<CompleteCoordinator, 'storedOptions' | 'storeOptions'>;
 
