@@ -178,7 +178,7 @@ test('a record without room for headers goes round a circle of feeds once', asyn
 });
 
 test('an acknowledged first record keeps a stream of dead letters from going with its source', async (t) => {
-  const store = await openStore(t);
+  const store = await openStore(t, { wal: false, diskless: { interval: 1 } });
   await consume(await store.stream('jobs'), 'c', String, ONCE);
   const { name } = (await store.streams()).find((stream) => stream.name !== 'jobs')!;
   const dead = await store.stream(name);
@@ -187,7 +187,7 @@ test('an acknowledged first record keeps a stream of dead letters from going wit
   for (const method of ['delete', 'deleteEmptied'] as const) {
     const original = Reflect.get(OpenStreams.prototype, method) as (...args: unknown[]) => Promise<unknown>;
     t.mock.method(OpenStreams.prototype, method, async function (this: OpenStreams, ...args: unknown[]) {
-      if (JSON.stringify(args).includes(name)) await (appended ??= dead.append('mine')).then(() => store.flush());
+      if (JSON.stringify(args).includes(name)) await (appended ??= dead.append('mine'));
       return original.apply(this, args);
     });
   }

@@ -17,12 +17,13 @@ export function* emptiedStreams(state: State, now: number): Sliced<number[]> {
 
 /** Answers with the streams that are gone afterwards, so that a repeated call gives the same answer. */
 export function deleteEmptied(state: State, streamIds: readonly number[], rule?: 'unwritten'): Decision<number[]> {
+  const isDue = (stream: StreamRow): boolean =>
+    rule === 'unwritten' ? stream.nextOffset === 0 : endOf(state, stream) < state.now;
   const answer: number[] = [];
   const events: StateEvent[] = [];
   for (const streamId of new Set(streamIds)) {
     const stream = state.streams.get(streamId);
-    if (stream !== undefined && (rule === 'unwritten' ? stream.nextOffset > 0 : endOf(state, stream) >= state.now))
-      continue;
+    if (stream !== undefined && !isDue(stream)) continue;
     if (stream !== undefined) events.push({ type: 'streamDeleted', streamId });
     answer.push(streamId);
   }

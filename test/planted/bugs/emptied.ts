@@ -39,7 +39,7 @@ export const EMPTIED_BUGS: readonly PlantedBug[] = [
     ...GUARD,
     name: 'emptied stream deleted without a second look',
     file: 'src/coordinator/commands/emptied-streams.ts',
-    source: 'if (stream !== undefined && endOf(state, stream) >= state.now) continue;',
+    source: 'if (stream !== undefined && !isDue(stream)) continue;',
     caughtBy: test(SUITE, 'a record that was flushed since the listing'),
   },
 ];
