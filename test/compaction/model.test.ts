@@ -177,7 +177,13 @@ class Model {
     }
     if (summary.jobs === 0) assert.deepEqual(await world.committedKeys(), committed);
     await world.check();
-    if (force) assert.equal((await agent.compact({ force })).jobs, 0, 'nothing is left to do');
+    if (!force) return;
+    const { runs } = await world.coordinator.stats();
+    const { merge } = agent.counters.jobs;
+    const again = await agent.compact({ force });
+    // The gain of merging more runs than a step takes is an estimate, so each call may try that once in vain.
+    const attempts = runs > (this.limits?.stepRuns ?? Infinity) ? agent.counters.jobs.merge - merge : 0;
+    assert.deepEqual([again.jobs, (await world.coordinator.stats()).runs], [attempts, runs], 'nothing is left to gain');
   }
 
   async #readAll(): Promise<SeenRecord[][]> {
