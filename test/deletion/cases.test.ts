@@ -106,3 +106,25 @@ test('garbage follows a short deadline that was set just before its stream was d
   };
   await machine.finish(play());
 });
+
+test('compact() meets the deadline of replaced values, although it rewrites their successors', async () => {
+  const flushes = [2, 12, 2, 2].flatMap((count) => [
+    ...(['plain', 'packed', 'keyed'] as const).map((stream) => ({
+      do: 'append' as const,
+      stream,
+      batches: [{ count, bytes: 16, key: 0, skew: 0 }],
+    })),
+    { do: 'flush' as const },
+  ]);
+  const erased = { deletionDeadline: 1_800_000 };
+  await playHistory(
+    {
+      by: 'compact',
+      flushesLate: false,
+      smallJobs: { targetBytes: 16_384 },
+      streams: { plain: erased, packed: {}, keyed: erased },
+      steps: [...flushes, { do: 'abort', steps: 1 }, { do: 'pass', time: 'to the next deadline' }],
+    },
+    { hasWal: true },
+  );
+});

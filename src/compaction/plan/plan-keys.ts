@@ -79,7 +79,9 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
     const objects = prefix.map(({ object }) => object);
     const hasJustRun = objects.some(isCompacted) && !objects.some(({ committedAt }) => hasWaited(committedAt, context));
     const isLagging = prefix.some((placed) => view.now >= lagStart(placed, compactedAt));
-    if (firstDue < prefix.length && (isLagging || !hasJustRun)) jobs.add(streamId, parts, prefix, true);
+    // A call's own rewrites renew the commit times of records that came before it.
+    const isOwed = context.requestedAt !== undefined && parts[firstDue]?.object.generation !== 0;
+    if (firstDue < prefix.length && (isLagging || isOwed || !hasJustRun)) jobs.add(streamId, parts, prefix, true);
   });
   // Otherwise the partitions of a topic would each have their shared object copied when their own time comes.
   const shared = jobs.compactedInputs().filter(({ keyedParts }) => keyedParts.shortestLag < Infinity);
