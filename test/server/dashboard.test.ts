@@ -290,7 +290,7 @@ suite('dashboard', { skip: reason }, () => {
   test('keeps what records and names hold as text, in every form', async (t) => {
     const client = await filled(t);
     const { page, errors } = await openPage(t, client.server.url);
-    await page.getByRole('link', { name: 'orders' }).click();
+    await page.locator('#streams').getByRole('link', { name: 'orders' }).click();
     await page.waitForSelector('#records tr');
     await page.click('#oldest');
     await page.locator('#records tr[data-key="0"]').waitFor();
@@ -356,7 +356,7 @@ suite('dashboard', { skip: reason }, () => {
     await page.fill('#token', TOKEN);
     await page.keyboard.press('Enter');
     await page.waitForSelector('#state[data-state="live"]');
-    await page.getByRole('link', { name: 'long' }).click();
+    await page.locator('#streams').getByRole('link', { name: 'long' }).click();
     const saved = page.waitForEvent('download');
     await page.getByRole('button', { name: 'download' }).click();
     assert.equal(readFileSync(await (await saved).path(), 'utf8'), 'v'.repeat(10_000), 'what was cut can be had whole');
