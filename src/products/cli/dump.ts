@@ -44,7 +44,7 @@ export function dumpCommand(): Command {
     )
     .action(async (files: readonly string[], options: { readonly frames?: true; readonly json?: true }) => {
       const json = options.json === true;
-      const dumpers = new Set<Dumper>();
+      const dumpers = new Set<Omit<Dumper, 'magic'>>();
       for (const [index, file] of files.entries()) {
         if (index > 0 && !json) await print('\n');
         dumpers.add(await dump(file, { frames: options.frames === true }, json));
@@ -55,7 +55,7 @@ export function dumpCommand(): Command {
     });
 }
 
-async function dump(path: string, options: DumpOptions, json: boolean): Promise<Dumper> {
+async function dump(path: string, options: DumpOptions, json: boolean): Promise<Omit<Dumper, 'magic'>> {
   await loadChecksum();
   const input = openInput(new NodeFileSystem(), followed(resolve(path)), path);
   try {
@@ -80,14 +80,14 @@ function followed(path: string): string {
   }
 }
 
-async function recognize(input: InputFile): Promise<Dumper> {
+async function recognize(input: InputFile): Promise<Omit<Dumper, 'magic'>> {
   if (basename(input.name) === LOCK_FILE) throw notDumpable(input, 'it is only the lock file');
   if (basename(input.name) === OPTIONS_FILE) return optionsDumper;
   if (input.size === 0) throw notDumpable(input, 'it is empty');
   const start = new Uint8Array(MAGIC_READ_BYTES);
   start.set(await input.read(0, Math.min(input.size, start.length)));
   const view = viewOf(start);
-  const found = DUMPERS.find(({ magic }) => magic && view.getUint32(magic.position, true) === magic.value);
+  const found = DUMPERS.find(({ magic }) => view.getUint32(magic.position, true) === magic.value);
   if (found !== undefined) return found;
   throw notDumpable(input, `not a store file, or its header is corrupt: it starts with ${hexadecimal(start)}`);
 }

@@ -25,7 +25,7 @@ export interface FileDump {
 /** A kind of file: how it is recognized, and how it is described. */
 export interface Dumper {
   readonly kind: string;
-  readonly magic?: { readonly position: number; readonly value: number };
+  readonly magic: { readonly position: number; readonly value: number };
   /** Damage is reported in the dump; throws when nothing can be told at all. */
   dump(input: InputFile, options: DumpOptions): Promise<FileDump>;
 }
