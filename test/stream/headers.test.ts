@@ -218,7 +218,7 @@ suite('the limits of headers', () => {
         tooLarge('limit of 65536'),
       ],
       [{ key: Buffer.alloc(65_537), headers: many(1) }, tooLarge('key of 65537')],
-      [{ headers: { trace: 'id' } }, invalid('array of [name, value] pairs')],
+      [{ headers: new Map([['trace', 'id']]) }, invalid('array of [name, value] pairs')],
       [{ headers: ['ab'] }, invalid('header 0')],
       [{ headers: [['a', 'b'], ['c']] }, invalid('header 1')],
       [{ headers: [['', 'b']] }, invalid('name of header 0')],
