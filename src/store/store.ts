@@ -69,6 +69,8 @@ export const STORES: WeakMap<StreamContext, readonly [Store, ConsumerStates]> = 
  * `ERR_MILLRACE_CLOSED`.
  */
 export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable {
+  /** As that of any emitter. A program that emits `failed` itself, as a test may, can pass any error. */
+  declare emit: ((event: 'failed', error: unknown) => boolean) & EventEmitter<StoreEvents>['emit'];
   /** @internal For the Kafka listener, which manages streams without opening them. */
   declare readonly catalogue: StreamCatalogue;
   /** @internal */

@@ -143,6 +143,7 @@ suite('installed into an empty project', () => {
          return amount === undefined ? undefined : (await store.stream('orders')).get(0);
        }
        export const opened: Promise<Store> = open('./data');
+       void opened.then((store) => store.on('failed', ({ code }) => code.length).emit('failed', new Error('mine')));
        // @ts-expect-error: an option that there is none of
        void open({ dir: './data', wall: false });
        import { load, type LoadMetric, type Percentiles } from 'millrace/load';
