@@ -1,5 +1,4 @@
 /** Backups of a store: taken, listed, and checked. */
-import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { takeBackup, type BackupOptions, type BackupReport, type BackupSource, type Instant } from './target/backup.ts';
 import { readCatalogue } from './target/catalogue.ts';
@@ -25,7 +24,8 @@ import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts'
 import { comparisonWith } from './descent.ts';
 import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
 import { readPoint } from './read-point.ts';
-import { storePaths } from '../store/directory/paths.ts';
+import { optionsFile } from '../store/directory/options-file.ts';
+import type { StorePaths } from '../store/directory/paths.ts';
 import { blocksOf, readSessions } from '../store/directory/sessions.ts';
 import { LANE } from '../store/recovery/open-log.ts';
 import { unlessAborted } from '../errors/aborted.ts';
@@ -61,6 +61,7 @@ export interface BackupSubject {
   readonly environment: StoreEnvironment;
   readonly coordinator: EmbeddedCoordinator;
   readonly objects: ObjectStoreDescriptor;
+  readonly paths: StorePaths;
   /** Absent without a WAL. */
   readonly log: LogPlace | undefined;
 }
@@ -74,14 +75,15 @@ export interface FlushedSubject extends BackupSubject {
   readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
 }
 
-function sourceOf({ environment, coordinator, objects, log, isFollower, facts, rings }: FlushedSubject): BackupSource {
+function sourceOf(subject: FlushedSubject): BackupSource {
+  const { environment, coordinator, objects, paths, log, isFollower, facts, rings } = subject;
   const [{ storeId }, { clock }, { edits, catalogueBytes }] = [coordinator, environment, facts];
   /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
   const isOnlyFlushed = async (): Promise<boolean> =>
     rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
   const ancestry = async (flusher: EmbeddedCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
     const blocks = blocksOf(await flusher.flushedSlots());
-    const sessions = log && readSessions({ ...log, paths: storePaths(dirname(log.directory)) });
+    const sessions = log && readSessions({ ...log, paths });
     return sessions && ancestryOf(sessions, blocks, isCaptured);
   };
   const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
@@ -95,10 +97,9 @@ function sourceOf({ environment, coordinator, objects, log, isFollower, facts, r
     const simple = (await isOnlyFlushed()) ? await flushed(into) : undefined;
     if (simple !== undefined && (await isOnlyFlushed())) return simple;
     const { fileSystem, directory: walDirectory } = log;
-    const directory = storePaths(dirname(walDirectory)).manifest;
     const manifest = {
       fileSystem,
-      directory,
+      directory: paths.manifest,
       storeId,
       heapBytes: oldSpaceBytes() - catalogueBytes,
       whileLoading: () => checkSpareHeap(oldSpaceBytes()),
@@ -111,7 +112,8 @@ function sourceOf({ environment, coordinator, objects, log, isFollower, facts, r
     }
   };
   const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
-  return { storeId, objects, clock, isFollower, wal: () => log && shapeOf(log), instant, compare };
+  const options = optionsFile(environment.fileSystem, paths);
+  return { storeId, objects, clock, isFollower, options, wal: () => log && shapeOf(log), instant, compare };
 }
 
 interface LogPlace {

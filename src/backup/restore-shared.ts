@@ -40,6 +40,8 @@ export interface SharedRestore extends Pick<ReadPoint, 'through'> {
   readonly coordinator: ImportingComponent;
   readonly objects: ObjectStoreComponent;
   readonly sameStore: boolean;
+  /** The compaction options that the target holds. */
+  readonly compaction: string | undefined;
   readonly options: CopyOptions;
 }
 
@@ -84,6 +86,7 @@ async function fill(
   tell(total);
   const store = { storeId, state, tracking: await makeShared(state, place.objects, head.storeId, signal) };
   await claim(into, restore.objects, await service.begin(store));
+  if (restore.compaction !== undefined) await service.storeOptions(restore.compaction);
   await copyObjects(restore, into, storeId, present, (done, all) => tell(all - done + rowBytes));
   await service.finish(store, (share) => tell(Math.ceil((1 - share) * rowBytes)));
   // An earlier attempt may have been of another backup. What stays is left to the search for orphans.

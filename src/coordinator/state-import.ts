@@ -29,6 +29,8 @@ export interface StateImport {
   find(isClaimed: (storeId: Uint8Array) => Promise<boolean>): Promise<UnfinishedStore | undefined>;
   /** From here until the end of `finish`, every `open` is refused. */
   begin(store: ImportedStore): Promise<UnfinishedStore>;
+  /** Keeps the compaction options for the commands. Called between `begin` and `finish`. */
+  storeOptions(text: string): Promise<void>;
   /** Stores everything or nothing. `stepped` gets the share that is written, and ends the work if it throws. */
   finish(store: ImportedStore, stepped: (share: number) => void): Promise<void>;
   close(): Promise<void>;

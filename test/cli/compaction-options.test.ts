@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { served } from '../server/server-fixture.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
@@ -32,6 +33,21 @@ test('commands use the options of the last writer, and programs only their own',
   assert.match((await host.run(['dump', folder.path('manifest', 'COMPACTION-OPTIONS')])).stdout, /minAge=604800000/);
   await (await folder.open()).close();
   assert.equal(await optionsOf(folder.dir), undefined);
+});
+
+test('a restored store has the options of the latest backup, and a target notes only their changes', async (t) => {
+  const folder = new StoreFolder(t);
+  const target = join(folder.parent, 'target');
+  for (const [index, compaction] of [undefined, EAGER, EAGER, { minAge: 1 }, undefined].entries()) {
+    const store = await folder.open({ ...(compaction && { compaction }) });
+    await store.stream('s');
+    await host.run(['backup', folder.dir, target, '--keep', '1']);
+    await store.close();
+    const restored = join(folder.parent, `restored-${index}`);
+    await host.run(['restore', target, restored]);
+    assert.deepEqual(await optionsOf(restored), compaction);
+  }
+  assert.equal(readdirSync(join(target, 'backups', 'options')).length, 3);
 });
 
 test('info gets the options from a server', async (t) => {

@@ -61,6 +61,17 @@ test('a server that has lost its disk goes on from its replica, and a restore go
   assert.match(tooEarly.stderr, /ERR_MILLRACE_BACKUP_NOT_FOUND/);
 });
 
+test('a server that starts from a replica takes its compaction options', async (t) => {
+  const folder = new StoreFolder(t);
+  const [target, compaction] = [join(folder.parent, 'replica'), { tombstoneRetention: 7 * 86_400_000 }];
+  const store = await folder.open({ replica: { target }, compaction });
+  await store.stream('orders');
+  await store.close();
+  const { url } = await serveAndAppend(t, 'next', join(folder.parent, 'next'), '--replica', target);
+  const { stdout } = await host.run(['info', url, 'orders', '--json']);
+  assert.deepEqual((JSON.parse(stdout) as Record<string, unknown>).compaction, compaction);
+});
+
 test('a server whose last point does not arrive exits with 1', async (t) => {
   const { dir, parent } = new StoreFolder(t);
   const target = join(parent, 'replica');

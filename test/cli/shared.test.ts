@@ -171,8 +171,10 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
       return (await database.query(optional)).length;
     };
     await host.run(['ingest', local, 's'], 'a\n');
+    await host.run(['compact', local, '--compaction', 'minAge=1h']);
     await host.run(['backup', local, target]);
     assert.equal(await tablesAfter('restore', target), 2);
+    assert.match((await host.run(['info', 's', '--json', ...place])).stdout, /"minAge":3600000/);
     for (const args of [['ingest', 's'], ['compact']]) {
       await database.script('DROP TABLE whole.changes, whole.consumer_stamps');
       assert.deepEqual([await tablesAfter('ls'), await tablesAfter(...args)], [0, 2]);

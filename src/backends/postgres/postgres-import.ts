@@ -16,7 +16,7 @@ import { lockSchema, readVersion, runMigrations } from './migrate.ts';
 import type { PostgresSettings } from './options.ts';
 import { FEEDS_VERSION, RESTORING_VERSION, SCHEMA_VERSION } from './schema-version.ts';
 import { LONG_SILENCE, type Session } from './session.ts';
-import { readStoreId } from './store-row.ts';
+import { readStoreId, storeOptions } from './store-row.ts';
 import { isUnused } from './unused-schema.ts';
 
 export class PostgresImport implements StateImport {
@@ -58,6 +58,10 @@ export class PostgresImport implements StateImport {
     });
     await completeSchema(this.#database);
     return { storeId, identity: await readIdentity(this.#database) };
+  }
+
+  storeOptions(text: string): Promise<void> {
+    return storeOptions(this.#database, text);
   }
 
   async finish(store: ImportedStore, stepped: (share: number) => void): Promise<void> {

@@ -39,7 +39,7 @@ export function storedOptions(database: Database): Promise<string> {
 
 /** Waits neither for a standby nor for long transactions, because it is a part of opening. */
 export async function storeOptions(database: Database, options: string): Promise<void> {
-  assert(/^[\w=.\n]*$/.test(options), 'options are names and numbers');
+  assert(/^[\w=.+\n-]*$/.test(options), 'options are names and numbers');
   const { consumer_stamps, wall_clock } = database.tables;
   const script = `SET LOCAL lock_timeout = 1000; SET LOCAL synchronous_commit = local;
     DELETE FROM ${consumer_stamps} WHERE stream_id = 0;

@@ -6,6 +6,7 @@ import { unlessCorrupt } from '../target/catalogue.ts';
 import { copyAll } from '../target/copier.ts';
 import { type CopyJob, type CopyRunner, runCopyJob } from '../target/copy-job.ts';
 import { backupKey, encodeHead, SEGMENT_PREFIX } from '../target/format.ts';
+import { noteOptions } from '../target/options-note.ts';
 import {
   checksumOf,
   encodePoint,
@@ -26,6 +27,7 @@ import { openDescriptor } from '../../object/open-descriptor.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { writeObject } from '../../object/write-object.ts';
 import { SegmentReader } from '../../segment/reader.ts';
+import { optionsFile } from '../../store/directory/options-file.ts';
 import type { Lineage } from '../lineage.ts';
 import { sendManifest, type SentManifest } from './manifest-files.ts';
 import { Pruner } from './pruner.ts';
@@ -85,10 +87,12 @@ export class Shipper {
 
   /** Writes a point of the store as it is now. */
   async ship(): Promise<readonly [Standing, PointHead, history: string | undefined]> {
-    const { source } = this.#shipping;
+    const { source, place } = this.#shipping;
     // First, so that an outage costs no copy and keeps no segment from being deleted.
     await this.#checkTarget();
     this.isUsable = false;
+    // They change only as the store opens.
+    if (this.#needed.size === 0) await noteOptions(place.objects, optionsFile(source.environment.fileSystem, source.paths));
     const { pinned } = source.collector;
     try {
       const instant = await takeInstant(source, this.#fillings, ({ segments }) => {

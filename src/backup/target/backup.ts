@@ -28,6 +28,7 @@ import type { CopyJob, CopyRunner } from './copy-job.ts';
 import { BACKUP_HEAD_BYTES, backupKey, type BackupHead, encodeHead, SEGMENT_PREFIX, sparedKey } from './format.ts';
 import { holdSegments } from './held-segments.ts';
 import { repeatIfLost, UPLOADS_MAX } from './lost-uploads.ts';
+import { noteOptions } from './options-note.ts';
 import { type Ancestry, findOrigin, originKey, otherOrigins } from './origin.ts';
 import { planRetention, type Retention } from './retention.ts';
 
@@ -38,6 +39,8 @@ export interface BackupSource {
   readonly clock: Clock;
   /** Another process may delete objects during the backup. Default false. */
   readonly isFollower?: boolean;
+  /** Where the store keeps its compaction options. */
+  readonly options?: { storedOptions(): Promise<string> };
   /** The shape that a restored store's WAL is to have. */
   wal(): BackupHead['wal'];
   /** The store now, for image `number` that begins at `position`. */
@@ -159,6 +162,7 @@ export async function takeBackup(
     const key = originKey(head, ancestry.origin);
     if (!catalogue.sizes.has(key)) await writeNote(place, key);
   }
+  if (source.options !== undefined) await noteOptions(place.objects, source.options);
   const parts = [encodeHead({ ...head, followsAll: retention.followsAll && walProblem === undefined }), encoded];
   await repeatIfLost(() => writeObject(place.objects, backupKey(number), parts));
   const { gone, ...failure } = await removeOld(place, catalogue, number, retention, image);

@@ -153,13 +153,13 @@ function openBesideWal(environment: StoreEnvironment, settings: Settings): Promi
 
 async function openStore(environment: StoreEnvironment, given: Settings): Promise<Store> {
   await loadChecksum();
-  const settings = given.tuning === undefined ? given : await withStoredOptions(environment.fileSystem, given);
-  const { dir, coordinator, readOnly, diskless } = settings;
-  if (coordinator !== undefined) return assemble(environment, settings, undefined);
+  const [{ fileSystem }, { dir, coordinator, readOnly, diskless }] = [environment, given];
+  if (coordinator !== undefined) return assemble(environment, await withStoredOptions(fileSystem, given), undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');
   return closingOnFailure(async (opened) => {
-    const replica =
-      settings.replica && (await (await loadReplica()).prepareReplica(environment, dir, settings, opened));
+    const replica = given.replica && (await (await loadReplica()).prepareReplica(environment, dir, given, opened));
+    // The replica may just have restored the options.
+    const settings = await withStoredOptions(fileSystem, given);
     const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
     if (readOnly) return withReadOnlyDirectory(environment, dir, use);
     return withLockedDirectory(environment, dir, diskless === undefined, use);
@@ -220,7 +220,7 @@ function assemble(
       segments,
       spillPlace: spillPlaceOf(environment, settings),
       usage: { timings, cache, pool: pool?.requests ?? {} },
-      backupSource: local && { environment, coordinator: local.coordinator, objects: descriptor, log },
+      backupSource: local && { environment, coordinator: local.coordinator, objects: descriptor, log, paths: local.paths },
       clock,
       timers,
       shared: local === undefined,
@@ -231,8 +231,8 @@ function assemble(
       journals: jobs && journalMovesOf(jobs, location, garbage),
     });
     await store.ready();
-    if (replica !== undefined) await replica.start();
     await keepOptions(fileSystem, settings, coordinator);
+    if (replica !== undefined) await replica.start();
     guard?.announceTo(announcer);
     return store;
   });

@@ -2,24 +2,22 @@
  * A store keeps the compaction options of its last writer, for the commands. They are lines of `name=value`, in a file
  * beside the manifest or with the coordinator.
  */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
-import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { readFileAtSync, writeWhole } from '../../base/whole-file.ts';
-import { type CompleteCoordinator, completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
 import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
 import { closingOnFailure } from '../closing.ts';
 import { compactionOf, type Settings } from '../config/options.ts';
-import { OPTIONS_FILE, storePaths } from '../directory/paths.ts';
-
-type OptionsPlace = Pick<CompleteCoordinator, 'storedOptions' | 'storeOptions'>;
+import { optionsFile, type OptionsPlace } from '../directory/options-file.ts';
+import { storePaths } from '../directory/paths.ts';
 
 /** The settings of a command, with the store's options. A connection that this takes is handed on in them. */
 export async function withStoredOptions(fileSystem: FileSystem, settings: Settings): Promise<Settings> {
+  if (settings.tuning === undefined) return settings;
   if (settings.coordinator === undefined) return tuned(settings, () => fileOf(fileSystem, settings).storedOptions());
   const { deleteGrace } = settings.compaction;
   const connected = await settings.coordinator.open({ deleteGrace }, { readOnly: settings.readOnly });
@@ -72,26 +70,5 @@ function optionsIn(text: string): CompactionOptions {
 }
 
 function fileOf(fileSystem: FileSystem, { dir }: Settings): OptionsPlace {
-  const directory = storePaths(resolve(required(dir, 'a store without a coordinator has a directory'))).manifest;
-  const path = join(directory, OPTIONS_FILE);
-  return {
-    async storedOptions() {
-      const bytes = Buffer.alloc(sizeOf(fileSystem, path));
-      return bytes.length === 0 ? '' : bytes.toString('utf8', 0, readFileAtSync(fileSystem, path, bytes));
-    },
-    async storeOptions(text) {
-      if (text === '') await changeFile(fileSystem, { type: 'remove', path });
-      else await replaceFile(fileSystem, path, (handle) => writeWhole(handle, Buffer.from(text), 0));
-      await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
-    },
-  };
-}
-
-/** Opening reports a directory that cannot be used. */
-function sizeOf(fileSystem: FileSystem, path: string): number {
-  try {
-    return fileSystem.statSync(path)?.size ?? 0;
-  } catch {
-    return 0;
-  }
+  return optionsFile(fileSystem, storePaths(resolve(required(dir, 'a store without a coordinator has a directory'))));
 }

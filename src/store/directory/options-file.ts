@@ -1,0 +1,33 @@
+/** The file beside the manifest that holds the compaction options of the last writer. */
+import { join } from 'node:path';
+import { changeFile, replaceFile } from '../../base/file-changes.ts';
+import type { FileSystem } from '../../base/file-system.ts';
+import { readFileAtSync, writeWhole } from '../../base/whole-file.ts';
+import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { OPTIONS_FILE, type StorePaths } from './paths.ts';
+
+export type OptionsPlace = Pick<CompleteCoordinator, 'storedOptions' | 'storeOptions'>;
+
+export function optionsFile(fileSystem: FileSystem, { manifest: directory }: StorePaths): OptionsPlace {
+  const path = join(directory, OPTIONS_FILE);
+  return {
+    async storedOptions() {
+      const bytes = Buffer.alloc(sizeOf(fileSystem, path));
+      return bytes.length === 0 ? '' : bytes.toString('utf8', 0, readFileAtSync(fileSystem, path, bytes));
+    },
+    async storeOptions(text) {
+      if (text === '') await changeFile(fileSystem, { type: 'remove', path });
+      else await replaceFile(fileSystem, path, (handle) => writeWhole(handle, Buffer.from(text), 0));
+      await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
+    },
+  };
+}
+
+/** Opening reports a directory that cannot be used. */
+function sizeOf(fileSystem: FileSystem, path: string): number {
+  try {
+    return fileSystem.statSync(path)?.size ?? 0;
+  } catch {
+    return 0;
+  }
+}
