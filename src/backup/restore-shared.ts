@@ -6,6 +6,7 @@ import type { BackupPlace } from './target/catalogue.ts';
 import { type CopyOptions, copyAll } from './target/copier.ts';
 import { checksumText, type CopyJob } from './target/copy-job.ts';
 import { BACKUP_PREFIX, type BackupHead, SEGMENT_PREFIX } from './target/format.ts';
+import { notedOptions } from './target/options-note.ts';
 import { required } from '../base/assert.ts';
 import { bytesEqual } from '../base/bytes.ts';
 import { agree } from '../base/facts.ts';
@@ -40,8 +41,6 @@ export interface SharedRestore extends Pick<ReadPoint, 'through'> {
   readonly coordinator: ImportingComponent;
   readonly objects: ObjectStoreComponent;
   readonly sameStore: boolean;
-  /** The compaction options that the target holds. */
-  readonly compaction: string | undefined;
   readonly options: CopyOptions;
 }
 
@@ -86,7 +85,8 @@ async function fill(
   tell(total);
   const store = { storeId, state, tracking: await makeShared(state, place.objects, head.storeId, signal) };
   await claim(into, restore.objects, await service.begin(store));
-  if (restore.compaction !== undefined) await service.storeOptions(restore.compaction);
+  const compaction = await notedOptions(place.objects);
+  if (compaction !== '') await service.storeOptions(compaction);
   await copyObjects(restore, into, storeId, present, (done, all) => tell(all - done + rowBytes));
   await service.finish(store, (share) => tell(Math.ceil((1 - share) * rowBytes)));
   // An earlier attempt may have been of another backup. What stays is left to the search for orphans.

@@ -9,7 +9,6 @@ import { checksumText, type CopyJob } from './target/copy-job.ts';
 import { SEGMENT_PREFIX, TERM_PREFIX } from './target/format.ts';
 import { notedOptions } from './target/options-note.ts';
 import { readTerms } from './target/terms.ts';
-import { messageOf } from '../base/any-error.ts';
 import { bytesEqual } from '../base/bytes.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { fileIdentity, NodeFileSystem } from '../base/node-file-system.ts';
@@ -19,7 +18,6 @@ import { readFileAtSync, writeWholeSync } from '../base/whole-file.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { factsOf, writeManifestOf } from '../coordinator/manifest/image.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { warn } from '../errors/warnings.ts';
 import type { ObjectStore, ObjectStoreComponent } from '../object/object-store.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 import { SegmentReader } from '../segment/reader.ts';
@@ -78,7 +76,6 @@ export async function restoreChecked(
             ...home,
             place: { ...place, objects: point.objects },
             sameStore,
-            compaction: await compactionIn(place),
             options: given,
           })
         : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
@@ -188,8 +185,8 @@ async function fill(filling: Filling): Promise<void> {
   fileSystem.syncDirectorySync(paths.root);
   const checksums = await copyObjects(filling);
   const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
-  const compaction = await compactionIn(filling.place);
-  if (compaction !== undefined) await optionsFile(fileSystem, paths).storeOptions(compaction);
+  const compaction = await notedOptions(filling.place.objects);
+  if (compaction !== '') await optionsFile(fileSystem, paths).storeOptions(compaction);
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
   if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
@@ -213,14 +210,6 @@ async function fill(filling: Filling): Promise<void> {
     key: claimKey(claimPrefix(storeId), 1, systemRandom),
     owner,
     location,
-  });
-}
-
-/** A restore by number needs no right to list the target. */
-function compactionIn({ objects }: BackupPlace): Promise<string | undefined> {
-  return notedOptions(objects).catch((error: unknown): undefined => {
-    if (!mayBeRefusal(error)) throw error;
-    warn('MILLRACE_COMPACTION_OPTIONS', `the restored store may lack its compaction options: ${messageOf(error)}`);
   });
 }
 

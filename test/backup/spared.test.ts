@@ -114,7 +114,7 @@ test("newer backups stay until they are discarded, and `keep` bounds the copy's 
     await assert.rejects(machine.run(idle, { discard }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   assert.equal((await machine.run(idle, { keep: 1, discard: [1, 2] })).removedBackups, 3);
   const files = ['backups', 'segments'].flatMap((folder) => readdirSync(join(machine.target, folder)));
-  assert.deepEqual(files, ['0000000000000006.backup']);
+  assert.deepEqual(files, ['0000000000000006.backup', 'options']);
   assert.equal(machine.warnings.filter((code) => code === 'MILLRACE_BACKUPS_SPARED').length, 3);
 });
 

@@ -50,6 +50,22 @@ test('a restored store has the options of the latest backup, and a target notes 
   assert.equal(readdirSync(join(target, 'backups', 'options')).length, 3);
 });
 
+test('a damaged note stops only the compaction of a restored store, and the next backup replaces it', async (t) => {
+  const folder = new StoreFolder(t);
+  const target = join(folder.parent, 'target');
+  const store = await folder.open({ compaction: EAGER });
+  await store.stream('s');
+  await store.backup(target);
+  writeFileSync(join(target, 'backups', 'options', '0000000000000001.options'), 'maxFirstGenerationAge=0\n');
+  const [damaged, whole] = [join(folder.parent, 'damaged'), join(folder.parent, 'whole')];
+  const { code, stderr } = await runCli(['restore', target, damaged]);
+  assert.deepEqual([code, /may lack the compaction options/.test(stderr)], [0, true]);
+  assert.match((await host.run(['compact', damaged])).stderr, /INVALID_ARGUMENT.*tombstoneRetention/);
+  await store.backup(target);
+  await host.run(['restore', target, whole]);
+  assert.deepEqual(await optionsOf(whole), EAGER);
+});
+
 test('info gets the options from a server', async (t) => {
   const { store, server } = await served(t, {}, { compaction: EAGER });
   await store.stream('s');

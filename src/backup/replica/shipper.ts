@@ -92,7 +92,8 @@ export class Shipper {
     await this.#checkTarget();
     this.isUsable = false;
     // They change only as the store opens.
-    if (this.#needed.size === 0) await noteOptions(place.objects, optionsFile(source.environment.fileSystem, source.paths));
+    if (this.#needed.size === 0)
+      await noteOptions(place.objects, optionsFile(source.environment.fileSystem, source.paths));
     const { pinned } = source.collector;
     try {
       const instant = await takeInstant(source, this.#fillings, ({ segments }) => {

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { readFileAtSync, writeWhole } from '../../base/whole-file.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { OPTIONS_FILE, type StorePaths } from './paths.ts';
@@ -27,7 +28,8 @@ export function optionsFile(fileSystem: FileSystem, { manifest: directory }: Sto
 function sizeOf(fileSystem: FileSystem, path: string): number {
   try {
     return fileSystem.statSync(path)?.size ?? 0;
-  } catch {
+  } catch (error) {
+    if (!isSystemError(error, 'ENOTDIR', 'EACCES', 'EPERM', 'ELOOP', 'ENAMETOOLONG', 'ERR_ACCESS_DENIED')) throw error;
     return 0;
   }
 }

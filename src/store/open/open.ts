@@ -220,7 +220,7 @@ function assemble(
       segments,
       spillPlace: spillPlaceOf(environment, settings),
       usage: { timings, cache, pool: pool?.requests ?? {} },
-      backupSource: local && { environment, coordinator: local.coordinator, objects: descriptor, log, paths: local.paths },
+      backupSource: local && { ...local, environment, objects: descriptor, log },
       clock,
       timers,
       shared: local === undefined,
