@@ -5,6 +5,7 @@ import { readCatalogue } from './target/catalogue.ts';
 import type { CopyOptions } from './target/copier.ts';
 import type { BackupHead } from './target/format.ts';
 import { readHeads } from './target/head-index.ts';
+import { notedOptions } from './target/options-note.ts';
 import type { Ancestry } from './target/origin.ts';
 import { describeSpared } from './target/retention.ts';
 import type { FileSystem } from '../base/file-system.ts';
@@ -197,6 +198,8 @@ export async function verifyChecked(
   return unlessAborted(options.signal, () =>
     withTarget(target, 'read', async (place) => {
       const { head, state, objects: segments } = await readPoint(place, { backup });
+      // For its warning: a damaged note costs no record.
+      await notedOptions(place.objects);
       const { objects } = factsOf(state);
       return verifyObjects(segments, head.storeId, objects, {
         signal: options.signal,

@@ -57,6 +57,7 @@ test('a damaged note stops only the compaction of a restored store, and the next
   await store.stream('s');
   await store.backup(target);
   writeFileSync(join(target, 'backups', 'options', '0000000000000001.options'), 'maxFirstGenerationAge=0\n');
+  assert.match((await runCli(['backups', target, '--verify'])).stderr, /may lack the compaction options/);
   const [damaged, whole] = [join(folder.parent, 'damaged'), join(folder.parent, 'whole')];
   const { code, stderr } = await runCli(['restore', target, damaged]);
   assert.deepEqual([code, /may lack the compaction options/.test(stderr)], [0, true]);

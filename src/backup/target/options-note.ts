@@ -3,6 +3,7 @@
  * field. Each change adds a note, and the one with the greatest number counts.
  */
 import { messageOf } from '../../base/any-error.ts';
+import { isSystemError } from '../../base/system-error.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
@@ -24,7 +25,8 @@ export async function notedOptions(target: ObjectStore): Promise<string> {
     if (options === undefined) warnOfLack(`the latest object in ${PREFIX} is damaged or unreadable`);
     return options ?? UNKNOWN;
   } catch (error) {
-    if (!isMillraceError(error, 'ERR_MILLRACE_REFUSED')) throw error;
+    const isDenied = isMillraceError(error) && isSystemError(error.cause, 'EACCES', 'EPERM');
+    if (!isDenied && !isMillraceError(error, 'ERR_MILLRACE_REFUSED')) throw error;
     warnOfLack(error);
     return '';
   }
