@@ -128,3 +128,21 @@ test('compact() meets the deadline of replaced values, although it rewrites thei
     { hasWal: true },
   );
 });
+
+for (const [what, names, skew] of [
+  ['a year ahead, in several passes', ['keyed'], 365 * 86_400_000],
+  ['a year ahead, in shared segments', ['plain', 'packed', 'keyed'], 365 * 86_400_000],
+  ['minutes ahead, in shared segments', ['plain', 'packed', 'keyed'], 1_500_000],
+] as const) {
+  test(`compact() meets the deadline of replaced values whose timestamps are ${what}`, async () => {
+    const steps = [0, 5, 10, 0, 5, 10].flatMap((key) => [
+      ...names.map((stream) => ({ do: 'append' as const, stream, batches: [{ count: 5, bytes: 16, key, skew }] })),
+      { do: 'flush' as const },
+    ]);
+    const streams = { plain: {}, packed: {}, keyed: { deletionDeadline: 1_800_000 } };
+    await playHistory(
+      { by: 'compact', flushesLate: false, smallJobs: { targetBytes: 16_384 }, streams, steps },
+      { hasWal: true },
+    );
+  });
+}

@@ -68,9 +68,10 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
     if (only !== undefined && streamId !== only) return;
     const compactedAt = compactedAtOf(parts);
     const notBefore = ripeStart(parts);
+    const since = hasUndatedRest(parts, context) ? 0 : compactedAt;
     const starts = parts.map((placed) => {
       const forLag = Math.max(notBefore, lagStart(placed, compactedAt));
-      return Math.min(forLag, keyDeadlineStart(placed.object, placed.part, compactedAt, settings));
+      return Math.min(forLag, keyDeadlineStart(placed.object, placed.part, since, settings));
     });
     for (const start of starts) earliest = Math.min(earliest, start);
     const firstDue = starts.findIndex((start) => view.now >= start);
@@ -163,6 +164,18 @@ function isSettled({ generation, committedAt }: ObjectFacts, { force, view, sett
 /** When the beginning of a stream was last written by or after a key compaction; 0 if it had none. */
 function compactedAtOf([first]: readonly PlacedPart[]): number {
   return first !== undefined && isCompacted(first.object) ? first.object.committedAt : 0;
+}
+
+/**
+ * Whether the last key compaction left merged records whose timestamps are ahead, so that nothing tells their age.
+ * They may also have been ahead only earlier, so a call finishes the passes that it has begun.
+ */
+function hasUndatedRest(parts: readonly PlacedPart[], { requestedAt = Infinity }: PlanContext): boolean {
+  const [last, rest] = [parts.findLast(({ object }) => isCompacted(object))?.object, parts.find(hasNewRecords)];
+  if (last === undefined || rest === undefined || rest.object.generation === 0) return false;
+  const { committedAt } = rest.object;
+  if (last.committedAt >= requestedAt && rest.part.times?.minLag === undefined) return true;
+  return rest.part.firstTimestamp > committedAt && last.committedAt >= committedAt;
 }
 
 /**

@@ -19,8 +19,9 @@ export function deadlineStart(rewriteBy: number, settings: CompactionSettings): 
 export class DeadDates {
   hasDeletedStream = false;
   shortestDeadline: number = Number.POSITIVE_INFINITY;
-  /** Under `retention.maxAge`: the earliest expiry plus deadline, and the latest first timestamp. */
+  /** Under `retention.maxAge`: the earliest expiry plus deadline. */
   expiredBy: number = Number.POSITIVE_INFINITY;
+  /** Under `retention.maxAge`, and of keyed streams: the latest first timestamp. */
   latestTimestamp: number = -Infinity;
   /** Of keyed streams: the earliest first timestamp plus deadline. */
   replacedBy: number = Number.POSITIVE_INFINITY;
@@ -32,8 +33,8 @@ export class DeadDates {
     const { deletionDeadline, cleanup, retention } = config;
     this.shortestDeadline = Math.min(this.shortestDeadline, deletionDeadline);
     if (cleanup === 'compact') this.replacedBy = Math.min(this.replacedBy, firstTimestamp + deletionDeadline);
-    if (retention.maxAge === undefined) return;
-    this.expiredBy = Math.min(this.expiredBy, firstTimestamp + retention.maxAge + deletionDeadline);
+    else if (retention.maxAge === undefined) return;
+    this.expiredBy = Math.min(this.expiredBy, firstTimestamp + (retention.maxAge ?? Infinity) + deletionDeadline);
     this.latestTimestamp = Math.max(this.latestTimestamp, firstTimestamp);
   }
 }
@@ -56,7 +57,8 @@ export function rewriteByOf(
     if (dates.hasDeletedStream && mayBeDue(object)) due = Math.min(due, startingNow);
     // A record from the future has expired with a later one, and any keyed record may have been replaced at once.
     if (dates.latestTimestamp > now) due = Math.min(due, startingNow);
-    due = Math.min(due, dates.expiredBy, Math.max(startingNow, dates.replacedBy));
+    const storedBy = dates.replacedBy < Infinity ? committedAt + dates.shortestDeadline : Infinity;
+    due = Math.min(due, dates.expiredBy, Math.max(startingNow, Math.min(dates.replacedBy, storedBy)));
     const isDated = (rewriteBy ?? Infinity) <= now + dates.shortestDeadline;
     if (!isDated) due = Math.min(due, committedAt + dates.shortestDeadline, startingNow);
   }
