@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { served } from '../server/server-fixture.ts';
@@ -65,6 +65,15 @@ test('a damaged note stops only the compaction of a restored store, and the next
   await store.backup(target);
   await host.run(['restore', target, whole]);
   assert.deepEqual(await optionsOf(whole), EAGER);
+});
+
+test('any writer removes the options that a crash left half written', async (t) => {
+  const folder = new StoreFolder(t);
+  await (await folder.open()).close();
+  const path = folder.path('manifest', 'COMPACTION-OPTIONS.tmp');
+  writeFileSync(path, 'minA');
+  await folder.open({ compaction: false });
+  assert.equal(existsSync(path), false);
 });
 
 test('info gets the options from a server', async (t) => {

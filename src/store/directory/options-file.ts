@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { isSystemError } from '../../base/system-error.ts';
-import { readFileAtSync, writeWhole } from '../../base/whole-file.ts';
+import { readFileAtSync, TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { OPTIONS_FILE, type StorePaths } from './paths.ts';
 
@@ -22,6 +22,12 @@ export function optionsFile(fileSystem: FileSystem, { manifest: directory }: Sto
       await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
     },
   };
+}
+
+/** Removes what a crash in a write has left. */
+export function removeUnfinishedOptions(fileSystem: FileSystem, { manifest }: StorePaths): void {
+  const path = join(manifest, OPTIONS_FILE + TEMPORARY_SUFFIX);
+  if (fileSystem.statSync(path)?.kind === 'file') fileSystem.removeSync(path);
 }
 
 /** Opening reports a directory that cannot be used. */

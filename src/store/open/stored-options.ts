@@ -12,13 +12,14 @@ import { warn } from '../../errors/warnings.ts';
 import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
 import { closingOnFailure } from '../closing.ts';
 import { compactionOf, type Settings } from '../config/options.ts';
-import { optionsFile, type OptionsPlace } from '../directory/options-file.ts';
-import { storePaths } from '../directory/paths.ts';
+import { optionsFile, type OptionsPlace, removeUnfinishedOptions } from '../directory/options-file.ts';
+import { type StorePaths, storePaths } from '../directory/paths.ts';
 
 /** The settings of a command, with the store's options. A connection that this takes is handed on in them. */
 export async function withStoredOptions(fileSystem: FileSystem, settings: Settings): Promise<Settings> {
   if (settings.tuning === undefined) return settings;
-  if (settings.coordinator === undefined) return tuned(settings, () => fileOf(fileSystem, settings).storedOptions());
+  if (settings.coordinator === undefined)
+    return tuned(settings, () => optionsFile(fileSystem, pathsOf(settings)).storedOptions());
   const { deleteGrace } = settings.compaction;
   const connected = await settings.coordinator.open({ deleteGrace }, { readOnly: settings.readOnly });
   const result = await closingOnFailure(async (opened) => {
@@ -49,12 +50,14 @@ async function tuned(settings: Settings, read: () => Promise<string>): Promise<S
 export async function keepOptions(fileSystem: FileSystem, settings: Settings, shared: OptionsPlace): Promise<void> {
   const { tuning, compactInBackground, compactionGiven, readOnly, isTemporary } = settings;
   const isGiven = tuning === undefined ? compactInBackground : tuning.changes !== undefined;
-  if (!isGiven || readOnly || isTemporary) return;
-  const place = settings.coordinator === undefined ? fileOf(fileSystem, settings) : shared;
+  if (readOnly || isTemporary) return;
+  const paths = settings.coordinator === undefined ? pathsOf(settings) : undefined;
+  const place = paths === undefined ? shared : optionsFile(fileSystem, paths);
   const lines = Object.entries(compactionGiven).map(([name, value]) => `${name}=${value}\n`);
   const text = lines.sort().join('');
   try {
-    if (text !== (await place.storedOptions())) await place.storeOptions(text);
+    if (paths !== undefined) removeUnfinishedOptions(fileSystem, paths);
+    if (isGiven && text !== (await place.storedOptions())) await place.storeOptions(text);
   } catch (error) {
     warn('MILLRACE_COMPACTION_OPTIONS', `commands will not know the compaction options: ${messageOf(error)}`);
   }
@@ -69,6 +72,6 @@ function optionsIn(text: string): CompactionOptions {
   return Object.fromEntries(pairs.map(([name = '', value]) => [name, Number(value || NaN)]));
 }
 
-function fileOf(fileSystem: FileSystem, { dir }: Settings): OptionsPlace {
-  return optionsFile(fileSystem, storePaths(resolve(required(dir, 'a store without a coordinator has a directory'))));
+function pathsOf({ dir }: Settings): StorePaths {
+  return storePaths(resolve(required(dir, 'a store without a coordinator has a directory')));
 }
