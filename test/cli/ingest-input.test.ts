@@ -44,6 +44,9 @@ function withSmallHeap(args: readonly string[], input: string): Promise<CliResul
   return finished(child);
 }
 
+/** Only `ingest` can resume at a line. */
+const withoutResuming = (name: string, value: unknown): unknown => (name === 'fromLine' ? undefined : value);
+
 const MODES = [
   [[], 'format=lines'],
   [['--raw'], 'format=lines&raw=true'],
@@ -73,7 +76,9 @@ for (const [flags, query] of MODES) {
         const answer = (await answered).json<{ code?: string; details?: object; warnings?: string[] }>();
         const { stderr } = await host.run(['ingest', dir, name, '--json', ...flags], file);
         const said = stderr.split('\n').filter((line) => line !== '');
-        const objects = said.map((line) => JSON.parse(line) as { note?: string; error?: typeof answer });
+        const objects = said.map(
+          (line) => JSON.parse(line, withoutResuming) as { note?: string; error?: typeof answer },
+        );
         const error = objects.at(-1)?.error;
         assert.deepEqual(
           [objects.flatMap(({ note }) => note ?? []), error?.code, error?.details],

@@ -38,7 +38,10 @@ function blockVersion(path: string): number {
   return version;
 }
 
-function manifestVersions(dir: string, names: RegExp = /^(manifest|backups)\/(?!COMPACTION-OPTIONS)/): number[] {
+function manifestVersions(
+  dir: string,
+  names: RegExp = /^(manifest|backups)\/(?!COMPACTION-OPTIONS|options\/)/,
+): number[] {
   return filesBelow(dir)
     .filter((file) => names.test(file))
     .map((file) => blockVersion(join(dir, file)));
