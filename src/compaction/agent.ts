@@ -230,9 +230,10 @@ export class CompactionAgent {
 
   async #runDue(scope: RoundRequest['call'], request: CompactRequest, summary: CompactSummary): Promise<void> {
     const requestedAt = await nowOf(this.#options.coordinator);
+    const owedEnds = new Map<number, number>();
     let hasMergedInVain = false;
     const round = async (): Promise<Round> => {
-      const call = { ...scope, requestedAt, hasMergedInVain };
+      const call = { ...scope, requestedAt, owedEnds, hasMergedInVain };
       const isOver = (): boolean => request.signal?.aborted === true;
       const done = await this.#driver.round({ planner: this.#due, call, signal: this.#task.signal, isOver });
       hasMergedInVain ||= mergedInVain(done);

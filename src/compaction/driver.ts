@@ -42,7 +42,7 @@ export interface DriverOptions
 export interface RoundRequest {
   readonly planner: (request: PlanRequest) => Promise<readonly Plan[]>;
   /** What a call of `compact` asks for. Without it, inputs that have failed lately are left out. */
-  readonly call?: Pick<PlanRequest, 'force' | 'streamId' | 'requestedAt' | 'hasMergedInVain'>;
+  readonly call?: Pick<PlanRequest, 'force' | 'streamId' | 'requestedAt' | 'owedEnds' | 'hasMergedInVain'>;
   /** The most bytes of one job or step, as far as its runs can be divided. */
   readonly budget?: number;
   /** Sets disk space aside for the planned jobs, and for no others; `undefined` if it is not there. */

@@ -33,6 +33,8 @@ export interface PlanRequest {
   readonly streamId?: number | undefined;
   /** Coordinator time of the `compact` call that this is for: neither its outputs nor later flushes are chased. */
   readonly requestedAt?: number | undefined;
+  /** Up to which offset the call first found each keyed stream due. Its own passes renew the times that showed it. */
+  readonly owedEnds?: Map<number, number>;
   /** A merge of piled-up runs for this request has removed none. Default false. */
   readonly hasMergedInVain?: boolean;
   /** Default `JOB_LIMITS`. */

@@ -68,14 +68,18 @@ export function* planKeyDeadlines(context: PlanContext): Sliced<Plan[]> {
     if (only !== undefined && streamId !== only) return;
     const compactedAt = compactedAtOf(parts);
     const notBefore = ripeStart(parts);
-    const since = hasUndatedRest(parts, context) ? 0 : compactedAt;
+    const since = hasUndatedRest(parts) ? 0 : compactedAt;
+    const owedEnd = context.owedEnds?.get(streamId);
     const starts = parts.map((placed) => {
       const forLag = Math.max(notBefore, lagStart(placed, compactedAt));
-      return Math.min(forLag, keyDeadlineStart(placed.object, placed.part, since, settings));
+      const after = placed.part.firstOffset < (owedEnd ?? 0) ? 0 : since;
+      return Math.min(forLag, keyDeadlineStart(placed.object, placed.part, after, settings));
     });
     for (const start of starts) earliest = Math.min(earliest, start);
     const firstDue = starts.findIndex((start) => view.now >= start);
     if (firstDue < 0) return;
+    const lastDue = parts[starts.findLastIndex((start) => view.now >= start)];
+    context.owedEnds?.set(streamId, owedEnd ?? lastDue?.part.endOffset ?? 0);
     const prefix = usablePrefix(parts, usable, context);
     const objects = prefix.map(({ object }) => object);
     const hasJustRun = objects.some(isCompacted) && !objects.some(({ committedAt }) => hasWaited(committedAt, context));
@@ -166,15 +170,11 @@ function compactedAtOf([first]: readonly PlacedPart[]): number {
   return first !== undefined && isCompacted(first.object) ? first.object.committedAt : 0;
 }
 
-/**
- * Whether the last key compaction left merged records whose timestamps are ahead, so that nothing tells their age.
- * They may also have been ahead only earlier, so a call finishes the passes that it has begun.
- */
-function hasUndatedRest(parts: readonly PlacedPart[], { requestedAt = Infinity }: PlanContext): boolean {
+/** Whether the last key compaction left merged records whose timestamps are ahead, so that nothing tells their age. */
+function hasUndatedRest(parts: readonly PlacedPart[]): boolean {
   const [last, rest] = [parts.findLast(({ object }) => isCompacted(object))?.object, parts.find(hasNewRecords)];
   if (last === undefined || rest === undefined || rest.object.generation === 0) return false;
   const { committedAt } = rest.object;
-  if (last.committedAt >= requestedAt && rest.part.times?.minLag === undefined) return true;
   return rest.part.firstTimestamp > committedAt && last.committedAt >= committedAt;
 }
 
