@@ -11,8 +11,8 @@ import { Machine, type Mode, MODES, type SimulatedProcess } from './machine.ts';
 import { fail, HOUR, keyed, originOf } from './running.ts';
 
 const RECORDS = 60;
-/** Caution falls again after 16 first attempts, which can cost a crash each time. The gate's seed has no such case. */
-const UNCOUNTED_CRASHES = 4 + (SEED === 1 ? 0 : Math.floor(RECORDS / 16));
+/** Caution falls again after 16 first attempts, which can cost a crash each time. The gate's rounds have no such case. */
+const UNCOUNTED_CRASHES = 4 + shortOrLong(0, Math.floor(RECORDS / 16));
 
 async function consumeUntil(
   { store, environment }: SimulatedProcess,

@@ -25,7 +25,7 @@ export const FENCING_BUGS: readonly PlantedBug[] = [
     source: `this.#compare(this.#watched);`,
     replacement: ``,
     breaks: ACKNOWLEDGED,
-    caughtBy: test(FENCING, 'changes nothing in what replaced manifest'),
+    caughtBy: test(FENCING, 'replace manifest: an idle writer with a WAL fails'),
   },
   {
     name: 'fence takes a copy of a file for the file',
