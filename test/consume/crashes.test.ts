@@ -11,7 +11,7 @@ import { Machine, type Mode, MODES, type SimulatedProcess } from './machine.ts';
 import { fail, HOUR, keyed, originOf } from './running.ts';
 
 const RECORDS = 60;
-/** Caution falls again after 16 first attempts, which can cost a crash each time. The gate's rounds have no such case. */
+/** Caution falls again after 16 first attempts, which can cost a crash each time. Only long runs meet that. */
 const UNCOUNTED_CRASHES = 4 + shortOrLong(0, Math.floor(RECORDS / 16));
 
 async function consumeUntil(
