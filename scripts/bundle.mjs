@@ -19,8 +19,8 @@ const STARTED_OFTEN = [
   'dist/test/kill/producer.worker.js',
   'dist/test/support/store-child.js',
 ];
-/** Entries below `src` that load without the bulk of the engine. */
-const LIGHT_ENTRIES = ['products/cli/run-process', 'objects', 'postgres', 's3', 'server'];
+/** Entries that load without the bulk of the engine. */
+const LIGHT_ENTRIES = ['cli', 'objects', 'postgres', 's3', 'server'];
 /** Read at run time: where they lie in `dist`, and which of them. */
 const ASSETS = [
   { folder: 'dist/wasm', files: /^kernel\/.*\.wasm$/ },
@@ -127,7 +127,7 @@ async function buildLibrary(entries) {
   const layers = inLayers(
     metafile,
     entries.index,
-    LIGHT_ENTRIES.map((name) => `dist/src/${name}.js`),
+    LIGHT_ENTRIES.map((name) => entries[name]),
   );
   return buildGroup(entries, BUNDLE, '.', { plugins: [layers] });
 }

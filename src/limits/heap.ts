@@ -1,21 +1,40 @@
 /** How much this thread may keep on the JavaScript heap. */
+import { totalmem } from 'node:os';
+import { resourceLimits } from 'node:worker_threads';
 import { v8 } from '../base/built-ins.ts';
 import { MIB } from './limits.ts';
 
-/** V8's heap limit includes the young generation, which keeps nothing: this much in Node 20, more in later versions. */
-const YOUNG_BYTES = 48 * MIB;
+/** The main thread is not told the size of its young generation. By default, that is less than a tenth of the heap. */
+const MAIN_YOUNG_MIB = 48;
 /** V8 ends the process when several collections in a row take most of the time and leave the old space fuller. */
 const SAFE_SHARE = 0.8;
-const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size=([1-9][0-9]*)/g;
 
-/** The size of the old generation, from V8's heap limit and Node's flags, of which the last one counts. */
+/**
+ * The size of the old generation. V8's heap limit includes the young generation, which keeps nothing. A worker's
+ * `resourceLimits` report both, but Node's flags override them, even those that the worker has not inherited.
+ */
 export function oldSpaceBytes(
   heapLimitBytes: number = v8().getHeapStatistics().heap_size_limit,
   flags: string = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
 ): number {
-  const given = [...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1];
-  if (given !== undefined) return Math.min(Number(given) * MIB, heapLimitBytes);
-  return Math.max(heapLimitBytes - YOUNG_BYTES, heapLimitBytes / 4);
+  const percentage = flagOf(flags, 'max-old-space-size-percentage');
+  const oldMib = percentage === undefined ? flagOf(flags, 'max-old-space-size') : (memoryMib() * percentage) / 100;
+  if (oldMib !== undefined) return Math.min(Math.floor(oldMib) * MIB, heapLimitBytes);
+  const { maxYoungGenerationSizeMb: youngMib = MAIN_YOUNG_MIB, maxOldGenerationSizeMb = Infinity } = resourceLimits;
+  // The young generation is three semi-spaces, whose size V8 rounds up to a power of two.
+  const semiSpaceMib = 2 ** Math.ceil(Math.log2(flagOf(flags, 'max-semi-space-size') ?? youngMib / 3));
+  const leastBytes = Math.min(heapLimitBytes / 4, maxOldGenerationSizeMb * MIB);
+  return Math.max(heapLimitBytes - 3 * semiSpaceMib * MIB, leastBytes);
+}
+
+/** Of a repeated flag, the last one counts. 0 stands for the default. */
+function flagOf(flags: string, name: string): number | undefined {
+  const values = flags.replaceAll('_', '-').matchAll(new RegExp(`--${name}[= ]([0-9.]+)`, 'g'));
+  return Number([...values].at(-1)?.[1]) || undefined;
+}
+
+function memoryMib(): number {
+  return Math.min(process.constrainedMemory() || Infinity, totalmem()) / MIB;
 }
 
 /** Garbage included. */
