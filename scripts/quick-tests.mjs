@@ -3,14 +3,15 @@ const NAMES = {
   append: `ack-queue block-closer blocked-threads caller-records commit-durability conditional-append flushable
     frame-appender interleaved lane many-streams packed-append packed-records record-group record-spool refused-ids
     seal-rule sealing staging-arena text-records`,
-  base: `abort-listeners background backoff bounded-wait event-loop fence garbage-limit journal loop-share lru
-    number-pool open-flags package-version page-arena release-memory remove semaphore side-by-side sliced-sort
+  base: `abort-listeners background backoff bounded-wait detached event-loop fence garbage-limit journal loop-share
+    lru number-pool open-flags package-version page-arena release-memory remove semaphore side-by-side sliced-sort
     spare-memory stall-watch turns volume whole-file`,
   coordinator: `catalogue codec complete-coordinator date-room due-streams durable-log embedded-coordinator feeds
     following following-sync group-commit invariants manifest-page manifest-refusals metadata object-deadline
     pending-trims real-files run-structures run-times stream-index stream-limit`,
   flush: `held-fillings inline-flushes logged-pieces run-writer scheduler segment-message stream-frames`,
   golden: `consumers earlier-releases golden newer replica`,
+  limits: `heap`,
   memtable: `followed memtable recent-frames stream-index`,
   read: `backward-cost batch-cache batch-cursor batch-iterator caught-up ended-followers followers info lost-objects
     point-reads prefetch ranges reading-from-time remote-reads run-counts segment-access short-reads truncations

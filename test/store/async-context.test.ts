@@ -28,18 +28,6 @@ test('flushes and merges belong neither to the request that appended nor to the 
   assert.equal(await merged, undefined);
 });
 
-test('nor to a request that imports the library', async (t) => {
-  t.after(() => requests.disable());
-  const url = `${import.meta.resolve('../../src/base/detached.js')}?again`;
-  const { detached } = (await requests.run('import', () => import(url))) as {
-    detached: (work: () => unknown) => unknown;
-  };
-  assert.equal(
-    detached(() => requests.getStore()),
-    undefined,
-  );
-});
-
 test('a handler of consume keeps the context of its caller, also in a retry', async (t) => {
   t.after(() => requests.disable());
   const stream = await (await openStore(t)).stream('jobs');

@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+
+const MODULE = JSON.stringify(new URL('../../../dist/src/base/detached.js', import.meta.url));
+/** Node 24 and newer keep contexts in frames, or with this flag on resources, as Node 20 does. */
+const FLAGS = ['--no-async-context-frame'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
+
+for (const flags of [[], ...FLAGS.map((flag) => [flag])]) {
+  test(`detached work does not belong to the request that imports the library ${flags.join()}`.trim(), () => {
+    const program = `
+      import { AsyncLocalStorage, executionAsyncId } from 'node:async_hooks';
+      const storages = [new AsyncLocalStorage(), new AsyncLocalStorage()];
+      const stores = () => storages.map((storage) => storage.getStore());
+      await storages[0].run({ user: 'a' }, () => storages[1].run(7, async () => {
+        const { detached } = await import(${MODULE});
+        const later = await detached(() => new Promise((resolve) => setTimeout(() => resolve(stores()))));
+        console.log(JSON.stringify([detached(stores), later, stores(), detached(executionAsyncId) > 0]));
+      }));`;
+    const output = execFileSync(process.execPath, [...flags, '--input-type=module', '--eval', program]);
+    assert.deepEqual(JSON.parse(String(output)), [[null, null], [null, null], [{ user: 'a' }, 7], true]);
+  });
+}
