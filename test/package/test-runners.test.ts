@@ -69,13 +69,11 @@ for (const [when, beforeImport, afterImport, hasWal] of [
 }
 
 for (const { name, command, missing } of RUNTIMES.filter((runtime) => runtime.name.startsWith('Node'))) {
-  test(`on ${name}, the command fills the compile cache and the library does not`, { skip: missing }, (t) => {
+  test(`on ${name}, neither the command nor the library leaves a compile cache`, { skip: missing }, (t) => {
     const run = project(t, { 'app.mjs': `await (await (await import(${LIBRARY})).open('data')).close();` });
     const node = ['env', '-u', 'NODE_COMPILE_CACHE', 'TMPDIR=.', ...command] as const;
-    const cachedEngine = (): string => run(['find', '.', '-path', './node-compile-cache/*', '-size', '+100k']);
     run([...node, 'app.mjs']);
-    assert.equal(cachedEngine(), '');
     run([...node, CLI, 'ls', 'data']);
-    assert.notEqual(cachedEngine(), '');
+    assert.equal(run(['ls']), 'app.mjs\ndata\n');
   });
 }

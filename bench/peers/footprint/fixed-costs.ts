@@ -1,7 +1,6 @@
 /** The CPU time of stores that live only for one append. Runs in the child. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
-import { Module } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { PeerValues } from '../child.ts';
@@ -27,7 +26,7 @@ export async function storesInTurn({ engine, dir, count, step }: FootprintJob, v
   return { cpu: millisecondsOf(process.cpuUsage(before)) / count };
 }
 
-/** The whole process of the second of two commands. The first fills Node's compile cache. */
+/** The whole process of the second of two commands. The first warms the caches up. */
 export function ingestLine({ engine, dir }: FootprintJob, value: Buffer): PeerValues {
   const command = ['--import', PRINT_USAGE, fileURLToPath(new URL('cli.js', engine.entry)), 'ingest'];
   // With extra certificates, Node parses all its own as it starts.
@@ -36,7 +35,7 @@ export function ingestLine({ engine, dir }: FootprintJob, value: Buffer): PeerVa
     execFileSync(process.execPath, [...command, join(dir, name), 'orders'], { env, input: value, encoding: 'utf8' });
   ingest('first');
   const usage = JSON.parse(ingest('second').trim().split('\n').at(-1)!) as NodeJS.CpuUsage;
-  return { cpu: millisecondsOf(usage), hasCache: Number('enableCompileCache' in Module) };
+  return { cpu: millisecondsOf(usage) };
 }
 
 function millisecondsOf({ user, system }: NodeJS.CpuUsage): number {

@@ -55,12 +55,11 @@ function fixedRows(all: readonly Series[]): Row[] {
   const cpu = (step: Step): Measure => medianOf(all, 'fixed-costs', step, 'cpu');
   // The reference has no temporary stores.
   const temporary: Measure = (engine) => cpu(engine === 'reference' ? 'in-turn' : 'temporary')(engine);
-  const hasCache = medianOf(all, 'fixed-costs', 'ingest', 'hasCache')('millrace').value === 1;
   return [
     ['open, append and close, in a warm process', cpu('in-turn'), time, { share: 0.3 }],
     ['the same with a temporary store', temporary, time, { share: 0.15 }],
     ['import, open and first append', cpu('open'), time, { share: 0.8 }],
-    ['ingest of one line, judged from Node 22.8 on', cpu('ingest'), time, hasCache ? { share: 0.7 } : undefined],
+    ['ingest of one line', cpu('ingest'), time, { share: 0.7 }],
     ['create many streams', medianOf(all, 'idle', 'create', 'cpu'), time, { share: 0.5 }],
     ['each with a maxAge', medianOf(all, 'max-age', 'create', 'cpu'), time, { share: 0.5 }],
     ['reopen them, read and append', medianOf(all, 'idle', 'reopen', 'cpu'), time, { share: 0.35 }],

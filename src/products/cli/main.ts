@@ -1,7 +1,22 @@
 #!/usr/bin/env node
-/** The command `millrace`. Node's compile cache serves only the modules that load after it is enabled. */
-import { Module } from 'node:module';
+/** The command `millrace`. */
+import { silence } from '../../errors/warnings.ts';
+import { reportFailure } from './failure.ts';
+import { endOnSignals } from './interruption.ts';
+import { warn, watchOutput } from './output.ts';
+import { commandOf, run } from './program.ts';
+import { loadProgress } from './progress.ts';
 
-(Module as { enableCompileCache?: () => unknown }).enableCompileCache?.();
-const { runProcess } = await import('./run-process.ts');
-await runProcess(process.argv.slice(2));
+endOnSignals();
+watchOutput();
+const args: readonly string[] = process.argv.slice(2);
+for (const code of ['MILLRACE_WAL_UNREADABLE', 'MILLRACE_MANIFEST_UNSYNCED'] as const) {
+  silence(code, (text) => warn(`${code}: ${text}`, args.includes('--json')));
+}
+try {
+  await loadProgress();
+  await run(args);
+} catch (error) {
+  // The arguments may be what is wrong, so they are not asked through the parser.
+  process.exitCode = reportFailure(error, args.includes('--json'), commandOf(args));
+}
