@@ -76,6 +76,12 @@ export function keyIn(field: KeyField): Uint8Array | null {
   return bytes < 0 ? null : field.bytes.subarray(KEY_PREFIX_BYTES, KEY_PREFIX_BYTES + bytes);
 }
 
+/** Copies of the headers in a key field. */
+export function headersIn(field: KeyField): readonly RecordHeader[] {
+  if (!(field instanceof EncodedKey) || headerCount(field.word) === 0) return NO_HEADERS;
+  return copyHeaders(readHeaders(new DataView(field.page.buffer), field.at, field.word));
+}
+
 /** The bytes that a key field takes, by its key word. */
 export function keyFieldBytes(word: number): number {
   return word === ABSENT ? 0 : word & KEY_FIELD_MASK;

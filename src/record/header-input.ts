@@ -15,10 +15,12 @@ import {
   type RecordOptions,
   checkAttached,
   checkKeyBytes,
+  checkRecord,
   isBytes,
   isPlainBytes,
   isPlainObject,
   keyBytes,
+  type NewRecord,
   type RecordValue,
   TEXT_BYTES_PER_UNIT,
 } from './record-input.ts';
@@ -35,6 +37,11 @@ export function keyField(key: RecordOptions['key'] | KeyField, headers: RecordOp
   if (headers !== undefined || typeof key === 'string')
     return encode(key as RecordOptions['key'], headers ?? NO_HEADERS);
   return ArrayBuffer.isView(key) || !(key instanceof EncodedKey) ? keyBytes(key) : key;
+}
+
+/** Throws as an append of the record would, if it exceeds a limit or a header is invalid. */
+export function checkRecordLimits({ value, key, headers }: NewRecord, maxRecordBytes: number): void {
+  checkRecord(value, keyField(key, headers)?.length ?? 0, maxRecordBytes);
 }
 
 /** The field was copied, and is not used again. */

@@ -4,12 +4,15 @@
  */
 import { isProxy } from 'node:util/types';
 import { invalid } from '../errors/argument-checks.ts';
-import type { KeyField } from './header-format.ts';
+import { headersIn, type KeyField, keyIn } from './header-format.ts';
 import { keyField } from './header-input.ts';
 import {
+  type AppendOptions,
   type RecordOptions,
+  checkRecord,
   checkRecordList,
   checkRecordObject,
+  checkTimestamp,
   isBareValue,
   isBytes,
   isPlainBytes,
@@ -115,6 +118,25 @@ export function copyRecord(record: RecordInput): RecordInput {
 /** A caller's records as snapshots with bytes of their own. */
 export function copyRecords(records: readonly GivenRecord[]): RecordInput[] {
   return snapshotRecords(records, (record) => copyRecord(snapshotRecord(record)));
+}
+
+/**
+ * A caller's record with bytes of its own, in the forms that readers get. Throws as `appendMany` would, except that the
+ * size of a record is left to its store.
+ */
+export function checkedRecord(given: GivenRecord): AppendOptions & { readonly value: Buffer | null } {
+  const snapshot = snapshotRecord(given);
+  const { value, key: encoded, timestamp } = isBareValue(snapshot) ? { value: snapshot } : snapshot;
+  checkRecord(value, 0, Infinity);
+  if (timestamp !== undefined) checkTimestamp(timestamp);
+  const field = keyField(encoded, undefined);
+  const [key, headers] = [keyIn(field), headersIn(field)];
+  return {
+    value: value === null ? null : Buffer.from(value),
+    ...(key !== null && { key: Buffer.from(key) }),
+    ...(timestamp !== undefined && { timestamp }),
+    ...(headers.length > 0 && { headers }),
+  };
 }
 
 /** Room for a snapshot's key, headers and value; 0 for a value that the lane will refuse. */

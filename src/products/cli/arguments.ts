@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Compression, StreamMetadata } from '../../index.ts';
-import { checkReference, checkStreamName, keyField, metadataText } from '../../internal.ts';
+import { checkRecordLimits, checkReference, checkStreamName, metadataText } from '../../internal.ts';
 import { isExactNumber } from '../lines/exact-number.ts';
 import type { LineHeaders } from '../lines/json-content.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';
@@ -43,7 +43,7 @@ export function parseHeader(text: string, before: LineHeaders = []): LineHeaders
   const header: LineHeaders[number] =
     equals < 0 ? [text, null] : [text.slice(0, equals), Buffer.from(text.slice(equals + 1))];
   const headers = [...before, header];
-  checked(() => keyField(null, headers));
+  checked(() => checkRecordLimits({ value: null, headers }, Infinity));
   return headers;
 }
 

@@ -1,6 +1,6 @@
 /** How lines that are parsed become records. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import { keyField, recordTooLarge } from '../../internal.ts';
+import { checkRecordLimits } from '../../internal.ts';
 import { expiredWarning } from '../../errors/expired-warning.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { LineHeaders } from './json-content.ts';
@@ -103,10 +103,9 @@ function idCheck(firstId: number): (record: LineRecord, line: number) => void {
 }
 
 /** The store would refuse the whole batch, and what that holds of the lines in front depends on the chunks. */
-export function checkLimits({ key, value, headers }: LineRecord, where: Where, maxRecordBytes: number): void {
+export function checkLimits(record: LineRecord, where: Where, maxRecordBytes: number): void {
   try {
-    const bytes = (keyField(key, headers)?.length ?? 0) + (value?.length ?? 0);
-    if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
+    checkRecordLimits(record, maxRecordBytes);
   } catch (error) {
     throw isMillraceError(error) ? refuse(where, error.message, error.code, error.details) : error;
   }

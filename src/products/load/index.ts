@@ -2,6 +2,7 @@
 import { CommanderError } from 'commander';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
+import type { GivenRecord } from '../../index.ts';
 import { loadTest } from './load-test.ts';
 import { withOptionNames } from './option-checks.ts';
 import type { LoadOptions } from './options.ts';
@@ -42,7 +43,7 @@ export interface LoadResult<Metric extends Any.LoadMetric = LoadMetric> extends 
  * signal aborts before the measurement, and with the error of a target that cannot be opened or of a callback.
  */
 export async function load<Threshold extends string = never>(
-  options: LoadOptions & { readonly thresholds?: readonly Threshold[] | undefined },
+  options: LoadOptions<GivenRecord> & { readonly thresholds?: readonly Threshold[] | undefined },
 ): Promise<LoadResult<LoadMetric | MetricIn<Threshold>>> {
   try {
     // A script's arguments may be secret.

@@ -1,9 +1,8 @@
 /** The records of each call: made up, or the user's. */
 import { bufferOver } from '../../base/buffer-over.ts';
-import { invalid, shown } from '../../errors/argument-checks.ts';
-import { checkOptionNames } from '../../errors/option-names.ts';
-import type { AppendOptions, RecordInput } from '../../index.ts';
-import { isBareValue, keyField } from '../../internal.ts';
+import { invalid } from '../../errors/argument-checks.ts';
+import type { AppendOptions, GivenRecord } from '../../index.ts';
+import { checkedRecord } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { keyNumberOf, sendersOf } from './plan.ts';
 import { recordPool } from './records.ts';
@@ -15,7 +14,6 @@ const CALL_BYTES: number = 16 * MIB;
 /** Below this, records of the pool have no room for what they are made of. */
 const POOL_BYTES_MIN = 128;
 const NEWLINE = 10;
-const RECORD_FIELDS: ReadonlySet<string> = new Set(['value', 'key', 'timestamp', 'headers']);
 
 export interface LoadRecord extends AppendOptions {
   readonly value: Uint8Array | null;
@@ -103,31 +101,11 @@ function linesOf(records: readonly LoadRecord[], bytes: number): Buffer | undefi
 }
 
 /** Checks and copies what a script's function returns, which may reuse its buffers. */
-export function recordsOfFunction(make: (index: number) => RecordInput): OwnRecords {
-  const copied = <T>(content: T): T | Buffer => (content instanceof Uint8Array ? Buffer.from(content) : content);
+export function recordsOfFunction(make: (index: number) => GivenRecord): OwnRecords {
   return (id) => {
     const made = make(id);
-    const record = isBareValue(made) ? { value: made } : made;
-    const value: unknown = (record as Partial<typeof record> | undefined)?.value;
-    if (value !== null && typeof value !== 'string' && !(value instanceof Uint8Array)) {
-      const given = made instanceof Promise ? 'a promise' : shown(value ?? made);
-      throw invalid(
-        `option record must return a value or { value }, where the value is a string or bytes, not ${given}`,
-      );
-    }
-    checkOptionNames(record, RECORD_FIELDS, 'a record');
-    const { key = null, headers, timestamp } = record;
-    keyField(key, headers);
-    if (!Array.isArray(headers ?? [])) throw invalid("a record's headers must be an array of [name, value] pairs");
-    if (timestamp !== undefined && !Number.isSafeInteger(timestamp)) {
-      throw invalid(`a record's timestamp must be an integer number of milliseconds, not ${shown(timestamp)}`);
-    }
-    return {
-      value: value === null ? null : Buffer.from(value),
-      ...(key !== null && { key: copied(key) }),
-      ...(timestamp !== undefined && { timestamp }),
-      ...(headers && { headers: headers.map(([name, content]) => [name, copied(content)] as const) }),
-    };
+    if (made instanceof Promise) throw invalid('option record must return a record, not a promise');
+    return checkedRecord(made);
   };
 }
 

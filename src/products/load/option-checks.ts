@@ -6,17 +6,17 @@ import { usageError } from '../command/usage.ts';
 import { checkFunction, checkSignal, flag, invalid, optional } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { keyField } from '../../internal.ts';
+import { checkedRecord } from '../../internal.ts';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
 import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
 import type { Warn } from '../lines/input-forms.ts';
 import { LINE_FORMATS } from '../lines/line-reader.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
-import type { LoadOptions, PayloadOptions } from './options.ts';
+import type { AnyLoadOptions, PayloadOptions } from './options.ts';
 import { DEFAULTS, type LoadSettings, PROFILES, STAMP_BYTES } from './settings.ts';
 import { STREAM_PREFIX } from './targets.ts';
 
-type Name = keyof LoadOptions;
+type Name = keyof AnyLoadOptions;
 type Check = (name: string, value: never) => unknown;
 
 /** A server may allow larger records than the default. A follower gets each as one string. */
@@ -39,7 +39,7 @@ const PAYLOAD_CHECKS: Readonly<Record<keyof PayloadOptions, Check>> = {
   dateOrder: oneOf(DATE_ORDERS),
   headerLine: positive,
   columns: texts,
-  headers: (_name, headers) => keyField(null, headers),
+  headers: (_name, headers) => checkedRecord({ value: null, headers }),
 };
 
 const CHECKS: Readonly<Record<Name, Check>> = {
@@ -56,12 +56,12 @@ const CHECKS: Readonly<Record<Name, Check>> = {
   signal: (_name, signal) => checkSignal(signal),
 };
 
-export function settingsOf(options: LoadOptions, warn: Warn): LoadSettings {
+export function settingsOf(options: AnyLoadOptions, warn: Warn): LoadSettings {
   checkOptionNames(options, new Set(Object.keys(CHECKS)), 'load');
   for (const [name, check] of Object.entries(CHECKS)) {
     if (options[name as Name] !== undefined) check(name, options[name as Name] as never);
   }
-  const given = <N extends keyof typeof DEFAULTS>(name: N): NonNullable<LoadOptions[N]> =>
+  const given = <N extends keyof typeof DEFAULTS>(name: N): NonNullable<AnyLoadOptions[N]> =>
     options[name] ?? DEFAULTS[name];
   const place = placeOf(options);
   const isServer = place.target === 'server';
@@ -97,7 +97,8 @@ export function settingsOf(options: LoadOptions, warn: Warn): LoadSettings {
 }
 
 export function formatOf(options: PayloadOptions): FormatOptions {
-  const { format = 'lines', separator, headers } = options;
+  const { format = 'lines', separator } = options;
+  const { headers } = checkedRecord({ value: null, headers: options.headers ?? null });
   const names = (Object.keys(PAYLOAD_CHECKS) as (keyof PayloadOptions)[]).filter((name) => isSet(options[name]));
   return checkFormat({
     ...Object.fromEntries(names.map((name) => [name, options[name]])),
@@ -107,7 +108,7 @@ export function formatOf(options: PayloadOptions): FormatOptions {
   });
 }
 
-function placeOf({ target, coordinator, objects }: LoadOptions): Pick<LoadSettings, 'target' | 'dir' | 'url'> {
+function placeOf({ target, coordinator, objects }: AnyLoadOptions): Pick<LoadSettings, 'target' | 'dir' | 'url'> {
   if (target === undefined && coordinator !== undefined && objects !== undefined) return { target: 'shared' };
   if (target === undefined || (coordinator ?? objects) !== undefined) {
     throw usageError('specify either a target, which is a directory or a URL, or both --coordinator and --objects');
@@ -129,7 +130,7 @@ function checkSizes({ target, recordBytes, threads, streams }: LoadSettings): vo
   }
 }
 
-function checkCombinations(options: LoadOptions, settings: LoadSettings, warn: Warn): void {
+function checkCombinations(options: AnyLoadOptions, settings: LoadSettings, warn: Warn): void {
   const { target, profile, records, threads, publishers } = settings;
   const refuse = (names: readonly Name[], why: string): void => {
     const name = names.find((one) => isSet(options[one]));

@@ -1,5 +1,5 @@
 /** The options of a load test. They are the flags of `millrace load`. */
-import type { RecordInput } from '../../index.ts';
+import type { GivenRecord, RecordInput } from '../../index.ts';
 import type { LoadResult, LoadSample, LoadTrial } from './result.ts';
 import type { ProfileName } from './settings.ts';
 
@@ -45,8 +45,11 @@ export interface LoadProgress {
   readonly recordBytes: number;
 }
 
-/** Options of `load`. Give either `target`, or `coordinator` and `objects`. */
-export interface LoadOptions extends PayloadOptions {
+/**
+ * Options of `load`. Give either `target`, or `coordinator` and `objects`. `Made` is what `record` returns: name
+ * `GivenRecord` for a `Date` as the timestamp or an object as headers.
+ */
+export interface LoadOptions<Made extends GivenRecord = RecordInput> extends PayloadOptions {
   /** A directory, or the http(s) URL of a server. */
   readonly target?: string | undefined;
   /** The server's token. Default: the environment variable `MILLRACE_TOKEN`. */
@@ -78,7 +81,7 @@ export interface LoadOptions extends PayloadOptions {
   /** Sends the records of this file, again and again. `-` is standard input. */
   readonly payloadFile?: string | undefined;
   /** Makes each record when it is sent. `index` counts from 0 and includes the warm-up. Not with `threads`. */
-  readonly record?: ((index: number) => RecordInput) | undefined;
+  readonly record?: ((index: number) => Made) | undefined;
   /** The most records of a call or a request. Default 1, and 100 for a server. */
   readonly batch?: number | undefined;
   /** Default 1. */
@@ -120,3 +123,5 @@ export interface LoadOptions extends PayloadOptions {
   /** Called after each trial of a search. */
   readonly onTrial?: ((trial: LoadTrial) => void) | undefined;
 }
+
+export type AnyLoadOptions = LoadOptions<GivenRecord>;

@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import type { MillraceError } from '../../../src/index.ts';
 import { load, type LoadOptions, type LoadResult } from '../../../src/products/load/index.ts';
 import { loadPage } from '../../../src/products/load/page.ts';
 import { MIB } from '../../../src/limits/limits.ts';
@@ -129,6 +130,40 @@ test('a signal or a failing callback ends the test, and its streams are removed'
     await assert.rejects(load({ ...long, record: () => made as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   }
   assert.deepEqual(await store.streams(), []);
+});
+
+test('record() may return what an append takes, and is refused as an append is', async (t) => {
+  const { store, target } = await served(t);
+  const [timestamp, reused] = [new Date(), Buffer.alloc(1)];
+  const record = (index: number) => {
+    reused[0] = index;
+    return { value: reused, key: reused, timestamp, headers: { trace: reused, none: null, name: 'é' } };
+  };
+  const { outcome, settings } = await load({ ...SHORT, target, token, followers: 0, connections: 1, record });
+  const stream = await store.stream(`${settings.prefix}00000`);
+  const stored = await collect(stream.read());
+  assert.deepEqual([outcome, stored.length], ['passed', 100]);
+  for (const [index, { value, key, headers, timestamp: time }] of stored.entries()) {
+    const bytes = Buffer.of(index);
+    const pairs = Object.entries({ trace: bytes, none: null, name: Buffer.from('é') });
+    assert.deepEqual([value, key, headers, time], [bytes, bytes, pairs, timestamp.getTime()]);
+  }
+  const replayed = await load({ ...SHORT, target, token, verify: true, record: (index) => stored[index]! });
+  assert.equal(replayed.outcome, 'passed');
+  for (const fields of [{ timestamp: new Date(NaN) }, { headers: new Map() }, { headers: { a: 1 } }, { key: 1 }]) {
+    const made = { value: 'a', ...fields } as never;
+    const { code, message } = (await stream.appendMany([made]).catch((error: unknown) => error)) as MillraceError;
+    await assert.rejects(load({ ...SHORT, target, token, record: () => made }), { code, message });
+  }
+});
+
+test('the headers of a payload file may be an object', async (t) => {
+  const { store, target, pathOf } = await served(t);
+  writeFileSync(pathOf('events'), 'a\n');
+  const options = { ...SHORT, target, token, followers: 0, payloadFile: pathOf('events') };
+  const { settings } = await load({ ...options, headers: { source: 'file' } as never });
+  const record = await (await store.stream(`${settings.prefix}00000`)).get(0);
+  assert.deepEqual(record?.headers, [['source', Buffer.from('file')]]);
 });
 
 test('after the signal, a server that has stopped answering does not hold back the result', async (t) => {
