@@ -26,7 +26,7 @@ const NEEDS_OWN_PROCESS = [
   /process\.(on|once)\(|\(process, '|coded-warnings/,
   // It replaces what other files use.
   /syncBuiltinESMExports|emulated-platform|setWorkerFiles/,
-  /mock\.timers|mock\.method\((Date|Atomics|process|\w+\.prototype)\b/,
+  /mock\.timers|mock\.method\((Date|Atomics|process|performance|\w+\.prototype)\b/,
   /process\.env\S* = |assign\(process\.env|process\.chdir/,
 ];
 

@@ -1,17 +1,25 @@
 /** What a backlog costs, and when retries run. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
-import type { Feed, Stream, StreamRecord } from '../../src/index.ts';
+import { test, type TestContext } from 'node:test';
+import type { Feed, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { ConsumerSource } from '../../src/internal.ts';
 import { type Attempt, consume } from '../../src/products/consume/index.ts';
 import { numbered, openStore } from '../support/test-store.ts';
+import { Machine } from './machine.ts';
 import { drain, fail, hang, HOUR, keyed, leaveWaiting, start } from './running.ts';
 import { sourceOf } from './workload.ts';
 
 /** Each has a tombstone too. */
 async function copiesMade(source: Stream | Feed): Promise<number> {
   return (await (await new ConsumerSource(source).openPart('c', 'copies')).info()).nextOffset / 2;
+}
+
+type Sleep = (milliseconds: number) => Promise<void>;
+
+async function inSimulatedTime(t: TestContext, scenario: (store: Store, sleep: Sleep) => Promise<void>): Promise<void> {
+  const machine = new Machine(t, 'local', 1);
+  const { store, environment } = await machine.boot();
+  await machine.finish(scenario(store, (milliseconds) => environment.timers.sleep(milliseconds)));
 }
 
 for (const kind of ['stream', 'feed'] as const) {
@@ -31,35 +39,40 @@ for (const kind of ['stream', 'feed'] as const) {
     });
   }
 
-  test(`${kind}: a restart, a slow handler and a brief failure do not copy the backlog`, async (t) => {
-    const store = await openStore(t, { wal: {} });
-    const source = await sourceOf(store, kind);
-    await (await store.stream('s')).appendMany(keyed(...numbered(15_000)));
-    const first = start(t, source, hang);
-    await first.shows(source, { waiting: 1 });
-    await first.stop();
-    const handler = ({ offset }: StreamRecord, { attempt }: Attempt) =>
-      offset > 0 || attempt > 1 || sleep(1_500).then(fail);
-    await start(t, source, handler, { concurrency: 8, backoff: () => 500, untilIdle: true }).ended;
-    assert.equal((await source.offsets())[0]?.lag, 0);
-    assert.ok((await copiesMade(source)) < 1_500);
-  });
+  test(`${kind}: a restart, a slow handler and a brief failure do not copy the backlog`, (t) =>
+    inSimulatedTime(t, async (store, sleep) => {
+      const source = await sourceOf(store, kind);
+      await (await store.stream('s')).appendMany(keyed(...numbered(15_000)));
+      const stop = new AbortController();
+      const first = consume(source, 'c', hang, { signal: stop.signal });
+      while ((await source.offsets())[0]?.waiting !== 1) await sleep(10);
+      stop.abort();
+      await first;
+      const handler = ({ offset }: StreamRecord, { attempt }: Attempt) =>
+        offset > 0 || attempt > 1 || sleep(1_500).then(fail);
+      const options = { concurrency: 8, backoff: () => 500, failed: () => undefined, untilIdle: true };
+      await consume(source, 'c', handler, options);
+      assert.equal((await source.offsets())[0]?.lag, 0);
+      assert.ok((await copiesMade(source)) < 1_500);
+    }));
 }
 
-test('a key that becomes free is served from behind the backlog of a busy one', async (t) => {
-  const stream = await (await openStore(t, { wal: {} })).stream('s');
-  await stream.appendMany(keyed('a0', ...numbered(25_000), 'a1'));
-  const seen: string[] = [];
-  const handler = ({ offset, value }: StreamRecord) =>
-    sleep(offset === 0 ? 2_000 : 100).then(() => seen.push(String(value)));
-  const consumer = start(t, stream, handler, { concurrency: 3 });
-  await consumer.when(() => seen.includes('a1'));
-  await consumer.stop();
-  assert.deepEqual(
-    [...seen.filter((value) => !value.startsWith('a')), ...(await drain(t, stream)).values],
-    numbered(25_000),
-  );
-});
+test('a key that becomes free is served from behind the backlog of a busy one', (t) =>
+  inSimulatedTime(t, async (store, sleep) => {
+    const stream = await store.stream('s');
+    await stream.appendMany(keyed('a0', ...numbered(25_000), 'a1'));
+    const [seen, stop] = [[] as string[], new AbortController()];
+    const handler = async ({ offset, value }: StreamRecord) => {
+      await sleep(offset === 0 ? 2_000 : 100);
+      seen.push(String(value));
+      if (String(value) === 'a1') stop.abort();
+    };
+    await consume(stream, 'c', handler, { concurrency: 3, signal: stop.signal });
+    const busy = seen.filter((value) => !value.startsWith('a'));
+    assert.ok(busy.length < 100, `${busy.length} records of the busy key came first`);
+    await consume(stream, 'c', ({ value }) => busy.push(String(value)), { untilIdle: true });
+    assert.deepEqual(busy, numbered(25_000));
+  }));
 
 test('the backlog of a key that keeps failing outlasts a trim, also behind a slow key', async (t) => {
   const stream = await (await openStore(t, { wal: {} })).stream('s');

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { systemClock } from '../../src/base/clock.ts';
 import { systemTimers, type Timers } from '../../src/base/timers.ts';
 import {
@@ -36,6 +37,7 @@ export class Scene {
   /** Called while a newcomer waits. Its pauses move the clock, and take no time. */
   onPause: (() => unknown) | undefined;
   readonly #timers = new Set<readonly [number, () => void]>();
+  readonly #delays = new Map<() => void, number>();
   #restored = 0;
 
   constructor(t: TestContext) {
@@ -56,13 +58,35 @@ export class Scene {
         this.#timers.delete(timer);
       };
     };
-    this.folder = new StoreFolder(t, { ...systemEnvironment, clock, timers: { ...systemTimers, sleep, every } });
+    const after: Timers['after'] = (milliseconds, action) => {
+      const cancel = (): void => {
+        cancelTimer();
+        this.#delays.delete(end);
+      };
+      const end = (): void => {
+        cancel();
+        action();
+      };
+      const cancelTimer = systemTimers.after(milliseconds, end);
+      this.#delays.set(end, clock.monotonic() + milliseconds);
+      return cancel;
+    };
+    const timers = { ...systemTimers, sleep, every, after };
+    this.folder = new StoreFolder(t, { ...systemEnvironment, clock, timers });
     this.target = this.path('target');
   }
 
   /** Runs the stores' timers that have this period now. */
   fire(milliseconds: number): void {
     for (const [period, action] of [...this.#timers]) if (period === milliseconds) action();
+  }
+
+  /** Moves the stores' clock on, and ends the delays that are over by then. */
+  async pass(milliseconds: number): Promise<void> {
+    this.skew += milliseconds;
+    const now = systemClock.monotonic() + this.skew;
+    for (const [end, due] of this.#delays) if (due <= now) end();
+    await nextTurn();
   }
 
   path(name: string): string {

@@ -1,7 +1,9 @@
 /** A store that follows a clean close, one that was restored on purpose, and one whose target answers late. */
 import assert from 'node:assert/strict';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { ChangeGate } from '../../src/base/change-gate.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { type OpenOptions, restore, type Store } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
@@ -20,6 +22,26 @@ async function closedWithObjects(t: TestContext): Promise<[Scene, OpenOptions]> 
   const options = { objects: scene.path('objects'), requireOwner: true };
   await write(scene, 'old', 'a', options);
   return [scene, options];
+}
+
+/** Waits until a new file counts as later than all of the target's. A time in whole seconds stands for its second. */
+async function afterLastUpload(scene: Scene): Promise<void> {
+  const names = readdirSync(scene.target, { recursive: true, encoding: 'utf8' });
+  const last = Math.max(...names.map((name) => statSync(join(scene.target, name)).mtimeMs));
+  await until('a later file time', async () => {
+    writeFileSync(scene.path('probe'), 'x');
+    return statSync(scene.path('probe')).mtimeMs > last + (Math.round(last) % 1_000 <= 1 ? 1_000 : 1);
+  });
+}
+
+/** Opens a store whose first request gets no answer for 3.5 s, which is longer than an open usually waits. */
+async function openUnanswered(scene: Scene, disk: string, answers: Signal): Promise<{ opening: Promise<Store> }> {
+  const requests = scene.requests.length;
+  scene.steer = () => answers.wait();
+  const opening = scene.open(disk);
+  await until('a request', async () => scene.requests.length > requests);
+  await scene.pass(3_500);
+  return { opening };
 }
 
 function isOwner(store: Store): boolean {
@@ -69,7 +91,7 @@ test('the disk of a failed start is no owner once the old one has written or del
       scene.folder.open({ dir: scene.path(disk), ...options, compaction: { deleteGrace: 0 } });
     const old = await plain('old');
     if (isBefore)
-      await sleep(1_000)
+      await afterLastUpload(scene)
         .then(() => append(old, 'b'))
         .then(() => old.flush());
     await (await scene.open('failed', {}, options)).close();
@@ -84,10 +106,13 @@ test('an upload that hangs is reported although listings are answered', async (t
   await append(store, 'a');
   scene.steer = (call) => (call === 'create' ? answers.wait() : undefined);
   const sent = store.replicated();
+  const listings = () => scene.requests.filter((request) => request.startsWith('list')).length;
+  let seen = listings();
+  // Time passes only between listings, each of which follows the answer to the one before.
   await until('the report', async () => {
-    scene.skew += 10_000;
+    if (listings() > seen) scene.skew += 10_000;
+    seen = listings();
     scene.fire(10_000);
-    await sleep(50);
     return scene.failures.length > 0;
   });
   scene.steer = undefined;
@@ -150,18 +175,22 @@ test('a disk that was told it is behind takes no edit in an outage, and waits fo
   scene.steer = undefined;
   await refused;
   await back.close();
-  const answers = sleep(3_500);
-  scene.steer = () => answers;
-  assert.deepEqual(await valuesOf(await scene.open('old')), ['a', 'b']);
+  const answers = new Signal();
+  const { opening } = await openUnanswered(scene, 'old', answers);
+  scene.steer = undefined;
+  answers.notify();
+  assert.deepEqual(await valuesOf(await opening), ['a', 'b']);
 });
 
 test('a store that has opened without an answer takes edits once the target counts as down', async (t) => {
   const [scene, answers] = [new Scene(t), new Signal()];
   await write(scene, 'old', 'a');
-  scene.steer = () => answers.wait();
-  const back = await scene.open('old');
+  const back = await (await openUnanswered(scene, 'old', answers)).opening;
+  const { mock } = t.mock.method(ChangeGate.prototype, 'ask');
   const appended = append(back, 'b');
-  await sleep(200);
+  await until('the wait of the edit', async () => mock.callCount() > 0);
+  await scene.pass(10_000);
+  assert.equal((mock.calls[0]!.this as ChangeGate).isAsked, true);
   const before = await stateOf(appended);
   scene.skew += 61_000;
   scene.fire(10_000);

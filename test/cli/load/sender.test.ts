@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { suite, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { suite, test, type TestContext } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 import { type LoadRecord, makerOf } from '../../../src/products/load/makers.ts';
 import { Sender, type SenderOptions } from '../../../src/products/load/sender.ts';
@@ -31,6 +31,20 @@ async function senderTo(targets: readonly Target[], rate: number, more: More = {
   return sender;
 }
 
+/** A sleep that moves the sender's clock to its end, and takes only two turns of the event loop. */
+function simulatedSleep(t: TestContext): (milliseconds: number) => Promise<void> {
+  const realNow = performance.now.bind(performance);
+  let skew = 0;
+  t.mock.method(performance, 'now', () => realNow() + skew);
+  return async (milliseconds) => {
+    const end = performance.now() + milliseconds;
+    await nextTurn();
+    skew += Math.max(0, end - performance.now());
+    // The sender sees the new time before the answer.
+    await nextTurn();
+  };
+}
+
 test('a stamp holds any id, as text without a line break', () => {
   const value = Buffer.alloc(8);
   for (const id of [0, 10, 2 ** 24 - 1, 2 ** 24, 2 ** 32 + 5, 2 ** 48 - 1]) {
@@ -41,8 +55,8 @@ test('a stamp holds any id, as text without a line break', () => {
 });
 
 suite('the open loop', () => {
-  test('counts from when records were due, also those that a stall kept from being sent', async () => {
-    const stall = 150;
+  test('counts from when records were due, also those that a stall kept from being sent', async (t) => {
+    const [stall, sleep] = [150, simulatedSleep(t)];
     // One in flight: while the first waits, the other 99 come due. A closed loop would time each of them alone.
     let first = true;
     const sender = await senderTo(
@@ -83,7 +97,8 @@ suite('the open loop', () => {
     }
   });
 
-  test('requests wait for a connection, and a trial gives up its backlog', async () => {
+  test('requests wait for a connection, and a trial gives up its backlog', async (t) => {
+    const sleep = simulatedSleep(t);
     let [open, most] = [0, 0];
     const target: Target = async () => {
       most = Math.max(most, ++open);

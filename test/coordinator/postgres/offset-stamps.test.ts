@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { STATE_TABLES, tablesOf } from '../../../src/backends/postgres/tables.ts';
+import { systemClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -23,6 +23,10 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
   after(() => server.stop());
 
   async function twoProcesses(t: TestContext) {
+    const monotonic = systemClock.monotonic.bind(systemClock);
+    let skew = 0;
+    systemClock.monotonic = () => monotonic() + skew;
+    atEnd(t, () => (systemClock.monotonic = monotonic));
     const [folder, schema, admin] = [new StoreFolder(t), newSchema(), await server.connect()];
     atEnd(t, () => admin.end());
     const join = async (migrate = true) => {
@@ -37,7 +41,13 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     };
     const [one, other] = [await join(), await join()];
     await one.stream.appendMany(numbered(98));
-    return { one, other, join, admin, stamps: `${schema}.consumer_stamps` };
+    const stamps = `${schema}.consumer_stamps`;
+    /** Makes all earlier calls five seconds older, buffered or stamped. That is more than the error of a reading. */
+    const age = async () => {
+      skew += 5_000;
+      await admin.query(`UPDATE ${stamps} SET called_at = called_at - 5000`);
+    };
+    return { one, other, join, admin, stamps, age };
   }
 
   test('a buffered one undoes no progress, rewind, deletion or batch, and is not read meanwhile', async (t) => {
@@ -60,9 +70,9 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
   });
 
   test('nor a rewind to the stored offset that was buffered too', async (t) => {
-    const { one, other } = await twoProcesses(t);
+    const { one, other, age } = await twoProcesses(t);
     await one.stream.storeOffset('first', 20);
-    await sleep(250);
+    await age();
     await other.stream.storeOffset('first', 0);
     for (const { store } of [other, one]) await store.flush();
     assert.equal(await other.stream.queryOffset('first'), 0);
@@ -79,7 +89,7 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
   });
 
   test('the last call wins in any sequence of calls', async (t) => {
-    const { one, other } = await twoProcesses(t);
+    const { one, other, age } = await twoProcesses(t);
     const random = new SeededRandom(1);
     const model = new Map<string, number>();
     for (let step = 0; step < 150; step += 1) {
@@ -93,14 +103,14 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
       } else if (random.below(4) === 0) await store.flush();
     }
     // Of two buffered calls, the clocks must tell which came first.
-    await sleep(250);
+    await age();
     for (const [reference, offset] of model) await other.stream.storeOffset(reference, offset + 1);
     for (const { store } of [other, one]) await store.flush();
     for (const [reference, offset] of model) assert.equal(await one.stream.queryOffset(reference), offset + 1);
   });
 
   test('many are stored, changed and removed in tables that a vacuum has found empty', async (t) => {
-    const { one, other, admin, stamps } = await twoProcesses(t);
+    const { one, other, admin, stamps, age } = await twoProcesses(t);
     for (const table of [stamps, stamps.replace('stamps', 'offsets')]) {
       await admin.query(`ALTER TABLE ${table} SET (autovacuum_enabled = false); DELETE FROM ${table}`);
       await admin.query(`VACUUM (ANALYZE, TRUNCATE false) ${table}`);
@@ -110,7 +120,7 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
       [one, 4],
       [other, 5],
     ] as const) {
-      await sleep(1_000);
+      await age();
       for (const reference of references) await stream.storeOffset(reference, offset);
       await store.flush();
     }
