@@ -81,12 +81,6 @@ const TARGETS: readonly Budget[] = [
   { workload: 'read-1k', figure: 'get p50', rival: 'lmdb', bound: 'at most', limit: 6 },
 ];
 
-/** These hold against 0.5.0, and go when a later release becomes the reference. */
-const GAINS: readonly Budget[] = [
-  { workload: 'text-alone', figure: 'peak memory', rival: AGAINST, bound: 'at most', limit: 0.7 },
-  { workload: 'ingest-1k-4096', figure: 'peak memory', rival: AGAINST, bound: 'at most', limit: 0.8 },
-];
-
 /** The figures that may be at most a tenth worse than the reference's. */
 const WATCHED: readonly Pick<Budget, 'workload' | 'figure' | 'bound'>[] = [
   ...TARGETS,
@@ -98,6 +92,7 @@ const WATCHED: readonly Pick<Budget, 'workload' | 'figure' | 'bound'>[] = [
   { workload: 'short-reads', figure: 'get', bound: 'at most' },
   { workload: 'ingest-real-4096', figure: 'rate', bound: 'at least' },
   { workload: 'ingest-1k-1', figure: 'ack p50', bound: 'at most' },
+  { workload: 'text-alone', figure: 'peak memory', bound: 'at most' },
   { workload: 'ingest-1k-4096', figure: 'peak memory', bound: 'at most' },
   { workload: 'ingest-1k-4096', figure: 'processor time a million records', bound: 'at most' },
   { workload: 'reopen', figure: 'time', bound: 'at most' },
@@ -107,7 +102,7 @@ const BUDGETS: readonly Budget[] = [...TARGETS, ...referenceBudgets()];
 
 /** One for each figure. */
 function referenceBudgets(): Budget[] {
-  const budgets = [...GAINS];
+  const budgets: Budget[] = [];
   for (const { workload, figure, bound } of WATCHED) {
     if (budgets.some((budget) => budget.workload === workload && budget.figure === figure)) continue;
     budgets.push({ workload, figure, rival: AGAINST, bound, limit: bound === 'at least' ? 0.9 : 1.1 });

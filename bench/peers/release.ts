@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { entryIn } from './adapters/millrace.ts';
 
-/** 0.5.0. */
-export const LAST_RELEASE = 'd5d909fd';
+/** 0.6.0. */
+export const LAST_RELEASE = '54ac6c6f';
 
 /** Returns a built checkout in `parent`, which later runs reuse, or says why there is none. */
 export function buildRelease(
