@@ -82,6 +82,8 @@ async function installAndRun(source, ...flags) {
   mkdirSync(project);
   write('package.json', JSON.stringify({ private: true, type: 'module' }));
   const install = ['install', source, ...flags, '--omit=peer', '--no-audit', '--no-fund', '--prefer-offline'];
+  // As a setting, because npm 10 does not know the flag.
+  write('.npmrc', 'allow-git=root\n');
   await step(`install of ${source}`, runNpm(install, { cwd: project }));
   write('readme.mjs', program);
   const output = execFileSync(process.execPath, ['readme.mjs'], { cwd: project, encoding: 'utf8', timeout: 300_000 });
@@ -110,7 +112,8 @@ function pack() {
   const args = ['pack', '--json', '--ignore-scripts', '--foreground-scripts=false', '--pack-destination', folder];
   const options = { cwd: ROOT, encoding: 'utf8' };
   const output = npm ? execFileSync(process.execPath, [npm, ...args], options) : execFileSync('npm', args, options);
-  const [packed] = JSON.parse(output);
+  // An array, or from npm 12 on an object by name.
+  const [packed] = Object.values(JSON.parse(output));
   console.log(`package: ${packed.filename}, ${packed.entryCount} files, ${packed.unpackedSize} bytes unpacked`);
   if (packed.unpackedSize > UNPACKED_BYTES_MAX)
     throw new Error(`the unpacked package exceeds ${UNPACKED_BYTES_MAX} bytes: check for unintended files`);
