@@ -8,21 +8,15 @@ export const SUITES = {
   /** `npm run test:explore`: devices that fail or lose power. What they lose depends on the kernel's timing. */
   disks: ['kill/failing-disk.', 'kill/lost-journal.', 'kill/power-cut.'],
   /**
-   * `npm run test:system`: needs a service, a shell or a compiler, starts many processes or threads, or simulates at
-   * length.
+   * `npm run test:system`: needs a service, a shell or a compiler, starts many processes or threads, simulates at
+   * length, or tests a benchmark or a tool of the tests.
    */
   system: [
     'append/backpressure.',
     'append/caller-model.',
     'append/withdrawal.',
     'backup/',
-    'bench/heat-death.',
-    'bench/load.',
-    'bench/peers/footprint.',
-    'bench/peers/http.',
-    'bench/shared.',
-    'bench/sim/simulation.',
-    'bench/start/start.',
+    'bench/',
     'bits/whole-store.',
     'cli/',
     'compaction/feeds/ageing.',
@@ -93,9 +87,7 @@ export const SUITES = {
     'stream/headers.',
     'stream/metadata.',
     'stress/',
-    'support/hung-tests.',
-    'support/services.',
-    'support/stages.',
+    'support/',
     'tracking/exit-flush.',
     'tracking/overtaken.',
     'tracking/publishers.',
@@ -115,8 +107,8 @@ export function suiteOf(file) {
 }
 
 /** Entries that match no file: a test that has moved would otherwise change its suite or lose its threads unnoticed. */
-export function staleEntries(files) {
-  return [...Object.values(SUITES), LONG, NO_THREADS, REAL_THREADS]
+export function staleEntries(files, more) {
+  return [...Object.values(SUITES), LONG, NO_THREADS, REAL_THREADS, more]
     .flat()
     .filter((prefix) => !files.some((file) => isBelow(file, prefix)));
 }

@@ -4,10 +4,13 @@
  *
  * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
  * Files run as `shared-processes.mjs` decides. With `--isolate`, each has its own process and real threads.
+ * `--changed` runs the part of the system suite that `gate-tests.mjs` chooses for the changes since the last gate.
  * Other options go to node as they are (`--test-name-pattern=recovery`).
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { changedPaths } from './changed-paths.mjs';
+import { GATE_ENTRIES, gateFiles } from './gate-tests.mjs';
 import { linkedPath } from './linked-tree.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
@@ -25,13 +28,14 @@ const TIMEOUT_MS = 1_800_000;
 const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
 
 const USAGE =
-  'usage: [MILLRACE_SEED=n] npm test -- [--quick] [--engine] [--system] [--disks] [--isolate] ' +
+  'usage: [MILLRACE_SEED=n] npm test -- [--quick] [--engine] [--system] [--disks] [--changed] [--isolate] ' +
   '[path part...] [--node-option=value...]';
 
 const args = process.argv.slice(2);
 const isIsolated = args.includes('--isolate');
 const named = Object.keys(SUITES).filter((name) => args.includes(`--${name}`));
-const options = args.filter((arg) => arg.startsWith('-') && !named.includes(arg.slice(2)) && arg !== '--isolate');
+const isChanged = args.includes('--changed');
+const options = args.filter((arg) => arg.startsWith('-') && ![...named, 'changed', 'isolate'].includes(arg.slice(2)));
 const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
 
 if (options.includes('--help') || options.includes('-h')) {
@@ -41,13 +45,15 @@ if (options.includes('--help') || options.includes('-h')) {
 await prepare();
 
 const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
-const absent = staleEntries(files);
+const absent = staleEntries(files, GATE_ENTRIES);
 if (absent.length > 0) {
-  console.error(`millrace: suites.mjs, quick-tests.mjs or test-needs.mjs lists missing files: ${absent.join(', ')}`);
+  console.error(`millrace: a list of tests in scripts/ names missing files: ${absent.join(', ')}`);
   process.exit(1);
 }
-const suites = named.length === 0 && filters.length === 0 ? ['quick'] : named;
-const meant = files.filter((file) => suites.length === 0 || suites.includes(suiteOf(file)));
+const suites = named.length === 0 && filters.length === 0 && !isChanged ? ['quick'] : named;
+const gated = isChanged ? await filesOfGate() : [];
+const isAnySuite = suites.length === 0 && !isChanged;
+const meant = files.filter((file) => isAnySuite || suites.includes(suiteOf(file)) || gated.includes(file));
 const chosen = meant.filter((file) => filters.length === 0 || filters.some((filter) => file.includes(filter)));
 const unmatched = filters.filter((filter) => !chosen.some((file) => file.includes(filter)));
 if (unmatched.length > 0) {
@@ -60,6 +66,14 @@ const banner = `millrace: test files: ${chosen.length}, MILLRACE_SEED=${await te
 console.log(banner);
 process.exitCode = await (isIsolated ? runTests(chosen) : withSharedProcesses(chosen, runTests));
 console.log(banner);
+
+async function filesOfGate() {
+  const changed = changedPaths(ROOT);
+  console.log(
+    `millrace: paths changed since the commit in .ci/passed: ${changed?.length ?? 'unknown, so all tests run'}`,
+  );
+  return gateFiles(files, changed, (await import('../dist/test/planted/catalogue.js')).PLANTED_BUGS);
+}
 
 function runTests(entries, folder) {
   const flags = [

@@ -1,0 +1,78 @@
+/** Which files of the system suite the gate runs. Tests are named by the start of their path below `test`. */
+import { isListed, suiteOf } from './suites.mjs';
+
+/** For every change, together with each file that a planted bug names. */
+const CORE = ['kill/kill.', 'coordinator/postgres/contract.', 'docs/snippets.', 'support/services.'];
+
+const CLI = ['cli/', 'backup/batches.', 'backup/killed-restore.', 'server/lifecycle.', 'package/runtimes.'];
+const SERVER = ['server/', 'cli/remote/', 'cli/export/', 'cli/ingest', 'cli/load', 'cli/replica.', 'examples/'];
+const KAFKA = ['kafka/', 'cli/serve-kafka.', 'coordinator/postgres/bursts.', 'coordinator/postgres/idle.'];
+const CONSUME = ['consume/', 'cli/feeds.', 'server/dashboard.', 'examples/'];
+const LOAD = ['cli/load', 'cli/signals.', 'bench/floor.', 'bench/load.'];
+const BACKUP = ['backup/', 'replica/', 'cli/backup.', 'cli/replica.', 'object/s3/real-server.'];
+const S3 = ['object/s3/', 'backup/kill.', 'backup/lost-uploads.', 'store/owner-s3.', 'store/shared-s3.'];
+const POSTGRES = [
+  'coordinator/postgres/',
+  'backup/shared-restore.',
+  'cli/shared.',
+  'consume/system/',
+  'deletion/postgres.',
+  'store/shared',
+  'transfers/',
+];
+const EVERYTHING = [''];
+
+/** What a changed path adds to the core. The first row that it starts with counts, and without one, everything runs. */
+const ROWS = Object.entries({
+  'src/products/cli/': CLI,
+  'src/products/client/': CLI,
+  'src/products/command/': CLI,
+  'src/products/lines/': [...CLI, ...SERVER],
+  'src/products/server/': SERVER,
+  'src/server.ts': SERVER,
+  'src/products/kafka/': KAFKA,
+  'src/products/consume/': CONSUME,
+  'src/products/load/': LOAD,
+  'src/products/report/': [...LOAD, 'bench/report.'],
+  'workers/load.worker.ts': LOAD,
+  'src/products/': EVERYTHING,
+  'src/backends/postgres/': POSTGRES,
+  'src/postgres.ts': POSTGRES,
+  'src/backends/s3/': S3,
+  'src/s3.ts': S3,
+  'src/backends/': EVERYTHING,
+  'src/backup/': BACKUP,
+  'src/testing/': ['faults/', 'docs/'],
+  'src/': [],
+  'workers/': [],
+  'wasm/': [],
+  'bench/': ['bench/'],
+  'examples/': ['examples/'],
+  'docs/': ['docs/'],
+  'test/support/': EVERYTHING,
+  'test/fixtures/': ['bits/'],
+  'scripts/quick-tests.mjs': [],
+  'scripts/suites.mjs': [],
+  'scripts/test-needs.mjs': [],
+  '.ci/passed': [],
+});
+
+/** A test runs itself, and a helper of tests runs its folder. */
+function testsOf(path) {
+  const test = /^test\/(.+\.)test\.ts$/.exec(path)?.[1];
+  if (test !== undefined) return [test];
+  const row = ROWS.find(([start]) => path.startsWith(start));
+  if (row !== undefined) return row[1];
+  if (path.endsWith('.md')) return [];
+  return /^test\/([^/]+\/)/.exec(path)?.slice(1) ?? EVERYTHING;
+}
+
+/** The entries of this file, for `staleEntries`. */
+export const GATE_ENTRIES = [...CORE, ...ROWS.flatMap(([, tests]) => tests)];
+
+/** Chooses among compiled test files. `changed` holds paths in the repository, and is `undefined` if they are unknown. */
+export function gateFiles(files, changed, plantedBugs) {
+  const planted = plantedBugs.map(({ caughtBy }) => `${caughtBy.file}.`);
+  const tests = [...new Set([...CORE, ...planted, ...(changed?.flatMap(testsOf) ?? EVERYTHING)])];
+  return files.filter((file) => suiteOf(file) === 'system' && isListed(file, tests));
+}
