@@ -1,7 +1,7 @@
 /**
  * `npm run check:package`: packs the package as it would be published, asks publint and attw about the tarball, and
  * uses it from an empty project, in JavaScript, in TypeScript and from the command line. Then installs it from a
- * git URL, which must give the same files.
+ * git URL, which must give the same files. `--no-git` leaves that out, and with it a second build.
  */
 import { deepStrictEqual } from 'node:assert';
 import { execFileSync } from 'node:child_process';
@@ -40,12 +40,15 @@ const program = /```ts\n(.*?)```/s.exec(readme)[1];
 /** What that program prints. */
 const PROGRAM_OUTPUT = '0 order-1 a sack of flour\n';
 
+const checksGit = !process.argv.includes('--no-git');
+
 await prepare();
 const folder = mkdtempSync(join(tmpdir(), `${manifest.name}-package-`));
 const project = join(folder, 'project');
 try {
   await checkPackage();
-  console.log(`package: installed from a tarball and from git, imported (${entries.join(', ')}), type checked and run`);
+  const sources = checksGit ? 'a tarball and from git' : 'a tarball';
+  console.log(`package: installed from ${sources}, imported (${entries.join(', ')}), type checked and run`);
 } catch (error) {
   console.error(`package: ${error.message}`);
   process.exitCode = 1;
@@ -72,8 +75,7 @@ async function checkPackage() {
   write('tsconfig.json', JSON.stringify({ compilerOptions: consumerOptions(), files: ['entries.ts'] }));
   await step('types', runNode([tool('typescript', 'bin/tsc'), '-p', '.'], { cwd: project }));
 
-  const fromGit = await installAndRun(commitWorkingTree());
-  deepStrictEqual(fromGit, fromTarball);
+  if (checksGit) deepStrictEqual(await installAndRun(commitWorkingTree()), fromTarball);
 }
 
 /** Installs into an empty project, runs the README's program and the CLI, and returns the package's file names. */

@@ -67,6 +67,10 @@ function testsOf(path) {
   return /^test\/([^/]+\/)/.exec(path)?.slice(1) ?? EVERYTHING;
 }
 
+export function needsEverything(path) {
+  return testsOf(path) === EVERYTHING;
+}
+
 /** The entries of this file, for `staleEntries`. */
 export const GATE_ENTRIES = [...CORE, ...ROWS.flatMap(([, tests]) => tests)];
 

@@ -10,7 +10,7 @@ import { isListed, suiteOf } from './suites.mjs';
 import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 
 /** Files in one process. These keep it far from its timeout, and leave work for every core until the end. */
-const FILES_MAX = { quick: 30, engine: 30, system: 10, disks: 1 };
+const FILES_MAX = { quick: 30, engine: 20, system: 5, disks: 1 };
 
 const MEASURES_PROCESS =
   /(memory|resource)Usage|collectGarbage|getHeapStatistics|limits\/heap|\/proc\/self|node:async_hooks/;

@@ -65,6 +65,7 @@ finish_stages() {
     cat "$logs/$name.report"
     ran+=("$(cat "$logs/$name.result")")
   done
+  background=()
 }
 
 # Prints the summary. Fails if a stage failed.

@@ -71,19 +71,20 @@ export const NO_THREADS = [
   'wal/stale-mark.',
 ];
 
+/** Files that take minutes by themselves. */
+export const SLOW = ['kafka/long-lists.', 'object/s3/real-server.', 'package/oldest-peers.'];
+
 /** Files that take about as long as a whole group. Each has its own process, and they start first. */
 export const LONG = [
+  ...SLOW,
   'backup/kill.',
   'coordinator/postgres/contract.',
   'deletion/postgres.',
   'faults/campaign.',
   'golden/golden.',
-  'kafka/long-lists.',
   'kill/faults.',
   'kill/kill.',
   'kill/steps.',
-  'object/s3/real-server.',
-  'package/oldest-peers.',
   'package/package.',
   'server/dashboard.',
   'store/full-heap.',

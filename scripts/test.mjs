@@ -17,12 +17,15 @@ import { prepare } from './prepare.mjs';
 import { runNode } from './run-command.mjs';
 import { testSeed } from './seed.mjs';
 import { withSharedProcesses } from './shared-processes.mjs';
-import { staleEntries, suiteOf, SUITES } from './suites.mjs';
+import { isListed, staleEntries, suiteOf, SUITES } from './suites.mjs';
+import { SLOW } from './test-needs.mjs';
 
 /** Processes at a time. Many wait for a disk or a server: two for each core fill the gaps. */
 const CONCURRENCY = 4;
-/** Far above what a process needs on a busy machine: only a hang meets it. Tests have no bounds of their own. */
-const TIMEOUT_MS = 1_800_000;
+/** Twice what a process needs on two slow cores: only a hang meets it. Tests have no bounds of their own. */
+const TIMEOUT_MS = 300_000;
+/** For the long forms, and for a run that has one of the `SLOW` files. */
+const SLOW_TIMEOUT_MS = 1_800_000;
 
 /** In each test process. */
 const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
@@ -68,19 +71,17 @@ process.exitCode = await (isIsolated ? runTests(chosen) : withSharedProcesses(ch
 console.log(banner);
 
 async function filesOfGate() {
-  const changed = changedPaths(ROOT);
-  console.log(
-    `millrace: paths changed since the commit in .ci/passed: ${changed?.length ?? 'unknown, so all tests run'}`,
-  );
-  return gateFiles(files, changed, (await import('../dist/test/planted/catalogue.js')).PLANTED_BUGS);
+  const { PLANTED_BUGS } = await import('../dist/test/planted/catalogue.js');
+  return gateFiles(files, changedPaths(ROOT), PLANTED_BUGS);
 }
 
 function runTests(entries, folder) {
+  const isSlow = isIsolated || process.env.MILLRACE_LONG === '1' || chosen.some((file) => isListed(file, SLOW));
   const flags = [
     ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, isIsolated ? file : linkedPath(file)))}`),
     `--test-reporter=${new URL(args.length === 0 ? 'test-summary.mjs' : 'test-reporter.mjs', import.meta.url)}`,
     `--test-concurrency=${CONCURRENCY}`,
-    `--test-timeout=${TIMEOUT_MS}`,
+    `--test-timeout=${isSlow ? SLOW_TIMEOUT_MS : TIMEOUT_MS}`,
     ...options,
   ];
   // `--test` is last, so that node refuses an option without `=value` instead of taking the first file as its value.

@@ -32,3 +32,9 @@ test('a stage that fails beside others fails the run, and each is reported', () 
   assert.match(stdout, /^why$/m);
   assert.match(stdout, /: front \d+s, bad FAILED \d+s, good \d+s\nfailed: bad\n$/);
 });
+
+test('stages that have finished are reported once, also if others start later', () => {
+  const { status, stdout } = runStages(`start_stage a true; finish_stages; start_stage b true; finish_stages`, 150);
+  assert.equal(status, 0);
+  assert.match(stdout, /: a \d+s, b \d+s\n$/);
+});
