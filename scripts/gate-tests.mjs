@@ -4,19 +4,45 @@ import { isListed, suiteOf } from './suites.mjs';
 /** For every change, together with each file that a planted bug names. */
 const CORE = ['kill/kill.', 'coordinator/postgres/contract.', 'docs/snippets.', 'support/services.'];
 
-const CLI = ['cli/', 'backup/batches.', 'backup/killed-restore.', 'server/lifecycle.', 'package/runtimes.'];
-const SERVER = ['server/', 'cli/remote/', 'cli/export/', 'cli/ingest', 'cli/load', 'cli/replica.', 'examples/'];
-const KAFKA = ['kafka/', 'cli/serve-kafka.', 'coordinator/postgres/bursts.', 'coordinator/postgres/idle.'];
+const CLI = [
+  'cli/',
+  'backup/batches.',
+  'backup/killed-restore.',
+  'backup/shared-restore.',
+  'kafka/clients/',
+  'package/',
+  'server/lifecycle.',
+  'server/time-filters.',
+  'store/shared-owner.',
+];
+const SERVER = ['server/', 'cli/', 'coordinator/postgres/refused-ids.', 'examples/', 'kafka/commits/mirrors.'];
+const KAFKA = [
+  'kafka/',
+  'backup/shared-restore.',
+  'cli/serve-kafka.',
+  'coordinator/postgres/bursts.',
+  'coordinator/postgres/idle.',
+  'store/shared-caches.',
+];
 const CONSUME = ['consume/', 'cli/feeds.', 'server/dashboard.', 'examples/'];
 const LOAD = ['cli/load', 'cli/signals.', 'bench/floor.', 'bench/load.'];
 const BACKUP = ['backup/', 'replica/', 'cli/backup.', 'cli/replica.', 'object/s3/real-server.'];
-const S3 = ['object/s3/', 'backup/kill.', 'backup/lost-uploads.', 'store/owner-s3.', 'store/shared-s3.'];
+const S3 = [
+  'object/s3/',
+  'backup/kill.',
+  'backup/lost-uploads.',
+  'compaction/memory.',
+  'package/oldest-peers.',
+  'store/owner-s3.',
+  'store/shared-s3.',
+];
 const POSTGRES = [
   'coordinator/postgres/',
   'backup/shared-restore.',
   'cli/shared.',
   'consume/system/',
   'deletion/postgres.',
+  'package/oldest-peers.',
   'store/shared',
   'transfers/',
 ];
@@ -42,22 +68,28 @@ const ROWS = Object.entries({
   'src/s3.ts': S3,
   'src/backends/': EVERYTHING,
   'src/backup/': BACKUP,
-  'src/testing/': ['faults/', 'docs/'],
+  'src/testing/': ['compaction/', 'deletion/', 'docs/', 'faults/', 'wal/'],
   'src/': [],
   'workers/': [],
   'wasm/': [],
   'bench/': ['bench/'],
   'examples/': ['examples/'],
-  'docs/': ['docs/'],
+  'docs/': ['docs/', 'cli/export/duckdb.'],
   'test/support/': EVERYTHING,
-  'test/fixtures/': ['bits/'],
+  'test/fixtures/': EVERYTHING,
+  'test/golden/': EVERYTHING,
+  'test/cli/': CLI,
+  'test/server/': SERVER,
+  'test/kafka/': KAFKA,
+  'test/object/': S3,
+  'test/docs/': ['docs/', 'cli/export/duckdb.', 'examples/', 'package/oldest-peers.'],
   'scripts/quick-tests.mjs': [],
   'scripts/suites.mjs': [],
   'scripts/test-needs.mjs': [],
   '.ci/passed': [],
 });
 
-/** A test runs itself, and a helper of tests runs its folder. */
+/** A test runs itself, and a helper of tests without a row runs its folder. */
 function testsOf(path) {
   const test = /^test\/(.+\.)test\.ts$/.exec(path)?.[1];
   if (test !== undefined) return [test];

@@ -11,7 +11,8 @@ const SAFE_SHARE = 0.8;
 
 /**
  * The size of the old generation. V8's heap limit includes the young generation, which keeps nothing. A worker's
- * `resourceLimits` report both, but Node's flags override them, even those that the worker has not inherited.
+ * `resourceLimits` report both, but Node's flags override them, even those that the worker does not see. So the
+ * reported size counts only if it leaves a possible young generation.
  */
 export function oldSpaceBytes(
   heapLimitBytes: number = v8().getHeapStatistics().heap_size_limit,
@@ -20,11 +21,12 @@ export function oldSpaceBytes(
   const percentage = flagOf(flags, 'max-old-space-size-percentage');
   const oldMib = percentage === undefined ? flagOf(flags, 'max-old-space-size') : (memoryMib() * percentage) / 100;
   if (oldMib !== undefined) return Math.min(Math.floor(oldMib) * MIB, heapLimitBytes);
-  const { maxYoungGenerationSizeMb: youngMib = MAIN_YOUNG_MIB, maxOldGenerationSizeMb = Infinity } = resourceLimits;
+  const { maxYoungGenerationSizeMb: youngMib = MAIN_YOUNG_MIB, maxOldGenerationSizeMb: reportedMib } = resourceLimits;
   // The young generation is three semi-spaces, whose size V8 rounds up to a power of two.
+  if (reportedMib !== undefined && Number.isInteger(Math.log2((heapLimitBytes / MIB - reportedMib) / 3)))
+    return reportedMib * MIB;
   const semiSpaceMib = 2 ** Math.ceil(Math.log2(flagOf(flags, 'max-semi-space-size') ?? youngMib / 3));
-  const leastBytes = Math.min(heapLimitBytes / 4, maxOldGenerationSizeMb * MIB);
-  return Math.max(heapLimitBytes - 3 * semiSpaceMib * MIB, leastBytes);
+  return Math.max(heapLimitBytes - 3 * semiSpaceMib * MIB, heapLimitBytes / 4);
 }
 
 /** Of a repeated flag, the last one counts. 0 stands for the default. */

@@ -24,7 +24,7 @@ test('a worker finds its old space, whatever the size of its young generation', 
 test('flags override the limits that a worker reports, also if it has not inherited them', () => {
   const resourceLimits = { maxOldGenerationSizeMb: 96, maxYoungGenerationSizeMb: 192 };
   assert.equal(oldSpaceMib(['--max-old-space-size=300'], { resourceLimits, execArgv: [] }), 300);
-  assert.equal(oldSpaceMib(['--max-semi-space-size=100'], { resourceLimits }), 96);
+  assert.equal(oldSpaceMib(['--max-semi-space-size=100'], { resourceLimits, execArgv: [] }), 96);
 });
 
 test('the main thread takes the size of its generations from its flags', () => {

@@ -36,10 +36,10 @@ test('a change to the engine adds nothing to the core', () => {
 
 test('a change adds the tests of its product, its backend or backups, and no others', () => {
   const tests = {
-    'src/products/cli/main.ts': 'cli/usage',
-    'src/products/kafka/broker.ts': 'kafka/clients/kcat',
+    'src/products/consume/run.ts': 'consume/system/kill',
+    'src/products/kafka/broker.ts': 'kafka/long-lists',
     'src/products/server/routes.ts': 'server/openapi',
-    'src/backends/postgres/tables.ts': 'transfers/transfers',
+    'src/products/cli/main.ts': 'package/bundle',
     'src/backends/s3/listing.ts': 'object/s3/outages',
     'src/backup/replica/replica.ts': 'replica/upkeep',
     'bench/main.ts': 'bench/check',
@@ -53,6 +53,7 @@ test('a change adds the tests of its product, its backend or backups, and no oth
       [own],
     );
   }
+  assert.ok(addedBy('src/backends/postgres/tables.ts').includes(compiled('transfers/transfers')));
 });
 
 test('everything runs for a path without a row, and when the changes are unknown', () => {
