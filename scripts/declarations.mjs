@@ -1,9 +1,14 @@
-/** Keeps out of the package the declarations that no entry reaches, which are about half of them. */
+/**
+ * Of the compiled modules, the package has only the declarations that an entry reaches, which are about half of them.
+ * `files` in package.json names whole folders, because npm 12 takes minutes over a pattern that matches many files.
+ */
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { filesBelow, ROOT } from './paths.mjs';
 
-/** Lists them in `.npmignore` files. If they were deleted, tsc would not emit them again when they are needed. */
+const FOLDERS = ['dist/src', 'dist/workers', 'dist/wasm'];
+
+/** Lists the other files in `.npmignore` files. If they were deleted, tsc would not emit them again when they are needed. */
 export async function ignoreUnreachedDeclarations() {
   // Not at the top: a fresh clone imports this module before it has installed anything.
   const { default: ts } = await import('typescript');
@@ -14,10 +19,11 @@ export async function ignoreUnreachedDeclarations() {
       if (fileName.startsWith('.')) reached.add(posix.join(file, '..', fileName.replace(/\.[jt]s$/, '.d.ts')));
     }
   }
-  const files = filesBelow('dist');
-  for (const file of files.filter((name) => name.endsWith('/.npmignore'))) rmSync(join(ROOT, file));
+  const files = FOLDERS.flatMap(filesBelow);
+  const isList = (file) => file.endsWith('/.npmignore');
+  for (const file of files.filter(isList)) rmSync(join(ROOT, file));
   // A list for each folder: npm matches each line against every file below it, so one list makes packing slow.
-  for (const file of files.filter((name) => name.endsWith('.d.ts') && !reached.has(name))) {
+  for (const file of files.filter((name) => !isList(name) && !reached.has(name))) {
     appendFileSync(join(ROOT, file, '../.npmignore'), `/${posix.basename(file)}\n`);
   }
 }

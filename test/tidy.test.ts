@@ -132,6 +132,11 @@ suite('documents', () => {
 });
 
 suite('package', () => {
+  test('no pattern in `files` spans folders, because npm 12 makes a rule of each match and packs for minutes', () => {
+    const { files } = JSON.parse(textOf('package.json')) as { files: string[] };
+    expectNone(files.filter((pattern) => pattern.includes('**')));
+  });
+
   test('the lockfile pins contents and names no registry', () => {
     const { packages } = JSON.parse(textOf('package-lock.json')) as {
       packages: Record<string, { resolved?: string; integrity?: string }>;
