@@ -8,7 +8,7 @@ import { filesBelow, ROOT } from './paths.mjs';
 
 const FOLDERS = ['dist/src', 'dist/workers', 'dist/wasm'];
 
-/** Lists the other files in `.npmignore` files. If they were deleted, tsc would not emit them again when they are needed. */
+/** Lists the rest in `.npmignore` files. A declaration that was deleted would not be emitted again when needed. */
 export async function ignoreUnreachedDeclarations() {
   // Not at the top: a fresh clone imports this module before it has installed anything.
   const { default: ts } = await import('typescript');
