@@ -104,8 +104,10 @@ function linesOf(records: readonly LoadRecord[], bytes: number): Buffer | undefi
 export function recordsOfFunction(make: (index: number) => GivenRecord): OwnRecords {
   return (id) => {
     const made = make(id);
-    if (made instanceof Promise) throw invalid('option record must return a record, not a promise');
-    return checkedRecord(made);
+    if (!(made instanceof Promise)) return checkedRecord(made);
+    // Its rejection would end the process before the caller hears of this error.
+    made.catch(() => undefined);
+    throw invalid('option record must return a record, not a promise');
   };
 }
 

@@ -126,6 +126,7 @@ test('a signal or a failing callback ends the test, and its streams are removed'
   await assert.rejects(load({ ...long, signal: stop.signal }), coded('ERR_MILLRACE_ABORTED'));
   await assert.rejects(load({ ...long, progress: () => assert.fail('mine') }), /mine/);
   await assert.rejects(load({ ...long, record: () => assert.fail('mine') }), /mine/);
+  await assert.rejects(load({ ...long, record: (async () => assert.fail('mine')) as never }), /not a promise/);
   for (const made of [undefined, 7, { id: 1 }, Promise.resolve('a'), { value: 'a', keys: 'b' }]) {
     await assert.rejects(load({ ...long, record: () => made as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   }
