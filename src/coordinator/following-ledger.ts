@@ -134,6 +134,7 @@ export class FollowingLedger implements Ledger {
     this.#place.held?.close();
     await this.#log?.close();
     await this.#loaded?.logHandle.close();
+    this.#loaded = undefined;
   }
 
   /** Resolves with whether another pass may find more. */

@@ -39,7 +39,7 @@ import { advanceTime, applySliced, applySmall, type SmallEvent } from './state/a
 import { isBookkeeping, type StateEvent } from './state/event.ts';
 import { callAll, StateGate } from './state-gate.ts';
 import { setTimeBack } from './state/set-time-back.ts';
-import type { State } from './state/state.ts';
+import { State } from './state/state.ts';
 import { isShortage, shortageError, withDescriptor } from '../base/descriptors.ts';
 import { isRefusal } from './manifest/failures.ts';
 
@@ -197,6 +197,8 @@ export class WritingLedger implements Ledger {
       throw writeFailure(this.#generation.log.path, error);
     } finally {
       if (this.#failure === undefined && this.#hasNeedlessVersion()) warnOfVersion(this.#options.directory);
+      // A program may hold the closed store while it opens the next, and the heap need not have room for both.
+      this.#state = new State();
       await this.#generation.log.close();
     }
   }

@@ -262,6 +262,11 @@ export class OpenStreams {
     return this.delete(name, streamId);
   }
 
+  /** After the store has closed. Handles hold their metadata, which the next store may need the heap for. */
+  clear(): void {
+    this.#streams.clear();
+  }
+
   /** The streams that were used last. */
   recent(): Iterable<OpenStream> {
     return this.#streams.recent();

@@ -527,7 +527,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     const { shortening } = this.#context.consumers;
     if (this.#parts.shared && shortening.size > 0) await Promise.all(shortening.values());
     const closing = closeParts(this.#parts, this.#context.order, this.#upkeep);
-    await closing.finally(() => emitLater(this, 'close'));
+    await closing.finally(() => {
+      this.#streams.clear();
+      emitLater(this, 'close');
+    });
   }
 
   #exposition(): string {

@@ -106,6 +106,11 @@ export class StreamRegistry<Open extends Named> {
     this.#unlink(entry);
   }
 
+  /** For a closed store: forgets the streams that it keeps alive. */
+  clear(): void {
+    while (this.#ring.newer !== this.#ring) this.remove(this.#ring.newer);
+  }
+
   recent(): Open[] {
     const recent: Open[] = [];
     for (

@@ -91,5 +91,8 @@ function remedy(heapBytes: number): string {
 }
 
 function tooMany(message: string, streams: Catalogue['streams'], heapBytes: number): MillraceError {
-  return new MillraceError('ERR_MILLRACE_TOO_MANY_STREAMS', message, { details: { streams: streams.size, heapBytes } });
+  const details = { streams: streams.size, heapBytes };
+  const error = new MillraceError('ERR_MILLRACE_TOO_MANY_STREAMS', message, { details });
+  // Until its stack is formatted, an error holds its callers, and through them the catalogue of a closed store.
+  return Object.assign(error, { stack: error.stack });
 }
