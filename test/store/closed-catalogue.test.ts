@@ -17,7 +17,7 @@ test('a closed store that the program still holds leaves the heap to the next', 
   const folder = new StoreFolder(t);
   const writer = await folder.open();
   const metadata = (name: string) => ({ note: name.padEnd(5_000, '語') });
-  await Promise.all(numbered(300).map(async (name) => void (await writer.stream(name, { metadata: metadata(name) }))));
+  await Promise.all(numbered(300).map((name) => writer.stream(name, { metadata: metadata(name) }).then(() => name)));
   const reader = await open({ dir: folder.dir, readOnly: true });
   t.after(() => reader.close());
   for (const store of [writer, reader]) {
