@@ -153,6 +153,14 @@ suite('installed into an empty project', () => {
        type Released = 'rate' | 'errors' | \`\${'' | 'follower.'}\${'p50' | 'p99' | 'p999' | 'max'}\`;
        export const released = (metric: LoadMetric): Released => metric;
        export const inferred = (result: Awaited<ReturnType<typeof load>>): Released => result.thresholds[0].metric;
+       import type { LoadOptions } from 'millrace/load';
+       export const wrapper: typeof load = (options: LoadOptions) => load(options);
+       export const given = (options: Parameters<typeof load>[0]): LoadOptions => options;
+       void load({ record: () => ({ value: 'a', timestamp: new Date(), headers: { trace: 'b' } }) });
+       void load({ record: (index) => ({ value: 'a', timestamp: index, headers: [['trace', 'b']] }) });
+       export const passing: typeof load = (options) => load({ ...options, rate: 5 });
+       // @ts-expect-error: a number is no record
+       void load({ record: () => 5 });
        void load({ thresholds: ['p99<5'] }).then(({ thresholds }) => released(thresholds[0].metric));
        void load({ thresholds: [JSON.parse('')] }).then(({ thresholds }) => released(thresholds[0].metric));
        void load({ thresholds: ['p95<5'] }).then(({ thresholds }) => thresholds[0].metric === 'p95');`,

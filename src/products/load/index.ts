@@ -2,10 +2,9 @@
 import { CommanderError } from 'commander';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
-import type { GivenRecord } from '../../index.ts';
 import { loadTest } from './load-test.ts';
 import { withOptionNames } from './option-checks.ts';
-import type { LoadOptions } from './options.ts';
+import type { AnyLoadOptions, LoadOptions } from './options.ts';
 import type * as Any from './result.ts';
 
 export type { Percentiles } from './histogram.ts';
@@ -37,14 +36,23 @@ export interface LoadResult<Metric extends Any.LoadMetric = LoadMetric> extends 
   readonly baseline?: LoadComparison<Metric>;
 }
 
+type Options<Threshold> = LoadOptions & { readonly thresholds?: readonly Threshold[] | undefined };
+type Outcome<Threshold> = Promise<LoadResult<LoadMetric | MetricIn<Threshold>>>;
+/** The `any` keeps these assignable to `LoadOptions`, so that a function which takes those is a `typeof load`. */
+// oxlint-disable-next-line typescript/no-explicit-any
+type GivenOptions<Threshold> = LoadOptions<any> & Omit<Options<Threshold>, 'record'> & Pick<AnyLoadOptions, 'record'>;
+
 /**
  * Runs a load test, and resolves with what `millrace load --json` prints: check its `outcome`. Rejects with
  * `ERR_MILLRACE_INVALID_ARGUMENT` for a wrong option, before any load is sent, with `ERR_MILLRACE_ABORTED` if the
  * signal aborts before the measurement, and with the error of a target that cannot be opened or of a callback.
  */
-export async function load<Threshold extends string = never>(
-  options: LoadOptions<GivenRecord> & { readonly thresholds?: readonly Threshold[] | undefined },
-): Promise<LoadResult<LoadMetric | MetricIn<Threshold>>> {
+export function load<Threshold extends string = never>(options: Options<Threshold>): Outcome<Threshold>;
+/** With a `record` that returns a `Date` as the timestamp, or an object as headers. */
+export function load<Threshold extends string = never>(options: GivenOptions<Threshold>): Outcome<Threshold>;
+/** `Parameters<typeof load>` reads the last signature. */
+export function load<Threshold extends string = never>(options: Options<Threshold>): Outcome<Threshold>;
+export async function load(options: AnyLoadOptions): Promise<LoadResult> {
   try {
     // A script's arguments may be secret.
     const command = ['node', ...process.argv.slice(1, 2)].join(' ');
