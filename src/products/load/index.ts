@@ -39,7 +39,6 @@ export interface LoadResult<Metric extends Any.LoadMetric = LoadMetric> extends 
 type Options<Threshold> = LoadOptions & { readonly thresholds?: readonly Threshold[] | undefined };
 type Outcome<Threshold> = Promise<LoadResult<LoadMetric | MetricIn<Threshold>>>;
 /** The `any` keeps these assignable to `LoadOptions`, so that a function which takes those is a `typeof load`. */
-// oxlint-disable-next-line typescript/no-explicit-any
 type GivenOptions<Threshold> = LoadOptions<any> & Omit<Options<Threshold>, 'record'> & Pick<AnyLoadOptions, 'record'>;
 
 /**
