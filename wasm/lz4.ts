@@ -68,14 +68,21 @@ export function compressLz4Block(bytes: Uint8Array): Uint8Array {
  * Returns `undefined` for a malformed block; the result is a view that is valid until the next call into this module.
  */
 export function decompressLz4Block(block: Uint8Array, rawBytes: number): Uint8Array | undefined {
+  if (acquire(0) === undefined) return decompressWithPackage(block, rawBytes);
+  const restored = decompressLz4Within(block, rawBytes);
+  return restored?.length === rawBytes ? restored : undefined;
+}
+
+/** As `decompressLz4Block`, for a block of at most `capacity` bytes. Also `undefined` where the kernel cannot run. */
+export function decompressLz4Within(block: Uint8Array, capacity: number): Uint8Array | undefined {
   const { length } = block;
-  const acquired = acquire(length + rawBytes + 2 * (KERNEL_SLACK_BYTES + ALIGNMENT));
-  if (acquired === undefined) return decompressWithPackage(block, rawBytes);
+  const acquired = acquire(length + capacity + 2 * (KERNEL_SLACK_BYTES + ALIGNMENT));
+  if (acquired === undefined) return undefined;
   const { kernel, input } = acquired;
   const output = aligned(input + length + KERNEL_SLACK_BYTES);
   new Uint8Array(buffer).set(block, input);
-  const restored = kernel.decompress(input, length, output, rawBytes);
-  return restored === rawBytes ? new Uint8Array(buffer, output, rawBytes) : undefined;
+  const restored = kernel.decompress(input, length, output, capacity);
+  return restored < 0 ? undefined : new Uint8Array(buffer, output, restored);
 }
 
 /**

@@ -1,6 +1,7 @@
-/** The checksums of other systems' formats: CRC-32C for Kafka's batches, and xxHash for LZ4 and zstd frames. */
+/** For other systems' formats: CRC-32C for Kafka's batches, xxHash for LZ4 and zstd frames, and LZ4's blocks. */
 import { CRC_INPUT_BYTES, startCrcKernel } from '../../wasm/kernel.ts';
 
+export { decompressLz4Within } from '../../wasm/lz4.ts';
 export { loadXxhash, type Xxhash, type XxhashStream } from '../../wasm/xxhash.ts';
 
 export type Checksum = (bytes: Uint8Array) => number;

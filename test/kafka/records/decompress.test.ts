@@ -58,6 +58,19 @@ for (const tool of ['lz4', 'zstd'] as const) {
       await assert.rejects(decode(CODEC[tool], all.fill(0, all.length - 4)), /checksum/);
     }
   });
+
+  // These go to the kernel, or to Node's zstd where there is one.
+  it(`decodes one large frame of the ${tool} program up to exactly the limit, and only whole`, { skip }, async () => {
+    const input = INPUTS.at(-1)!;
+    for (const flags of TOOL_FLAGS[tool]) {
+      const frame = execFileSync(tool, ['-qc', ...flags.split(' ')], { input });
+      assert.ok((await decode(CODEC[tool], frame, input.length)).equals(input), flags);
+      assert.equal((await decode(CODEC[tool], Buffer.concat([frame, frame]))).length, 2 * input.length);
+      await assert.rejects(decode(CODEC[tool], frame, input.length - 1), TOO_LARGE);
+      for (const cut of [1, 4, 5, 900]) await assert.rejects(decode(CODEC[tool], frame.subarray(0, -cut)), MALFORMED);
+      await assert.rejects(decode(CODEC[tool], frame.fill(0, frame.length - 4)), /checksum/);
+    }
+  });
 }
 
 it('decodes what another implementation of Snappy writes', async () => {

@@ -1,6 +1,6 @@
 /** Decompresses the records of a batch, within a bound and without holding up the event loop. */
 import { promisify } from 'node:util';
-import { gunzip, gunzipSync } from 'node:zlib';
+import zlib, { gunzip, gunzipSync } from 'node:zlib';
 import { loadXxhash, type Xxhash } from '../../../codec/foreign-checksums.ts';
 import { messageOf } from '../../../base/any-error.ts';
 import type { LoopShare } from '../../../base/loop-share.ts';
@@ -9,21 +9,32 @@ import { CODEC } from './batch-format.ts';
 import { Input, malformed, Output, STEP_BYTES, tooLarge } from './codecs/buffers.ts';
 import { decodeLz4 } from './codecs/lz4.ts';
 import { decodeSnappy } from './codecs/snappy.ts';
-import { decodeZstd } from './codecs/zstd.ts';
+import { decodeZstd, isOneZstdFrame } from './codecs/zstd.ts';
 
 const USUAL_RATIO = 4;
+/** A smaller batch is decoded sooner than it gets to the thread pool and back. */
+const ZSTD_BYTES_MIN = 4_096;
 
 let xxhash: Xxhash | undefined;
 
 /** Rejects with `MESSAGE_TOO_LARGE` beyond `maxBytes`, and with `INVALID_RECORD` for malformed input. */
 export async function decompress(codec: number, bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
   if (codec === CODEC.gzip) return decodeGzip(bytes, maxBytes, share);
+  const native = codec === CODEC.zstd ? await zstdByNode(bytes, maxBytes) : undefined;
+  if (native !== undefined) return native;
   xxhash ??= await loadXxhash();
   const framed = codec === CODEC.lz4 ? decodeLz4 : decodeZstd;
   const decode = codec === CODEC.snappy ? decodeSnappy : framed;
   const output = new Output(USUAL_RATIO * bytes.length, maxBytes);
   for (const work of decode(new Input(bytes), output, xxhash)) await share.pause(work);
   return output.from(0);
+}
+
+/** From Node 22.15 on. `undefined` leaves the batch to `decodeZstd`, which says what is wrong with it. */
+async function zstdByNode(bytes: Buffer, maxBytes: number): Promise<Buffer | undefined> {
+  const { zstdDecompress } = zlib as { readonly zstdDecompress?: typeof gunzip };
+  if (zstdDecompress === undefined || bytes.length < ZSTD_BYTES_MIN || !isOneZstdFrame(bytes)) return undefined;
+  return promisify(zstdDecompress)(bytes, { maxOutputLength: maxBytes, chunkSize: MIB }).catch(() => undefined);
 }
 
 async function decodeGzip(bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {

@@ -1,6 +1,6 @@
-/** The LZ4 frame format. The engine's kernel decodes only blocks that stand alone and whose size is known. */
-import type { Xxhash } from '../../../../codec/foreign-checksums.ts';
-import { type Input, malformed, type Output, type Steps } from './buffers.ts';
+/** The LZ4 frame format. The engine's kernel decodes blocks that stand alone, and `decodeBlock` linked or bad ones. */
+import { decompressLz4Within, type Xxhash } from '../../../../codec/foreign-checksums.ts';
+import { Input, malformed, type Output, type Steps } from './buffers.ts';
 import { BLOCK_COST, eachFrame, verify } from './frames.ts';
 
 const MAGIC = 0x184d2204;
@@ -25,7 +25,11 @@ function* decodeFrame(input: Input, output: Output, xxhash: Xxhash): Steps {
     const before = output.length;
     output.windowStart = flags & FLAG.independent ? before : start;
     if (word >= UNCOMPRESSED) output.copy(block, block.left);
-    else decodeBlock(block, output, before + blockBytesMax);
+    else {
+      const whole = output.windowStart === before ? decompressLz4Within(block.bytes, blockBytesMax) : undefined;
+      if (whole === undefined) decodeBlock(block, output, before + blockBytesMax);
+      else output.copy(new Input(whole), whole.length);
+    }
     yield BLOCK_COST + output.length - before;
   }
   if (size !== undefined && size !== output.length - start) throw malformed('a frame does not have its declared size');

@@ -1,15 +1,35 @@
 /** zstd frames, without dictionaries (RFC 8878). The output is the window, so a declared window costs no memory. */
 import type { Xxhash } from '../../../../codec/foreign-checksums.ts';
-import { type Input, malformed, type Output, type Steps } from './buffers.ts';
+import { Input, malformed, type Output, type Steps } from './buffers.ts';
 import { BLOCK_COST, eachFrame, verify } from './frames.ts';
 import { BLOCK_BYTES_MAX, ZstdBlocks } from './zstd-blocks.ts';
 
 const MAGIC = 0xfd2fb528;
 const FLAG = { checksum: 0x04, reserved: 0x08, singleSegment: 0x20 } as const;
 const BLOCK = { raw: 0, run: 1, compressed: 2 } as const;
+/** More would hold up the event loop. */
+const WALKED_BLOCKS_MAX = 4_096;
 
 export function decodeZstd(input: Input, output: Output, xxhash: Xxhash): Steps {
   return eachFrame(input, MAGIC, () => decodeFrame(input, output, xxhash));
+}
+
+/** Whether one frame fills the bytes exactly. Node accepts a frame that is cut off, and ignores a second. */
+export function isOneZstdFrame(bytes: Uint8Array): boolean {
+  const input = new Input(bytes);
+  try {
+    if (input.integer(4) !== MAGIC) return false;
+    const flags = input.byte();
+    readHeader(input, flags);
+    for (let blocks = 0, header = 0; (header & 1) === 0; blocks += 1) {
+      if (blocks === WALKED_BLOCKS_MAX) return false;
+      header = input.integer(3);
+      input.take(((header >> 1) & 3) === BLOCK.run ? 1 : header >> 3);
+    }
+    return input.left === (flags & FLAG.checksum ? 4 : 0);
+  } catch {
+    return false;
+  }
 }
 
 function* decodeFrame(input: Input, output: Output, xxhash: Xxhash): Steps {
