@@ -54,6 +54,7 @@ const ROWS = Object.entries({
   'src/products/client/': CLI,
   'src/products/command/': CLI,
   'src/products/lines/': [...CLI, ...SERVER],
+  'src/text/': [...CLI, ...SERVER],
   'src/products/server/': SERVER,
   'src/server.ts': SERVER,
   'src/products/kafka/': KAFKA,

@@ -1,8 +1,8 @@
 /** The files of `npm test`, which must stay within two minutes on two cores. Names are by folder below `test`. */
 const NAMES = {
   append: `ack-queue block-closer blocked-threads caller-records commit-durability conditional-append flushable
-    frame-appender interleaved lane many-streams packed-append packed-records record-group record-spool refused-ids
-    seal-rule sealing staging-arena text-records`,
+    frame-appender interleaved lane many-streams packed-append record-group record-ranges refused-ids
+    seal-rule sealing staged-records staging-arena text-records`,
   base: `abort-listeners background backoff bounded-wait detached event-loop fence garbage-limit journal loop-share
     lru number-pool open-flags package-version page-arena release-memory remove semaphore side-by-side sliced-sort
     spare-memory stall-watch turns volume whole-file`,

@@ -20,9 +20,9 @@ export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
 export { timestampOf } from './read/read-options.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
-export { PackedRecords } from './record/packed-records.ts';
 export { PackedValues } from './record/packed-values.ts';
-export { RecordSpool, spoolMaker } from './append/record-spool.ts';
+export { RecordRanges } from './record/record-ranges.ts';
+export { StagedRecords, stagingTogether } from './append/staged-records.ts';
 export { PendingAppends } from './append/pending-appends.ts';
 export type { GroupSplit } from './append/durability.ts';
 

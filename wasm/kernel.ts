@@ -85,6 +85,30 @@ export interface CrcKernel extends Pick<KernelMemory, 'memory'> {
   update(crc: number, length: number): number;
 }
 
+/** `text.c` and the files that it includes describe each function. */
+export interface TextKernel extends Pick<KernelMemory, 'memory'> {
+  start(): void;
+  area(index: number): number;
+  loaded(lines: number, start: number): void;
+  configure(
+    form: number,
+    maxRecordBytes: number,
+    isPublished: number,
+    headerCount: number,
+    headerBytes: number,
+    doubts: number,
+    key: number,
+    time: number,
+    power: number,
+  ): void;
+  configure_table(separator: number, columns: number, proofs: number): void;
+  stage(line: number, isOpen: number, leastId: number, expired: number): void;
+  loaded_rows(count: number, start: number): void;
+  format(form: number, from: number, to: number, prefixBytes: number): number;
+  classify(count: number): void;
+  snappy(length: number): void;
+}
+
 const modules = new Map<string, object>();
 
 /** Throws where WebAssembly has no 128-bit vectors: on processors without SSE4.1, or with `--jitless`. */
@@ -100,6 +124,11 @@ export function startLineKernel(): LineKernel {
 /** Throws where `startChunkKernel` does. */
 export function startCrcKernel(): CrcKernel {
   return new Instance(moduleOf('crc32c.wasm'), {}).exports as CrcKernel;
+}
+
+/** Throws where `startChunkKernel` does. */
+export function startTextKernel(): TextKernel {
+  return new Instance(moduleOf('text.wasm'), {}).exports as TextKernel;
 }
 
 /** `memory` is a shared `WebAssembly.Memory`. Throws where the module cannot run. */

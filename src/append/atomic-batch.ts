@@ -11,7 +11,7 @@ import type { RingProducer } from '../ring/producer.ts';
 import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
 import type { GroupContext } from './group-size.ts';
 import { exactGroup, type PlaceableGroup } from './record-group.ts';
-import { RecordSpool } from './record-spool.ts';
+import type { StagedRecords } from './staged-records.ts';
 
 export interface NamedStreamState extends WritableStreamState {
   readonly name: string;
@@ -20,7 +20,7 @@ export interface NamedStreamState extends WritableStreamState {
 export interface BatchAppend {
   readonly stream: NamedStreamState;
   /** Snapshots with bytes of their own: they may wait for room. */
-  readonly records: readonly RecordInput[] | RecordSpool;
+  readonly records: readonly RecordInput[] | StagedRecords;
   /** The offset that the first record must get. */
   readonly expectedOffset: number | undefined;
 }
@@ -59,8 +59,7 @@ export class AtomicBatch {
   constructor(appends: readonly BatchAppend[], judge: BatchJudge, producer: RingProducer, context: GroupContext) {
     let bytes = judge.trackingBytes;
     this.appends = appends.map(({ stream, records }) => {
-      const exact: ReturnType<typeof exactGroup> =
-        records instanceof RecordSpool ? records.exactGroup(context) : exactGroup(records, context);
+      const exact = exactGroup(records, context);
       bytes += exact.bytes;
       return { stream, group: exact.group, oldest: exact.oldest };
     });

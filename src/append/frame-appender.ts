@@ -17,7 +17,6 @@ import {
 } from '../record/frame-format.ts';
 import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
 import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from '../record/header-format.ts';
-import type { PackedRecords } from '../record/packed-records.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import { exactValueRoom, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import type { TextKey } from '../record/text-key.ts';
@@ -25,7 +24,7 @@ import { textRoom, TextRun } from '../record/text-run.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
 import type { FeedTap } from './feed-tap.ts';
 import type { RefusalOwner } from './refused-ids.ts';
-import type { StagingCursor } from './staging-arena.ts';
+import { contentBytes, type StagingCursor } from './staging-arena.ts';
 
 /** A stream's state on the writing side. Owned by the thread of its lane. */
 export interface WritableStreamState extends RefusalOwner {
@@ -184,40 +183,6 @@ export class FrameAppender {
     return true;
   }
 
-  /** As `append`, for record `index` of packed ones. */
-  appendFrom(
-    stream: WritableStreamState,
-    records: PackedRecords,
-    index: number,
-    now: number,
-    publisher?: PublisherTag,
-  ): boolean {
-    const timestamp = records.timestamp(index, now);
-    if (!this.#enter(stream, records.recordBytes(index) + FRAME_PADDING, timestamp, publisher)) return false;
-    const end = records.write(index, this.#memory, this.#end, timestamp - this.#timestamp);
-    if (records.headerCount(index) > 0) this.#flags = FRAME_FLAG.headers;
-    this.#wrote(stream, end, 1, records.userBytes(index));
-    return true;
-  }
-
-  /** As `extend`, for packed records. `publishingIds` are theirs, if the open frame is a publisher's. */
-  extendFrom(records: PackedRecords, index: number, now: number, publishingIds?: readonly number[]): number {
-    const limit = Math.min(this.#start + FRAME_BYTES_TARGET, this.#end + this.#producer.room) - FRAME_PADDING;
-    let end = this.#end;
-    let userBytes = 0;
-    let next = index;
-    for (; next < records.length; next += 1) {
-      const delta = records.timestamp(next, now) - this.#timestamp;
-      if (Math.abs(delta) > DELTA_MAX || end + records.recordBytes(next) > limit) break;
-      end = records.write(next, this.#memory, end, delta | 0);
-      if (records.headerCount(next) > 0) this.#flags = FRAME_FLAG.headers;
-      userBytes += records.userBytes(next);
-    }
-    if (publishingIds !== undefined) this.#publishingId = publishingIds[next - 1] as number;
-    this.#wrote(this.#stream, end, next - index, userBytes);
-    return next - index;
-  }
-
   /**
    * Adds the byte values from `index` on to the open frame, for as long as they fit. Returns how many. The records
    * are checked, and the one before them has just been appended with `timestamp`.
@@ -266,7 +231,8 @@ export class FrameAppender {
 
   /**
    * Moves up to `most` staged records into one frame, and the cursor past them. Returns how many; 0, with nothing
-   * changed, when the ring is full. `timestamps`, from `index` on, replace `now` where they are set.
+   * changed, when the ring is full. `times`, from `index` on, replace `now` unless they are `NaN`. The ids of a
+   * `publisher` count up from its present one.
    */
   appendStaged(
     stream: WritableStreamState,
@@ -274,10 +240,10 @@ export class FrameAppender {
     most: number,
     now: number,
     publisher?: PublisherTag,
-    timestamps?: readonly (number | undefined)[],
+    times?: readonly number[],
     index = 0,
   ): number {
-    const timestamp = timestamps?.[index] ?? now;
+    const timestamp = timeOf(times, index, now);
     const { chunk, at: from } = cursor;
     const { words } = chunk.memory;
     const needed = recordBytes(0, contentBytes(words, from)) + FRAME_PADDING;
@@ -289,7 +255,7 @@ export class FrameAppender {
     for (; count < most && to < chunk.end; count += 1) {
       const content = contentBytes(words, to);
       const next = to + recordBytes(0, content);
-      const delta = (timestamps?.[index + count] ?? now) - this.#timestamp;
+      const delta = timeOf(times, index + count, now) - this.#timestamp;
       if (next - from + FRAME_PADDING > room || delta > DELTA_MAX || delta < -DELTA_MAX) break;
       words[(to >>> 2) + 2] = delta;
       userBytes += content;
@@ -302,6 +268,7 @@ export class FrameAppender {
     }
     this.#memory.copyWords(words, from, to - from, this.#end);
     cursor.at = to;
+    if (publisher !== undefined) this.#publishingId = publisher.publishingId += count - 1;
     this.#wrote(stream, this.#end + to - from, count, userBytes);
     return count;
   }
@@ -473,12 +440,13 @@ export class FrameAppender {
   }
 }
 
+/** Of staged record `index`. */
+export function timeOf(times: readonly number[] | undefined, index: number, now: number): number {
+  const time = times === undefined ? NaN : (times[index] as number);
+  return Number.isNaN(time) ? now : time;
+}
+
 function keyedRecordBytes(key: KeyField, value: RecordValue, room: number): number {
   const keyBytes = keyRoom(key);
   return recordBytes(keyBytes, keyBytes > ESTIMATED_KEY_BYTES_MAX ? exactValueRoom(value) : room);
-}
-
-/** Bytes of the key field and the value of the record at `at`; an absent one has a negative length. */
-export function contentBytes(words: Int32Array, at: number): number {
-  return Math.max(0, words[at >>> 2] as number) + (Math.max(0, words[(at >>> 2) + 1] as number) & KEY_FIELD_MASK);
 }

@@ -5,7 +5,6 @@ import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { keyRoom } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
-import type { PackedRecords } from '../record/packed-records.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import {
   checkRecord,
@@ -15,6 +14,9 @@ import {
   recordTooLarge,
   valueRoom,
 } from '../record/record-input.ts';
+import { timeOf } from './frame-appender.ts';
+import type { StagedRecords } from './staged-records.ts';
+import { contentBytes } from './staging-arena.ts';
 
 /** Frames hold timestamps up to 2^31 ms apart; half of that leaves time for a group to wait in a queue. */
 const TIMESTAMP_SPREAD_MAX: number = 2 ** 30;
@@ -38,7 +40,7 @@ export interface GroupSize {
 }
 
 /** Divides records into stretches that are close in time. Timestamps start at most one frame in each. */
-export class TimeStretches {
+class TimeStretches {
   breaks = 0;
   oldest: number = Infinity;
   #earliest = Infinity;
@@ -100,18 +102,36 @@ export function measurePacked({ bytes, ranges }: PackedValues, context: GroupCon
 }
 
 /** As `measureGroup`. */
-export function measurePackedRecords(records: PackedRecords, context: GroupContext): GroupSize {
-  let bytes = 0;
-  let userBytes = 0;
+export function measureStaged(records: StagedRecords, context: GroupContext): GroupSize {
+  const { length, bytes, userBytes, times } = records;
+  records.checkSizes(context.maxRecordBytes);
   const stretches = new TimeStretches();
-  for (let index = 0; index < records.length; index += 1) {
-    const size = records.userBytes(index);
-    if (size > context.maxRecordBytes) throw recordTooLarge(size, context.maxRecordBytes);
-    userBytes += size;
-    bytes += records.recordBytes(index);
-    stretches.add(records.timestamp(index, context.now));
-  }
-  return { bytes: withFrames(bytes, stretches.breaks, context), userBytes, oldest: stretches.oldest };
+  if (times !== undefined)
+    for (let index = 0; index < length; index += 1) stretches.add(timeOf(times, index, context.now));
+  const eachInAFrame = bytes + length * frameOverhead(context);
+  return {
+    bytes: Math.min(withFrames(bytes, stretches.breaks, context), eachInAFrame),
+    userBytes,
+    oldest: stretches.oldest,
+  };
+}
+
+/** A tighter bound of the bytes, for a batch, which is refused beyond its limit. */
+export function stagedBatchBytes(records: StagedRecords, context: GroupContext): number {
+  let [frames, left, stretch] = [0, 0, new TimeStretches()];
+  records.visit(({ words }, at, index) => {
+    const size = recordBytes(0, contentBytes(words, at));
+    const timestamp = timeOf(records.times, index, context.now);
+    stretch.add(timestamp);
+    // At most one frame begins among records that are close in time and fill no more than half a frame.
+    if (size > left || stretch.breaks > 0) {
+      [left, stretch] = [FRAME_BYTES_TARGET / 2, new TimeStretches()];
+      stretch.add(timestamp);
+      frames += 1;
+    }
+    left -= size;
+  });
+  return records.bytes + frames * frameOverhead(context);
 }
 
 /** `extraFrames`: those that do not begin because one before is full. */
@@ -121,6 +141,6 @@ export function withFrames(bytes: number, extraFrames: number, context: GroupCon
   return bytes + frames * frameOverhead(context);
 }
 
-export function frameOverhead({ extensionBytes }: GroupContext): number {
+function frameOverhead({ extensionBytes }: GroupContext): number {
   return FRAME_HEADER_BYTES + extensionBytes + FRAME_ALIGNMENT;
 }

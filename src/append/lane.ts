@@ -1,6 +1,14 @@
 /**
- * A lane: one producer thread's way into the store. It encodes appends into the ring, settles acknowledgements when
- * the WAL worker publishes durability, and lets appends wait while the ring is full.
+ * A lane: one producer thread's way into the store.
+ *
+ * A commit goes like this. An append checks its records, and a `FrameAppender` writes them as frames into the open
+ * block of the ring, which gives them their offsets and an entry in the memtable. Single records and lists of plain
+ * values are written where they stand; all others come as `StagedRecords`. If the ring is full or others wait already,
+ * a copy waits in the `TurnQueue` until a flush frees a slot. `Durability` then keeps the caller's promise with the
+ * block. The `BlockCloser` closes the block when the tick ends or the WAL worker is free, and rings the doorbell. That
+ * worker writes and syncs every closed block, and publishes how far the log is durable. `Durability` sees this and
+ * resolves the promises in order. A diskless store resolves them once the block's object is committed instead. Later
+ * the `Sealer` ends the slot's filling, a flush turns it into a segment, and `release` hands the slot back.
  */
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
@@ -38,7 +46,7 @@ import { QueuedAppend, type QueuedAppendLane, type Tick } from './queued-append.
 import { ackDelay } from './seal-rule.ts';
 import { Sealer } from './sealer.ts';
 import { SharedAck } from './shared-ack.ts';
-import { StagingArena } from './staging-arena.ts';
+import { seek, StagingArena } from './staging-arena.ts';
 import { UnflushedHolds } from './unflushed-holds.ts';
 
 /** User bytes of waiting appends that are placed in one turn of the event loop: about a millisecond of copying. */
@@ -481,7 +489,7 @@ export class Lane {
     this.#closer?.stop();
     this.sealer.stop();
     const queued = this.#queue.clear();
-    this.#arena.clear();
+    this.#arena.release();
     this.#durability.fail(error);
     for (const { reject } of queued) reject(error);
   }
@@ -544,7 +552,7 @@ export class Lane {
   readonly #queued: QueuedAppendLane = {
     place: (queued) => {
       if (this.#slice <= 0) return false;
-      this.#arena.seek(queued);
+      seek(queued, true);
       if (this.#appender.appendStaged(queued.stream, queued, 1, queued.timestamp ?? queued.tick.now) === 0)
         return false;
       this.#slice -= queued.bytes;
@@ -616,7 +624,7 @@ export class Lane {
     this.#now = this.#options.clock.now();
     this.#slice = DRAIN_SLICE_BYTES;
     this.#queue.drain();
-    if (this.#queue.length === 0) this.#arena.clear();
+    if (this.#queue.length === 0) this.#arena.release();
     const more = this.#slice <= 0 && this.#queue.length > 0;
     this.#slice = Infinity;
     this.producer.repark();

@@ -29,11 +29,7 @@ export class LineGroup implements RecordGroup {
   /** Throws when a line cannot be taken. */
   constructor(chunk: Uint8Array | string, maxRecordBytes: number) {
     this.#rest = bytesOf(chunk);
-    for (let rest = this.#rest; rest.length > 0;) {
-      const lines = firstLines(rest);
-      this.#count(lines, maxRecordBytes);
-      rest = behind(rest, lines, lines.length);
-    }
+    for (const lines of pieces(this.#rest)) this.#count(lines, maxRecordBytes);
   }
 
   #count({ ranges, length }: PackedValues, maxRecordBytes: number): void {
@@ -78,6 +74,19 @@ export class LineGroup implements RecordGroup {
   held(): PlaceableGroup {
     this.#rest = Buffer.from(this.#rest);
     return this;
+  }
+}
+
+/** The lines of a caller's chunk. Each piece is valid until the next. */
+export function piecesOf(chunk: Uint8Array | string): Iterable<PackedValues> {
+  return pieces(bytesOf(chunk));
+}
+
+function* pieces(bytes: Buffer): Generator<PackedValues, void> {
+  for (let rest = bytes; rest.length > 0;) {
+    const lines = firstLines(rest);
+    rest = behind(rest, lines, lines.length);
+    yield lines;
   }
 }
 

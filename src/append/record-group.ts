@@ -1,14 +1,11 @@
 /** The records of one `appendMany`, in the forms that they come in: they enter the log together, in one turn. */
 import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
-import type { KeyField } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
-import { PackedRecords } from '../record/packed-records.ts';
 import { PackedValues } from '../record/packed-values.ts';
 import {
   exactValueRoom,
   isBareValue,
   type RecordInput,
-  type RecordValue,
   TEXT_BYTES_PER_UNIT,
   valueRoom,
 } from '../record/record-input.ts';
@@ -17,9 +14,17 @@ import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
 import { blockPayloadMax } from '../ring/geometry.ts';
 import type { LaneOptions } from './lane-options.ts';
 import type { FrameAppender, PublisherTag, WritableStreamState } from './frame-appender.ts';
-import { type GroupContext, type GroupSize, measureGroup, measurePacked, measurePackedRecords } from './group-size.ts';
+import {
+  type GroupContext,
+  type GroupSize,
+  measureGroup,
+  measurePacked,
+  measureStaged,
+  stagedBatchBytes,
+} from './group-size.ts';
 import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
-import type { StagingArena, StagingChunk, StagingCursor } from './staging-arena.ts';
+import { StagedRecords } from './staged-records.ts';
+import { seek, type StagingArena, type StagingCursor } from './staging-arena.ts';
 
 /** An `appendMany` with up to this many user bytes is atomic, if a slot can hold it. */
 const ATOMIC_USER_BYTES_MAX: number = MIB;
@@ -122,13 +127,9 @@ class ListGroup implements RecordGroup {
   }
 
   held(arena: StagingArena, from: number): PlaceableGroup {
-    const group = new StagedGroup(arena, this.length, this.#published);
-    for (let index = from; index < this.length; index += 1) {
-      const record = this.#records[index] as RecordInput;
-      if (isBareValue(record)) group.stage(index, null, record, undefined);
-      else group.stage(index, keyField(record.key, record.headers), record.value, record.timestamp);
-    }
-    return group;
+    const records = new StagedRecords(arena);
+    for (let index = from; index < this.length; index += 1) records.push(this.#records[index] as RecordInput);
+    return new StagedGroup(records, this.#published, from);
   }
 }
 
@@ -137,46 +138,53 @@ export function isWithin({ bytes, userBytes }: GroupSize, blockBytes: number, fa
   return bytes <= factor * blockBytes && userBytes <= factor * ATOMIC_USER_BYTES_MAX;
 }
 
-/** Records in a staging arena: frame by frame, unless each has its own publishing id. */
-export class StagedGroup implements PlaceableGroup, StagingCursor {
+/** Staged records on their way into the ring: frame by frame. */
+class StagedGroup implements RecordGroup {
   readonly length: number;
-  chunk: StagingChunk;
-  at: number;
-  /** By index; absent when no record sets one. */
-  timestamps: (number | undefined)[] | undefined;
-  readonly arena: StagingArena;
+  readonly #records: StagedRecords;
   readonly #published: PublishedBatch | undefined;
+  readonly #cursor: StagingCursor;
+  /** Of the lane's own copy, whose memory is freed as it is placed: the index in its call of the first record. */
+  readonly #heldFrom: number | undefined;
 
-  /** Of the records that are staged next. */
-  constructor(arena: StagingArena, length: number, published?: PublishedBatch) {
-    this.length = length;
-    this.chunk = arena.tail;
-    this.at = arena.tail.end;
-    this.arena = arena;
+  constructor(records: StagedRecords, published: PublishedBatch | undefined, heldFrom?: number) {
+    this.length = (heldFrom ?? 0) + records.length;
+    this.#records = records;
     this.#published = published;
+    this.#cursor = records.cursor();
+    this.#heldFrom = heldFrom;
   }
 
-  /** Returns the record's user bytes. */
-  stage(index: number, key: KeyField, value: RecordValue, timestamp: number | undefined): number {
-    if (timestamp !== undefined) (this.timestamps ??= new Array<number>(this.length))[index] = timestamp;
-    return this.arena.stage(key, value);
+  measure(context: GroupContext, blockBytes: number): GroupRoom {
+    const size = measureStaged(this.#records, context);
+    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1), oldest: size.oldest };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+    const { length } = this;
     const published = this.#published;
-    let left = slice;
-    while (index < this.length && left > 0) {
-      const most = published === undefined ? this.length - index : 1;
-      if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
-      this.arena.seek(this);
-      const from = this.at;
-      const count = appender.appendStaged(stream, this, most, now, published?.tag, this.timestamps, index);
+    const cursor = this.#cursor;
+    for (let left = slice; index < length && left > 0;) {
+      let most = length - index;
+      if (published !== undefined) {
+        const first = (published.tag.publishingId = published.publishingIds[index] as number);
+        // A shared store claims ids by ranges.
+        if (published.publishingIds[length - 1] !== first + most - 1) most = 1;
+      }
+      seek(cursor, this.#heldFrom !== undefined);
+      const from = cursor.at;
+      const row = index - (this.#heldFrom ?? 0);
+      const count = appender.appendStaged(stream, cursor, most, now, published?.tag, this.#records.times, row);
       if (count === 0) break;
-      published?.placed(published.tag.publishingId, stream.nextOffset - 1);
-      left -= this.at - from;
+      published?.placed(published.tag.publishingId, stream.nextOffset - 1, count);
+      left -= cursor.at - from;
       index += count;
     }
     return index;
+  }
+
+  held(arena: StagingArena, index: number): PlaceableGroup {
+    return new StagedGroup(this.#records.kept(index, arena), this.#published, index);
   }
 }
 
@@ -215,51 +223,12 @@ class PackedGroup implements RecordGroup {
   }
 }
 
-/** Whole records that lie together. */
-class PackedRecordGroup implements RecordGroup {
-  readonly #records: PackedRecords;
-  readonly #published: PublishedBatch | undefined;
-
-  constructor(records: PackedRecords, published: PublishedBatch | undefined) {
-    this.#records = records;
-    this.#published = published;
-  }
-
-  get length(): number {
-    return this.#records.length;
-  }
-
-  measure(context: GroupContext, blockBytes: number): GroupRoom {
-    const size = measurePackedRecords(this.#records, context);
-    return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1), oldest: size.oldest };
-  }
-
-  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
-    const records = this.#records;
-    const published = this.#published;
-    for (let left = slice; index < records.length && left > 0; index += 1) {
-      if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
-      const before = stream.userBytes;
-      if (!appender.appendFrom(stream, records, index, now, published?.tag)) break;
-      const more = appender.extendFrom(records, index + 1, now, published?.publishingIds);
-      index += more;
-      published?.placed(published.publishingIds[index] as number, stream.nextOffset - 1, 1 + more);
-      left -= stream.userBytes - before + (1 + more) * RECORD_HEADER_BYTES;
-    }
-    return index;
-  }
-
-  held(): PlaceableGroup {
-    return new PackedRecordGroup(this.#records.kept(), this.#published);
-  }
-}
-
-export type Packed = PackedValues | PackedRecords;
+export type Packed = PackedValues | StagedRecords;
 export type GroupInput = readonly RecordInput[] | Packed | RecordGroup;
 
 export function groupOf(records: GroupInput, published: PublishedBatch | undefined): RecordGroup {
   if (records instanceof PackedValues) return new PackedGroup(records);
-  if (records instanceof PackedRecords) return new PackedRecordGroup(records, published);
+  if (records instanceof StagedRecords) return new StagedGroup(records, published);
   return 'measure' in records ? records : new ListGroup(records, published, valueRoom);
 }
 
@@ -276,9 +245,13 @@ export function groupRoom(
 
 /** With text counted exactly, for a limit that callers can work out. Throws when a record cannot be taken. */
 export function exactGroup(
-  records: readonly RecordInput[],
+  records: readonly RecordInput[] | StagedRecords,
   context: GroupContext,
 ): Pick<GroupSize, 'bytes' | 'oldest'> & { readonly group: PlaceableGroup } {
+  if (records instanceof StagedRecords) {
+    const { oldest } = measureStaged(records, context);
+    return { group: new StagedGroup(records, undefined), bytes: stagedBatchBytes(records, context), oldest };
+  }
   const { bytes, oldest } = measureGroup(records, context, exactValueRoom);
   return { group: new ListGroup(records, undefined, exactValueRoom), bytes, oldest };
 }

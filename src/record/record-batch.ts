@@ -91,6 +91,16 @@ export class RecordBatch implements Iterable<StreamRecord> {
     return new RecordBatch(decoder.index, decoder.first, decoder.count, Math.min(nextOffset, to));
   }
 
+  /** @internal Of `length` records from row `first` of the index on, which were not read from frames. */
+  static of(index: RecordIndex, first: number, length: number): RecordBatch {
+    return new RecordBatch(
+      index,
+      first,
+      length,
+      length === 0 ? 0 : (index.fields.offsets[first + length - 1] as number) + 1,
+    );
+  }
+
   /** @internal No records: it only moves a cursor. */
   static empty(nextOffset: number): RecordBatch {
     return RecordBatch.decode(new Uint8Array(0), { name: '', baseOffset: 0 }, nextOffset, nextOffset);

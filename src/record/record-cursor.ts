@@ -56,6 +56,11 @@ export class RecordCursor {
     return true;
   }
 
+  /** Of the record's key, headers and value. */
+  get userBytes(): number {
+    return this.valueAt - this.keyAt - HEADER_PREFIX_BYTES * this.headerCount + Math.max(0, this.valueBytes);
+  }
+
   /** Moves to the record's next header, starting with the first. Returns `false` after the last. */
   nextHeader(): boolean {
     const at = this.#nextHeaderAt;

@@ -1,7 +1,7 @@
 /** An atomic batch as users build it. */
 import type { BatchAppend } from '../append/atomic-batch.ts';
 import { type AppendCondition, expectedOffsetOf } from '../append/expected-offset.ts';
-import type { RecordSpool } from '../append/record-spool.ts';
+import type { StagedRecords } from '../append/staged-records.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { namingFeed } from '../errors/feed-names.ts';
@@ -59,8 +59,8 @@ export class Batch {
     });
   }
 
-  /** @internal As `append`, without a copy: the spool must not change any more. */
-  appendSpool(stream: Stream, records: RecordSpool, expectedOffset: number | undefined): this {
+  /** @internal As `append`, without a copy: the records must not change any more. */
+  appendSpool(stream: Stream, records: StagedRecords, expectedOffset: number | undefined): this {
     return this.#add(() => this.#appends.push({ stream: this.#join(stream), records, expectedOffset }));
   }
 

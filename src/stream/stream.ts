@@ -40,7 +40,8 @@ import type { GroupSplit } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
 import { LineGroup } from '../append/line-group.ts';
 import type { Packed } from '../append/record-group.ts';
-import type { RecordSpool } from '../append/record-spool.ts';
+import { StagedRecords } from '../append/staged-records.ts';
+import { checkedFields, LINE_FIELDS, type LineFields, stageFieldLines } from '../text/field-lines.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import {
@@ -70,6 +71,8 @@ import type { ConsumerPosition, StreamReferences } from '../tracking/stream-refe
 import type { StreamState } from './tail.ts';
 import { namingWayOut, type TrimOptions, waitsForAppends } from './trim-options.ts';
 import { Turns } from '../base/turns.ts';
+
+const APPEND_LINES_OPTIONS: ReadonlySet<string> = new Set([...APPEND_MANY_OPTIONS, ...LINE_FIELDS]);
 
 const STORE_OPTIONS: ReadonlySet<string> = new Set(['durable']);
 const NO_OPTIONS: RecordOptions & AppendControl = {};
@@ -195,13 +198,17 @@ export class Stream {
 
   /**
    * As `appendMany` with each line of `chunk` as a value, but without a string or a view for each. A line ends at LF,
-   * which is not stored, or with the chunk. Empty lines are records too, and a CR stays in its line.
+   * which is not stored, or with the chunk. Empty lines are records too, and a CR stays in its line. With
+   * `keyField` or `timestampField`, blank lines are skipped. If a line is refused, nothing of the chunk is stored, and
+   * `details.line` is its number in the chunk, from 1.
    */
-  appendLines(chunk: Uint8Array | string, options: AppendCondition & AppendControl = {}): Promise<number> {
+  appendLines(chunk: Uint8Array | string, options: AppendCondition & AppendControl & LineFields = {}): Promise<number> {
     try {
-      checkOptionNames(options, APPEND_MANY_OPTIONS, 'appendLines');
+      checkOptionNames(options, APPEND_LINES_OPTIONS, 'appendLines');
       const { signal } = options;
       const expectedOffset = expectedOffsetOf(options);
+      const fields = checkedFields(options);
+      if (fields !== undefined) return this.#appendFields(chunk, fields, expectedOffset, signal);
       const lines = new LineGroup(chunk, this.#lane().maxRecordBytes);
       const append = (): Promise<number> =>
         lines.length > 0 && expectedOffset === undefined && !this.#context.order.isHeld(this.#state)
@@ -210,6 +217,26 @@ export class Stream {
       return signal === undefined ? append() : unlessAborted(signal, append);
     } catch (error) {
       return Promise.reject(error);
+    }
+  }
+
+  #appendFields(
+    chunk: Uint8Array | string,
+    fields: LineFields,
+    expectedOffset?: number,
+    signal?: AbortSignal,
+  ): Promise<number> {
+    const { maxRecordBytes } = this.#lane();
+    const records = new StagedRecords();
+    try {
+      stageFieldLines(chunk, { ...fields, maxRecordBytes }, records);
+      return unlessAborted(signal, () => {
+        if (records.length === 0) return this.#appendMany([], expectedOffset, signal);
+        if (expectedOffset === undefined) return this.appendOrThrow(records, undefined, signal);
+        return this.appendSpool(records.kept(), expectedOffset, signal);
+      });
+    } finally {
+      records.release();
     }
   }
 
@@ -260,8 +287,8 @@ export class Stream {
     return this.#appendInOrder(() => append(kept), { signal });
   }
 
-  /** @internal A conditional `appendMany` without a copy: the spool must not change any more. */
-  async appendSpool(records: RecordSpool, expectedOffset: number, signal?: AbortSignal): Promise<number> {
+  /** @internal A conditional `appendMany` without a copy: the records must not change any more. */
+  async appendSpool(records: StagedRecords, expectedOffset: number, signal?: AbortSignal): Promise<number> {
     const append = { stream: this.#state, records, expectedOffset };
     const call = (): Promise<number> => appendManyAt(this.#context, this.#lane(), append, false, signal);
     return this.#appendInOrder(call, { signal });

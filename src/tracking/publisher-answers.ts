@@ -53,7 +53,7 @@ export async function answerEach({ ids, isFresh, durable, splits, originalOf }: 
   let fresh = 0;
   const answers: Published[] = [];
   for (let index = 0; index < ids.length; index += 1) {
-    const offset = isFresh[index] === true ? offsetAt(fresh++, first, splits) : DUPLICATE;
+    const offset = isFresh[index] !== false ? offsetAt(fresh++, first, splits) : DUPLICATE;
     if (!isDuplicate(offset)) answers.push({ offset, duplicate: false });
     else answers.push({ offset: await originalOf(ids[index] as number), duplicate: true });
   }

@@ -1,9 +1,9 @@
 /** One call of a publisher, and the ids that it claims. */
 import type { GroupSplit } from '../append/durability.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
+import { StagedRecords } from '../append/staged-records.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { type KeyField, keyIn } from '../record/header-format.ts';
-import { PackedRecords } from '../record/packed-records.ts';
 import { isBareValue, isBytes, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
 import type { Resent } from './originals.ts';
@@ -19,13 +19,13 @@ export interface Claim {
   withdraw?: (() => boolean) | undefined;
 }
 
-/** Packed records have consecutive ids. */
-export type CallRecords = readonly RecordInput[] | PackedRecords;
+/** Staged records have rising ids. */
+export type CallRecords = readonly RecordInput[] | StagedRecords;
 
 /** A call whose fresh records were handed to the lane. */
 export interface Outcome {
   readonly ids: readonly number[];
-  /** By record. Empty for packed records that are all fresh. */
+  /** By record. Empty for staged records that are all fresh. */
   readonly isFresh: readonly boolean[];
   /** Resolves with the offset of the first fresh record. */
   readonly durable: Promise<number>;
@@ -59,7 +59,7 @@ export interface StreamOrder {
 }
 
 export function copyOf(records: CallRecords): CallRecords {
-  return records instanceof PackedRecords ? records.kept() : records.map(copyRecord);
+  return records instanceof StagedRecords ? records.kept() : records.map(copyRecord);
 }
 
 /** The call without its duplicates. */
@@ -67,7 +67,7 @@ export function freshOf<Answer>(call: Call<Answer>, isFresh: readonly boolean[])
   if (!isFresh.includes(false)) return call;
   const { records } = call;
   const ids = call.ids.filter((_, index) => isFresh[index]);
-  if (records instanceof PackedRecords) return { ...call, ids, records: records.kept(records.length - ids.length) };
+  if (records instanceof StagedRecords) return { ...call, ids, records: records.kept(records.length - ids.length) };
   return { ...call, ids, records: records.filter((_, index) => isFresh[index]) };
 }
 
@@ -77,9 +77,10 @@ export function duplicatesOf(
   last: number,
   refusals: RefusedIds | undefined,
 ): Duplicate[] {
+  const list = records instanceof StagedRecords ? [...records.toBatch()] : records;
   return ids.flatMap((publishingId, index) => {
     if (publishingId > last) return [];
-    const [key, value] = records instanceof PackedRecords ? records.content(index) : contentOf(records[index] ?? null);
+    const [key, value] = contentOf(list[index] ?? null);
     return {
       publishingId,
       key: copied(key),
@@ -100,7 +101,7 @@ function copied(content: unknown): Buffer | null {
 }
 
 export function bytesOf(records: CallRecords): number {
-  if (records instanceof PackedRecords) return records.memoryBytes;
+  if (records instanceof StagedRecords) return records.bytes;
   return records.reduce<number>((sum, record) => sum + snapshotBytes(record), 0);
 }
 

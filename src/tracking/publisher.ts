@@ -6,7 +6,6 @@ import { flag } from '../errors/argument-checks.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { AppendKey } from '../record/text-key.ts';
-import { PackedRecords } from '../record/packed-records.ts';
 import {
   type AppendOptions,
   checkAppendOptions,
@@ -39,6 +38,7 @@ import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { notTrimmed, type PendingAppends } from '../append/pending-appends.ts';
 import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
+import { StagedRecords } from '../append/staged-records.ts';
 import type { PublisherReferences } from './stream-references.ts';
 
 export type { Published };
@@ -197,8 +197,8 @@ export class Publisher {
     );
   }
 
-  /** @internal As `appendManyUntil`, with ids that count up from `firstId`. The buffer may be reused at once. */
-  async appendPacked(firstId: number, records: PackedRecords, signal?: AbortSignal): Promise<PublishedRange> {
+  /** @internal As `appendManyUntil`, with ids that count up from `firstId`. The records may be released at once. */
+  async appendPacked(firstId: number, records: StagedRecords, signal?: AbortSignal): Promise<PublishedRange> {
     checkPublishingId(firstId);
     checkPublishingId(firstId + Math.max(0, records.length - 1));
     const ids = new Array<number>(records.length);
@@ -206,8 +206,13 @@ export class Publisher {
     return this.#submit({ ids, bounded: false, signal, answer: answerRange }, () => records);
   }
 
+  /** @internal As `appendPacked`, with valid ids that rise, and an answer for each record. */
+  async appendStaged(ids: readonly number[], records: StagedRecords, signal?: AbortSignal): Promise<Published[]> {
+    return this.#submit({ ids, bounded: false, signal, answer: answerEach }, () => records);
+  }
+
   /** @internal Whether the records enter the log in one piece, which neither a crash nor another process divides. */
-  isAtomic(records: PackedRecords): boolean {
+  isAtomic(records: StagedRecords): boolean {
     return records.length === 1 || this.#claims.isAtomic(this.#host.lane(), records);
   }
 
@@ -386,7 +391,7 @@ export class Publisher {
     const refusals = this.#refusals;
     const known = this.#lastId() ?? -1;
     const last = refusals?.trusted(known, this.#claims.lastId ?? -1, ids) ?? known;
-    const isAllFresh = call.records instanceof PackedRecords && (ids[0] ?? -1) > last;
+    const isAllFresh = call.records instanceof StagedRecords && (ids[0] ?? -1) > last;
     const isFresh = isAllFresh ? [] : ids.map(risingAbove(last));
     const fresh = freshOf(call, isFresh);
     const freshIds = fresh.ids;

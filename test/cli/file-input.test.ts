@@ -90,3 +90,7 @@ describe('a file as input', () => {
     assert.equal(count, 1);
   });
 });
+
+it('all inputs share one memory, however many files a command reads', () => {
+  assert.equal(fileInput(0).memory, fileInput(0).memory);
+});

@@ -34,7 +34,7 @@ async function newPath(t: TestContext): Promise<string> {
 async function contentsOf(store: Store, name: string): Promise<string> {
   const stream = await store.findStream(name);
   let lines = '';
-  if (stream !== undefined) for await (const batch of stream.readBatches()) lines += jsonLinesOf(batch);
+  if (stream !== undefined) for await (const batch of stream.readBatches()) lines += String(jsonLinesOf(batch));
   return lines.replaceAll(/"timestamp":\d{13},/g, '');
 }
 

@@ -15,6 +15,7 @@ import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { verifyObjects } from '../../src/store/maintenance/verify.ts';
 import type { StoreEvents } from '../../src/store/store-events.ts';
+import { stagedOf } from '../support/staged-records.ts';
 import { atEnd } from '../support/at-end.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -127,7 +128,7 @@ test("the summary of an ingest ends at its last record, although others' records
       return Promise.resolve(5);
     },
   });
-  appender.append(['a', 'b', 'c'], 3);
+  appender.append(stagedOf(['a', 'b', 'c']));
   await appender.finish();
   assert.deepEqual(appender.kept, { records: 3, bytes: 3, firstOffset: 5, nextOffset: 22 });
 });

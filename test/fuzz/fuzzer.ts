@@ -12,6 +12,7 @@ import { nameTarget } from './name-targets.ts';
 import { RECORD_TARGETS } from './record-targets.ts';
 import { segmentTargets } from './segment-targets.ts';
 import type { Target } from './target.ts';
+import { textTarget } from './text-target.ts';
 
 /** No input of 64 KiB may take more of a processor, in milliseconds, nor let the process grow beyond this. */
 const CASE_TIME_MAX = 5_000;
@@ -31,6 +32,7 @@ export async function everyTarget(): Promise<Target[]> {
     ...files,
     ...dumpTargets(files),
     nameTarget,
+    textTarget,
     httpTarget(),
     kafkaBatchTarget,
     kafkaRequestTarget,

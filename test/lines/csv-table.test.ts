@@ -4,11 +4,10 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
-import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { BoundedAppender, listOf } from '../../src/products/lines/bounded-appender.ts';
 import { type CsvOptions, CsvTable } from '../../src/products/lines/csv-table.ts';
 import { appendLines } from '../../src/products/lines/line-input.ts';
 import { LineLedger } from '../../src/products/lines/line-ledger.ts';
-import type { LineRecord } from '../../src/products/lines/record-line.ts';
 import { shortOrLong } from '../support/length.ts';
 
 const memory = lineMemory(1, 4_096);
@@ -25,12 +24,13 @@ async function readChunks(
   const warn = (text: string): void => void result.notes.push(text);
   const appender = new BoundedAppender({
     appendOrThrow: (records) =>
-      Promise.resolve(result.values.push(...(records as LineRecord[]).map(({ value }) => String(value)))),
+      Promise.resolve(result.values.push(...listOf(records).map(({ value }) => String(value)))),
   });
   await appendLines(chunks(result), memory, appender, {
     ...{ format: 'lines', raw: false, crlf: false, maxLineBytes: 10_000, maxRecordBytes: 10_000, warn },
     names: { raw: '', lines: '', records: '', unit: '', order: '' },
     pace: (taken) => taken,
+    keyField: options.keyField,
     table: new CsvTable({ maxRowBytes: 10_000, warn, onHeader: () => undefined, ...options }),
     ledger: new LineLedger(1, (text, { message }) => {
       warn(message);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import type { TimestampUnit } from '../../src/products/lines/event-time.ts';
-import { fieldRecordReader } from '../../src/products/lines/field-record.ts';
+import type { TimestampUnit } from '../../src/text/event-time.ts';
+import { fieldRecordReader } from '../../src/text/field-record.ts';
 import { readDate } from '../../src/units/dates.ts';
 
 const names = { raw: '', lines: '', records: '', unit: 'UNIT', order: 'ORDER' };
@@ -137,4 +137,26 @@ test('the order of day and month is given, never guessed', () => {
   assert.throws(() => timeOf('31/01/2016', 'mdy'), /no such date: check ORDER, which is mdy$/);
   assert.throws(() => timeOf('30/02/2016', 'dmy'), /no such date$/);
   assert.throws(() => timeOf('01/02/16', 'dmy'), /four digits$/);
+});
+
+test('an offset that no zone has is refused, because it is more likely the end of a period', () => {
+  for (const text of [
+    '2026-01-31 20:00-21:00',
+    '2026-01-31T12:00-12:01',
+    '2026/01/31 12:00 +1401',
+    '31 Jan 2026 12:00-13:00',
+  ]) {
+    assert.throws(
+      () => timesOf([`"${text}"`]),
+      { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /no time zone has/ },
+      text,
+    );
+  }
+  const edges = [
+    '2026-01-31T00:00-12:00',
+    '2026-02-01T02:00+14:00',
+    '2026/01/31 00:00 -1200',
+    '1 Feb 2026 02:00 +1400',
+  ];
+  assert.deepEqual(timesOf(edges.map((text) => `"${text}"`)), [NOON, NOON, NOON, NOON]);
 });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { isExactNumber } from '../../src/products/lines/exact-number.ts';
+import { isExactNumber } from '../../src/text/exact-number.ts';
 
 /** As JSON may write it. */
 const numbers = fc

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fieldRecordReader } from '../../src/products/lines/field-record.ts';
+import { fieldRecordReader } from '../../src/text/field-record.ts';
 
 const names = { raw: '', lines: '', records: '', unit: '', order: '' };
 

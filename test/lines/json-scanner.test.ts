@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../../src/limits/limits.ts';
-import { elementsOf, JsonProblem, scanJson } from '../../src/products/lines/json-scanner.ts';
-import { stringBytes } from '../../src/products/lines/json-values.ts';
+import { elementsOf, JsonProblem, scanJson } from '../../src/text/json-scanner.ts';
+import { stringBytes } from '../../src/text/json-values.ts';
 import { shortOrLong } from '../support/length.ts';
 
 const PIECES = String.raw`{ } [ ] , : " \ "a" "a": \u \u00e4 \ud83d \ude00 \n \/ \x 0 1 9 - + . e E ä /`;

@@ -3,11 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { lineMemory } from '../../src/codec/line-memory.ts';
-import { type AppendTarget, BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { type AppendTarget, BoundedAppender, listOf, type Records } from '../../src/products/lines/bounded-appender.ts';
 import { LineAppender } from '../../src/products/lines/line-appender.ts';
-import { lineReader } from '../../src/products/lines/line-reader.ts';
-import { PackedValues } from '../../src/record/packed-values.ts';
-import type { RecordInput } from '../../src/record/record-input.ts';
+import { lineReader } from '../../src/text/line-reader.ts';
 
 /** Keeps what it is given, as text, and refuses what has a question mark. */
 class Taker implements AppendTarget {
@@ -15,10 +13,8 @@ class Taker implements AppendTarget {
   /** Of calls, until they are settled by hand. */
   readonly open: (() => void)[] = [];
 
-  appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
-    const values = (records instanceof PackedValues ? records.values() : records).map((record) =>
-      String(record instanceof Uint8Array ? record : (record as { value: unknown }).value),
-    );
+  appendOrThrow(records: Records): Promise<number> {
+    const values = listOf(records).map(({ value }) => String(value));
     if (values.some((value) => value.includes('?'))) throw new Error('refused');
     const first = this.values.length;
     this.values.push(...values);

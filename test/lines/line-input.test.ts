@@ -5,10 +5,8 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
-import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
+import { BoundedAppender, listOf } from '../../src/products/lines/bounded-appender.ts';
 import { appendLines, type LineInputOptions } from '../../src/products/lines/line-input.ts';
-import type { LineRecord } from '../../src/products/lines/record-line.ts';
-import { PackedValues } from '../../src/record/packed-values.ts';
 import { cutAt, fileOf, places } from '../support/input-samples.ts';
 
 const memory = lineMemory(1, 4_096);
@@ -32,9 +30,7 @@ async function outcomeOf(
   const outcome: Outcome = { values: [], warnings: [] };
   const appender = new BoundedAppender({
     appendOrThrow: (records) => {
-      const values =
-        records instanceof PackedValues ? records.values() : (records as LineRecord[]).map(({ value }) => value);
-      for (const value of values) outcome.values.push(value?.toString('latin1'));
+      for (const { value } of listOf(records)) outcome.values.push(value?.toString('latin1'));
       return Promise.resolve(0);
     },
   });

@@ -6,11 +6,11 @@ import { setImmediate } from 'node:timers/promises';
 import { checkRoomForFeed } from '../../src/coordinator/feed-limits.ts';
 import { attachProducer, restore, type Store } from '../../src/index.ts';
 import { FEEDS_MAX, FEEDS_PER_STREAM_MAX, HEADERS_MAX } from '../../src/limits/limits.ts';
-import { PackedRecords } from '../../src/record/packed-records.ts';
 import { until } from '../support/child-processes.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
 import { useThreads } from '../support/single-thread.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+import { stagedOf } from '../support/staged-records.ts';
 
 const ORDERS = { prefix: 'order-' };
 
@@ -172,11 +172,7 @@ test('a group that only its entries overfill is stored with a warning, and does 
   const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
   const store = await openStore(t);
   const [a] = await twoOrders(store);
-  const halves = (bytes: number) => {
-    const records = new PackedRecords(Buffer.alloc(bytes));
-    for (let count = 0; count < 2; count += 1) records.add(0, -1, 0, bytes);
-    return records;
-  };
+  const halves = (bytes: number) => stagedOf([Buffer.alloc(bytes), Buffer.alloc(bytes)]);
   const publisher = a.publisher('p');
   let bytes = SMALL_WAL.slotBytes / 2;
   while (!publisher.isAtomic(halves(bytes))) bytes -= 4;

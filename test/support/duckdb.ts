@@ -22,9 +22,9 @@ export function whyNoDuckDb(): string | undefined {
 }
 
 /** The rows of a query of files in `dir`. 64-bit integers are strings. */
-export async function queryDuckDb(dir: string, sql: string): Promise<unknown[][]> {
+export async function queryDuckDb(dir: string, sql: string, database = ':memory:'): Promise<unknown[][]> {
   const { DuckDBInstance } = createRequire(import.meta.url)(PACKAGE) as Api;
-  const instance = await DuckDBInstance.create(':memory:', OFFLINE);
+  const instance = await DuckDBInstance.create(database, OFFLINE);
   const connection = await instance.connect();
   try {
     await connection.runAndReadAll(`SET file_search_path = '${dir}'; SET TimeZone = 'UTC'`);

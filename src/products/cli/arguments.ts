@@ -3,8 +3,8 @@ import { InvalidArgumentError } from 'commander';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Compression, StreamMetadata } from '../../index.ts';
 import { checkRecordLimits, checkReference, checkStreamName, metadataText } from '../../internal.ts';
-import { isExactNumber } from '../lines/exact-number.ts';
-import type { LineHeaders } from '../lines/json-content.ts';
+import { isExactNumber } from '../../text/exact-number.ts';
+import type { LineHeaders } from '../../text/json-content.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../../units/quantities.ts';
 

@@ -19,6 +19,16 @@ const BLOCKING_MAX = 1;
 
 const readInPool = promisify(read);
 
+let shared: LineMemory | undefined;
+
+/**
+ * For all inputs of a command, which are read in turn: WebAssembly memory is collected late. The first area is for
+ * chunks that come from elsewhere.
+ */
+export function inputMemory(): LineMemory {
+  return (shared ??= lineMemory(2, READ_BYTES));
+}
+
 export interface FileInput {
   /** Where the chunks lie. */
   readonly memory: LineMemory;
@@ -31,8 +41,7 @@ export interface FileInput {
  * `ERR_MILLRACE_READ_FAILED`: the file was made shorter meanwhile, as by a rotation that copies and truncates.
  */
 export function fileInput(descriptor: number, signal?: AbortSignal, clock: Clock = systemClock): FileInput {
-  // The first area is for chunks that come from elsewhere.
-  const memory = lineMemory(2, READ_BYTES);
+  const memory = inputMemory();
   return { memory, chunks: chunksOf(descriptor, memory.inputs[1] as Buffer, signal, clock) };
 }
 

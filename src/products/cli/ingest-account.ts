@@ -1,7 +1,7 @@
 /** Accounts for the lines that `ingest` did not store: those that it set aside, and those behind a failure. */
 import { counted } from '../command/text.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import { type InputPosition, LineLedger } from '../lines/line-ledger.ts';
 import type { RejectsFile } from './rejects-file.ts';
 

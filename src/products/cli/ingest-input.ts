@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { checkFormat, type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
 import { counted } from '../command/text.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import { appendLines } from '../lines/line-input.ts';
 import { parseOffset } from './arguments.ts';
 import { IngestAccount } from './ingest-account.ts';

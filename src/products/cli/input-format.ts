@@ -1,8 +1,8 @@
 /** The options that say how an input becomes records, for `ingest` and for the payload file of `load`. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseSeparator } from '../command/format-options.ts';
-import { TIMESTAMP_UNITS } from '../lines/event-time.ts';
-import { LINE_FORMATS } from '../lines/line-reader.ts';
+import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
+import { LINE_FORMATS } from '../../text/line-reader.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { parseHeader } from './arguments.ts';
 

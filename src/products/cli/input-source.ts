@@ -13,17 +13,14 @@ import { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { onAbort } from '../../base/abort-listeners.ts';
 import { messageOf } from '../../base/any-error.ts';
-import { type LineMemory, lineMemory } from '../../codec/line-memory.ts';
+import type { LineMemory } from '../../codec/line-memory.ts';
 import { usageError } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { KIB } from '../../limits/limits.ts';
-import { fileInput } from './file-input.ts';
+import { fileInput, inputMemory } from './file-input.ts';
 import { note } from './output.ts';
 
 /** Ctrl-C also reaches the program that writes to the pipe, which may print more as it shuts down. */
 export const LAST_LINES_SECONDS = 5;
-/** What one read of a pipe gives. */
-const PIPE_BYTES: number = 64 * KIB;
 const STDIN = 0;
 
 interface Input {
@@ -75,7 +72,7 @@ export function openInput(file: string | undefined, signal: AbortSignal, mayLing
   const isTerminal = file === undefined && process.stdin.isTTY;
   if (isTerminal) note('reading lines from the terminal; Ctrl-D ends the input', false);
   const pipe = file === undefined ? process.stdin : named();
-  return { memory: lineMemory(1, PIPE_BYTES), chunks: chunksOf(pipe, signal, mayLinger && !isTerminal), pipe };
+  return { memory: inputMemory(), chunks: chunksOf(pipe, signal, mayLinger && !isTerminal), pipe };
 }
 
 /** A blocking call would wait for the writer of a named pipe, and no signal could end that. */

@@ -3,12 +3,11 @@
  * that were refused go to a new stream. They are sent in rounds, so that no later one overtakes them.
  */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { RecordInput } from '../../index.ts';
-import { type GroupSplit, PackedValues } from '../../internal.ts';
-import type { AppendTarget } from '../lines/bounded-appender.ts';
+import type { GroupSplit } from '../../internal.ts';
+import type { AppendTarget, Records } from '../lines/bounded-appender.ts';
 
 interface Batch {
-  readonly records: readonly RecordInput[] | PackedValues;
+  readonly records: Records;
   readonly splits: GroupSplit[] | undefined;
   resolve(firstOffset: number): void;
   reject(error: unknown): void;
@@ -25,9 +24,9 @@ export class RenewingTarget implements AppendTarget {
     this.#renew = renew;
   }
 
-  appendOrThrow(given: Batch['records'], splits?: GroupSplit[]): Promise<number> {
+  appendOrThrow(given: Records, splits?: GroupSplit[]): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure.error;
-    const records = given instanceof PackedValues ? given.kept() : given;
+    const records = given.kept();
     return new Promise((resolve, reject) => {
       if (this.#queue.push({ records, splits, resolve, reject }) === 1) void this.#drain();
     });

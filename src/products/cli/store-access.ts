@@ -7,12 +7,13 @@ import type {
   ListStreamsOptions,
   ReadFrom,
   ReadTo,
+  RecordBatch,
   Stream,
   StreamInfo,
   StreamOptions,
   StreamRecord,
 } from '../../index.ts';
-import { isInFeed, type OffsetChanges, type RecordSpool, type TimeOptions, unlessGone } from '../../internal.ts';
+import { isInFeed, type OffsetChanges, type StagedRecords, type TimeOptions, unlessGone } from '../../internal.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import type { ReadRecords } from './confirm-settings.ts';
@@ -44,12 +45,12 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   readonly compaction?: CompactionOptions | undefined;
   read(...range: Parameters<ReadRecords>): ReturnType<ReadRecords>;
   /** Stores all records from that offset on, or none. */
-  appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown>;
+  appendAt(records: StagedRecords, expectedOffset: number): Promise<unknown>;
   changeOffsets(changes: OffsetChanges): Promise<void>;
   /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
   lines(request: LinesRequest): AsyncIterable<Lines>;
   /** Each page is to be used before the next is asked for. */
-  pages(range: RecordRange): AsyncIterable<Iterable<AccessedRecord>>;
+  pages(range: RecordRange): AsyncIterable<RecordBatch>;
 }
 
 export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, Pick<StreamAccess, 'changeOffsets'> {

@@ -1,6 +1,8 @@
 /** Records as the body of an append. */
 import type { AppendOptions, RecordInput, RecordValue } from '../../index.ts';
-import { isBareValue, type PackedValues } from '../../internal.ts';
+import { isBareValue, type PackedValues, type StagedRecords } from '../../internal.ts';
+import { linesOf } from '../../text/kernel-writer.ts';
+import { lineRecordOf } from '../lines/bounded-appender.ts';
 
 /** Records as the lines of a request. */
 export interface Encoded {
@@ -32,6 +34,19 @@ export function encodeValues({ bytes, ranges, length, valueBytes: total }: Packe
     valueBytes[index] = end - start;
   }
   return { query: PLAIN_LINES, text, starts, valueBytes };
+}
+
+/** As `encodeRecords`. */
+export function encodeStaged(records: StagedRecords): Encoded {
+  const batch = records.toBatch();
+  const text = linesOf(batch, 'request', (index) => encodeRecords([lineRecordOf(batch.record(index))]).text);
+  const starts = new Uint32Array(batch.length + 1);
+  const valueBytes = new Uint32Array(batch.length);
+  for (let index = 0, cursor = batch.cursor(); cursor.next(); index += 1) {
+    starts[index + 1] = text.indexOf(NEWLINE, starts[index]) + 1;
+    valueBytes[index] = Math.max(0, cursor.valueBytes);
+  }
+  return { query: RECORDS, text, starts, valueBytes };
 }
 
 export function encodeRecords(records: readonly RecordInput[]): Encoded {

@@ -1,5 +1,6 @@
 /** Records as the server sends them, and what commands make of them. */
-import type { StreamRecord } from '../../index.ts';
+import type { RecordBatch, StreamRecord } from '../../index.ts';
+import { StagedRecords } from '../../internal.ts';
 
 type Content = string | { readonly base64: string } | null;
 
@@ -35,6 +36,14 @@ export function decoded({ fields }: WireRecord): Omit<StreamRecord, 'epoch'> {
     value: bytesOrNull(value),
     headers: headers.map(([name, content]) => [name, bytesOrNull(content)]),
   };
+}
+
+export function batchOf(page: readonly WireRecord[]): RecordBatch {
+  const records = new StagedRecords();
+  for (const record of page) records.push(decoded(record));
+  const batch = records.toBatch(page.map(({ fields }) => fields.offset));
+  records.release();
+  return batch;
 }
 
 function bytesOrNull(content: Content): Buffer | null {

@@ -2,12 +2,12 @@
 import { InvalidArgumentError } from 'commander';
 import { quote } from '../../errors/quote.ts';
 import { LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
-import type { TimestampUnit } from '../lines/event-time.ts';
-import { neededColumns } from '../lines/field-record.ts';
-import type { OptionNames, Warn } from '../lines/input-forms.ts';
-import type { LineHeaders } from '../lines/json-content.ts';
+import type { TimestampUnit } from '../../text/event-time.ts';
+import { neededColumns } from '../../text/field-record.ts';
+import type { OptionNames, Warn } from '../../text/input-forms.ts';
+import type { LineHeaders } from '../../text/json-content.ts';
 import type { LineInputOptions } from '../lines/line-input.ts';
-import type { LineFormat } from '../lines/line-reader.ts';
+import type { LineFormat } from '../../text/line-reader.ts';
 import type { DateOrder } from '../../units/calendar-day.ts';
 import { usageError } from './usage.ts';
 

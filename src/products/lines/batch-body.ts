@@ -9,15 +9,15 @@ import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Batch, Feed, Stream } from '../../index.ts';
-import { checkStreamName, spoolMaker } from '../../internal.ts';
+import { checkStreamName, stagingTogether } from '../../internal.ts';
 import { expiredWarning } from '../../errors/expired-warning.ts';
-import { refuse } from './json-line.ts';
-import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';
-import { isString, scalarText, stringBytes } from './json-values.ts';
-import { checkLimits } from './line-reader.ts';
+import { refuse } from '../../text/json-line.ts';
+import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from '../../text/json-scanner.ts';
+import { isString, scalarText, stringBytes } from '../../text/json-values.ts';
+import { checkLimits } from '../../text/line-reader.ts';
 import { ITEMS_MAX, tooMany } from './record-collector.ts';
-import { recordOf, unknownField } from './record-line.ts';
-import { secondsWarning } from './seconds-warning.ts';
+import { recordOf, unknownField } from '../../text/record-line.ts';
+import { secondsWarning } from '../../text/seconds-warning.ts';
 
 /** Appends and offsets together: each may name a stream that has to be loaded. */
 const PARTS_MAX = 10_000;
@@ -94,7 +94,7 @@ async function addAppends(
   appends: readonly Append[],
   streamOf: (name: string) => Stream,
 ): Promise<string[]> {
-  const nextSpool = spoolMaker();
+  const nextSpool = stagingTogether();
   let items = 0;
   let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;

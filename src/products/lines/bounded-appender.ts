@@ -1,9 +1,10 @@
 /** Appends batch after batch with a bounded number of bytes on the way, and counts what is durable. */
 import { Signal } from '../../base/signal.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { RecordInput } from '../../index.ts';
-import { exactValueRoom, type GroupSplit, isBareValue, PackedValues } from '../../internal.ts';
+import type { StreamRecord } from '../../index.ts';
+import { type GroupSplit, type PackedValues, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
+import type { LineRecord } from '../../text/record-line.ts';
 
 /** Enough to keep the WAL worker busy with full writes. */
 const IN_FLIGHT_BYTES_MAX: number = 16 * MIB;
@@ -16,13 +17,11 @@ let togetherBytes = 0;
 export interface AppendTarget {
   /** What all appenders together should have in flight. Default: no limit. */
   readonly inputBytes?: number | undefined;
-  appendOrThrow(
-    records: readonly RecordInput[] | PackedValues,
-    splits?: GroupSplit[],
-    signal?: AbortSignal,
-  ): Promise<number>;
+  appendOrThrow(records: Records, splits?: GroupSplit[], signal?: AbortSignal): Promise<number>;
 }
-type Records = readonly RecordInput[] | PackedValues;
+
+/** Their memory may be used again when the call that takes them returns. `kept` makes a copy that stays. */
+export type Records = StagedRecords | PackedValues;
 
 /** Records that are durable. */
 export interface Kept {
@@ -64,19 +63,17 @@ export class BoundedAppender {
     return this.#kept;
   }
 
-  /**
-   * Throws when the records are refused, or earlier ones were: nothing comes behind those. `bytes` is the sum of the
-   * values, `keyBytes` that of keys and headers. The memory of packed values may be used again when it returns; `room`
-   * says when to go on.
-   */
-  append(records: Records, bytes: number, keyBytes = 0): void {
+  /** Throws when the records are refused, or earlier ones were: nothing comes behind those. Wait for `room` next. */
+  append(records: Records): void {
     this.#throwFailure();
     if (records.length === 0) return;
-    const weight = bytes + keyBytes + records.length * RECORD_OVERHEAD_BYTES;
+    const bytes = records.valueBytes;
+    const weight =
+      (records instanceof StagedRecords ? records.userBytes : bytes) + records.length * RECORD_OVERHEAD_BYTES;
     this.#inFlightBytes += weight;
     togetherBytes += weight;
     if (this.#target === undefined) {
-      this.#early.push({ records: records instanceof PackedValues ? records.kept() : records, bytes, weight });
+      this.#early.push({ records: records.kept(), bytes, weight });
       if (this.#early.length === 1) void this.#sendEarly();
       return;
     }
@@ -155,12 +152,13 @@ export class BoundedAppender {
 
   /** Up to the one that is refused: which others share its batch depends on how the input was chunked. */
   #sendEach(target: AppendTarget, records: Records): void {
-    for (const record of records instanceof PackedValues ? records.kept().values() : records) {
+    for (const [index, record] of listOf(records).entries()) {
       if (this.#failure !== undefined) return;
-      const bytes = exactValueRoom(isBareValue(record) ? record : record.value);
+      const single = new StagedRecords(0);
+      single.push(record, records instanceof StagedRecords ? records.publishingIds?.[index] : undefined);
       this.#inFlightBytes += RECORD_OVERHEAD_BYTES;
       togetherBytes += RECORD_OVERHEAD_BYTES;
-      this.#send(target, [record], bytes, RECORD_OVERHEAD_BYTES);
+      this.#send(target, single, single.valueBytes, RECORD_OVERHEAD_BYTES);
     }
   }
 
@@ -174,4 +172,24 @@ export class BoundedAppender {
     togetherBytes -= weight;
     this.#settled.notify();
   }
+}
+
+/** Copies, with an object for each. */
+export function listOf(records: Records): LineRecord[] {
+  if (!(records instanceof StagedRecords))
+    return records
+      .kept()
+      .values()
+      .map((value) => ({ value }));
+  return Array.from(records.toBatch(), lineRecordOf);
+}
+
+/** Of a record of `StagedRecords.toBatch`. */
+export function lineRecordOf({ value, key, timestamp, headers }: StreamRecord): LineRecord {
+  return {
+    value,
+    key,
+    ...(Number.isNaN(timestamp) ? {} : { timestamp }),
+    ...(headers.length === 0 ? {} : { headers }),
+  };
 }

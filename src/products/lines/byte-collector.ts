@@ -31,6 +31,13 @@ export class ByteCollector {
     this.#length = length;
   }
 
+  /** All bytes so far, which are valid until the next `push`; begins anew. */
+  lend(): Buffer {
+    const { bytes } = this;
+    this.#length = 0;
+    return bytes;
+  }
+
   /** All bytes so far, which are the caller's from now on; begins anew. */
   take(): Buffer {
     const { bytes } = this;

@@ -4,8 +4,8 @@
  * line is held back, which is not whole yet in any case.
  */
 import { ByteCollector } from './byte-collector.ts';
-import { isJson, type Warn } from './input-forms.ts';
-import { afterSpace } from './json-scanner.ts';
+import { isJson, type Warn } from '../../text/input-forms.ts';
+import { afterSpace } from '../../text/json-scanner.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;

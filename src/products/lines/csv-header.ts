@@ -5,9 +5,9 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { reorderedTest } from './csv-reordered.ts';
 import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
-import { neededColumns } from './field-record.ts';
-import { formOf, type Warn } from './input-forms.ts';
-import { refuse } from './json-line.ts';
+import { neededColumns } from '../../text/field-record.ts';
+import { formOf, type Warn } from '../../text/input-forms.ts';
+import { refuse } from '../../text/json-line.ts';
 
 export interface HeaderOptions {
   readonly separator?: string | undefined;
@@ -125,7 +125,9 @@ function writtenHeader(
 ): CsvHeader | undefined {
   const { headerLine } = options;
   const { start, line, given } = startOf(text, options);
-  const [best, second] = (given === undefined ? SEPARATORS : [given])
+  // One that does not occur cuts no table. The first counts if none does.
+  const candidates = SEPARATORS.filter((separator, index) => index === 0 || text.includes(separator));
+  const [best, second] = (given === undefined ? candidates : [given])
     .map((separator) => sampleOf(text.subarray(start), separator, line, headerLine !== undefined))
     .sort((a, b) => b.table.length - a.table.length);
   const sample = required(best, 'there is a separator');
@@ -181,7 +183,8 @@ function ifTitle(row: CsvRow | undefined, suggest: Suggest): string {
 
 function sampleOf(text: Buffer, separator: string, line: number, beginsWithHeader: boolean): Sample {
   const rows: CsvRow[] = [];
-  for (const row of csvRows(text, separator, line)) if (!isEmptyRow(row) && rows.push(row) === SAMPLE_ROWS) break;
+  for (const row of csvRows(text, separator, line, SAMPLE_ROWS))
+    if (!isEmptyRow(row) && rows.push(row) === SAMPLE_ROWS) break;
   const widths = new Set((beginsWithHeader ? rows.slice(0, 1) : rows).map(({ cells }) => cells.length));
   const [table = []] = [...widths]
     .map((width) => rows.filter(({ cells }) => width > 1 && cells.length === width))

@@ -29,8 +29,13 @@ const QUOTE = 34;
 /** Python's csv module doubles the CR when it writes to a text file on Windows. */
 const SYNTAX: Options = { record_delimiter: ['\n', '\r\n', '\r\r\n'], relax_column_count: true };
 
-/** `text` ends with LF. A row with a quote that is still open there comes last. */
-export function* csvRows(text: Buffer, delimiter: string, firstLine: number): Generator<CsvRow, void> {
+/** `text` ends with LF. A row with a quote that is still open there comes last. `ahead` rows are cut at once. */
+export function* csvRows(
+  text: Buffer,
+  delimiter: string,
+  firstLine: number,
+  ahead: number = -1,
+): Generator<CsvRow, void> {
   let start = 0;
   let nextLine = firstLine;
   const rowUntil = (end: number, cells: readonly string[]): CsvRow => {
@@ -45,11 +50,12 @@ export function* csvRows(text: Buffer, delimiter: string, firstLine: number): Ge
     const rows: CsvRow[] = [];
     // Of files that were concatenated, each may begin with a byte order mark.
     const from = start + (text.toString('utf8', start, start + 3) === '\uFEFF' ? 3 : 0);
-    const code = eachRow(text.subarray(from), { delimiter }, (cells, end) => {
+    const code = eachRow(text.subarray(from), { delimiter, to: ahead }, (cells, end) => {
       if (text[start] === 0xef && cells[0]?.startsWith('\uFEFF') === true) cells[0] = cells[0].slice(1);
       rows.push(rowUntil(from + end, cells));
     });
     yield* rows;
+    if (code === undefined && rows.length === ahead) continue;
     if (code === undefined) return;
     if (code !== 'CSV_QUOTE_NOT_CLOSED' && rows.length > 0) continue;
     const end = text.indexOf(NEWLINE, start) + 1;

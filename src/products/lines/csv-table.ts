@@ -2,13 +2,14 @@
 import { isUtf8 } from 'node:buffer';
 import { invalid } from '../../errors/argument-checks.ts';
 import { quote } from '../../errors/quote.ts';
-import type { PackedValues } from '../../internal.ts';
+import { PackedValues } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
 import { reorderedTest } from './csv-reordered.ts';
 import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
-import { refuse } from './json-line.ts';
+import { refuse } from '../../text/json-line.ts';
+import { type TableShape, tableShape } from '../../text/table-shape.ts';
 import type { Rows, Table } from './line-appender.ts';
 
 export interface CsvOptions extends HeaderOptions {
@@ -22,6 +23,7 @@ const LINE_END: Buffer = Buffer.from('\n');
 const BLANK: Buffer = Buffer.alloc(0);
 
 export class CsvTable implements Table {
+  shape: TableShape | undefined;
   readonly #options: CsvOptions;
   /** Whole lines: the first ones until the header is known, and later those of a row with an open quote. */
   readonly #held: ByteCollector = new ByteCollector();
@@ -39,11 +41,28 @@ export class CsvTable implements Table {
     this.#options = options;
   }
 
-  *push({ bytes, ranges }: PackedValues): Generator<Rows, void> {
-    const text = bytes.subarray(ranges[0], ranges.at(-1));
-    const isInQuotes = this.#header !== undefined && this.#held.length > 0;
-    this.#held.push(text);
-    this.#held.push(LINE_END);
+  get line(): number {
+    return this.#line;
+  }
+
+  get isOpen(): boolean {
+    return this.#header !== undefined && this.#held.length > 0;
+  }
+
+  belowHeader(lines: PackedValues): PackedValues {
+    if (this.#header !== undefined) return lines;
+    this.#hold(lines);
+    this.#header = this.#takeHeader(false);
+    return linesIn(this.#header === undefined ? BLANK : this.#held.take());
+  }
+
+  skip(lines: number): void {
+    this.#line += lines;
+  }
+
+  *push(lines: PackedValues): Generator<Rows, void> {
+    const isInQuotes = this.isOpen;
+    const text = this.#hold(lines);
     // A long cell must not be parsed again for each chunk that cannot end it.
     if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#cut(false);
     const { maxRowBytes: maxBytes } = this.#options;
@@ -62,6 +81,13 @@ export class CsvTable implements Table {
   /** Where the names come from, for errors. */
   get #source(): string {
     return this.#options.columns === undefined ? 'the header' : '--columns';
+  }
+
+  #hold({ bytes, ranges }: PackedValues): Buffer {
+    const text = bytes.subarray(ranges[0], ranges.at(-1));
+    this.#held.push(text);
+    this.#held.push(LINE_END);
+    return text;
   }
 
   *#cut(isLast: boolean): Generator<Rows, void> {
@@ -101,6 +127,8 @@ export class CsvTable implements Table {
     this.#members = header.names.map((name) => (name === undefined ? undefined : `${JSON.stringify(name)}:`));
     if (this.#options.singleHeader !== true) this.#names = header.replaced ?? header.names.map((name) => name ?? '');
     this.#isReordered = reorderedTest(this.#names);
+    const { keyField, timestampField } = this.#options;
+    this.shape = tableShape(header.separator, header.names, this.#names, [keyField, timestampField]);
     this.#options.onHeader(text.subarray(0, header.end), header.names);
     return header;
   }
@@ -149,4 +177,13 @@ export class CsvTable implements Table {
     });
     return Buffer.from(`{${members.join(',')}}`);
   }
+}
+
+/** `text` is empty or ends with LF. */
+function linesIn(text: Buffer): PackedValues {
+  const ranges: number[] = [];
+  for (let start = 0; start < text.length; start = (ranges.at(-1) as number) + 1) {
+    ranges.push(start, text.indexOf(LINE_END, start));
+  }
+  return new PackedValues(text, Uint32Array.from(ranges));
 }

@@ -1,7 +1,7 @@
 /** Recognises compression and encodings by the first bytes of an input, and gives the text inside as UTF-8. */
 import { invalid } from '../../errors/argument-checks.ts';
 import { gunzipped, isGzip } from './gunzip.ts';
-import type { OptionNames } from './input-forms.ts';
+import type { OptionNames } from '../../text/input-forms.ts';
 import { fromUtf16 } from './utf16.ts';
 
 export type Chunks = AsyncIterable<Buffer>;

@@ -3,8 +3,16 @@
  * would take longer than storing them, so most are judged by their ends.
  */
 import type { PackedValues } from '../../internal.ts';
-import { isJson, type Warn } from './input-forms.ts';
-import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, QUOTE, scanJson, TO_CLOSING } from './json-scanner.ts';
+import { isJson, type Warn } from '../../text/input-forms.ts';
+import {
+  afterSpace,
+  JsonProblem,
+  OPEN_BRACE,
+  OPEN_BRACKET,
+  QUOTE,
+  scanJson,
+  TO_CLOSING,
+} from '../../text/json-scanner.ts';
 
 const [NEWLINE, SPACE] = [0x0a, 0x20];
 const SCANNED_BYTES = 4_096;

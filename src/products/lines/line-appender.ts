@@ -1,15 +1,16 @@
 /** Lines of a byte stream become records: cut, appended as they arrive, and bounded on the way. */
 import { required } from '../../base/assert.ts';
 import type { LineMemory } from '../../codec/line-memory.ts';
-import { NO_HEADERS, PackedValues } from '../../internal.ts';
+import { PackedValues, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
-import type { FormWatch } from './input-forms.ts';
+import type { FormWatch } from '../../text/input-forms.ts';
 import type { JsonLinesWatch } from './json-doubts.ts';
 import { LineCutter } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
-import type { LineReader } from './line-reader.ts';
-import type { LineRecord } from './record-line.ts';
+import type { LineReader } from '../../text/line-reader.ts';
+import { type KernelReader, type Stretch, unsure } from '../../text/kernel-reader.ts';
+import type { TableShape } from '../../text/table-shape.ts';
 import type { LineMeter } from './record-meter.ts';
 
 /** Headers and column names, which every record gets, can make a chunk of short lines thousands of times its size. */
@@ -29,7 +30,17 @@ export interface Rows {
 
 /** Joins lines to rows. Throws behind the rows in front of a fault that ends the input. */
 export interface Table {
+  /** The number of the line that the next row begins on. */
+  readonly line: number;
+  /** Whether that row has a quote that is still open. */
+  readonly isOpen: boolean;
+  /** Once the header is known, if the kernel can read the rows. */
+  readonly shape: TableShape | undefined;
+  /** Keeps lines back until the header is known. Returns those that are now due for `push` or `skip`. */
+  belowHeader(lines: PackedValues): PackedValues;
   push(lines: PackedValues): Iterable<Rows>;
+  /** The kernel has taken so many lines. */
+  skip(lines: number): void;
   end(): Iterable<Rows>;
 }
 
@@ -43,6 +54,8 @@ export interface LineOptions {
   readonly trim?: boolean;
   /** Makes the records of lines. Default lines as they are, which takes a small part of the time. */
   readonly reader?: LineReader | undefined;
+  /** Stages the usual lines in place of the reader. */
+  readonly kernel?: KernelReader | undefined;
   /** Is shown the first lines. */
   readonly watch?: FormWatch | undefined;
   /** Is shown all lines. */
@@ -61,6 +74,9 @@ export class LineAppender {
   readonly #jsonWatch: JsonLinesWatch | undefined;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
+  readonly #kernel: KernelReader | undefined;
+  /** Those that are not handed to the appender yet. */
+  #records = new StagedRecords();
 
   /** Others may use the memory while a call waits. */
   constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
@@ -72,6 +88,7 @@ export class LineAppender {
     this.#jsonWatch = options.jsonWatch;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
+    this.#kernel = options.kernel;
   }
 
   /** Lines seen so far. */
@@ -92,19 +109,23 @@ export class LineAppender {
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
     for (const lines of this.#cutter.end()) await this.#append(lines, true);
-    if (this.#table !== undefined) await this.#appendTable(this.#table.end());
+    if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
   }
 
   #append(all: PackedValues, isUnended: boolean): Promise<void> {
-    if (this.#table !== undefined) return this.#appendTable(this.#table.push(all));
     const next = this.#cutter.lines + 1;
+    if (this.#table !== undefined) {
+      const lines = this.#table.belowHeader(all);
+      this.#ledger.reach(this.#table.line);
+      return this.#appendSteps(this.#stageLines(lines, next - lines.length, isUnended));
+    }
     const first = Math.max(next - all.length, this.#ledger.fromLine);
     if (first >= next) return Promise.resolve();
     const lines = next - first === all.length ? all : lastOf(all, next - first);
-    if (this.#reader !== undefined) return this.#appendParsed(lines.kept(), first, isUnended);
+    if (this.#reader !== undefined) return this.#appendSteps(this.#stageLines(lines, first, isUnended));
     this.#ledger.take(first, lines.length);
     this.#ledger.reach(next);
-    this.#appender.append(lines, lines.valueBytes);
+    this.#appender.append(lines);
     for (let index = 0; index < lines.length; index += 1) if (!this.#show(lines, index)) break;
     this.#jsonWatch?.see(lines, first, isUnended);
     return this.#appender.room();
@@ -117,60 +138,96 @@ export class LineAppender {
     return true;
   }
 
-  async #appendTable(parts: Iterable<Rows>): Promise<void> {
-    for (const rows of parts) await this.#appendRecords(rows);
-  }
-
-  /** Records are views of their lines, whose memory has to stay. */
-  async #appendParsed(lines: PackedValues, first: number, isUnended: boolean): Promise<void> {
-    await this.#appendRecords({
-      length: lines.length,
-      line: (index) => first + index,
-      text: (index) => untrimmed(lines, index),
-      value: (index) => lines.value(index),
-    });
-    this.#jsonWatch?.see(lines, first, isUnended);
-  }
-
-  async #appendRecords(rows: Rows): Promise<void> {
-    const reader = required(this.#reader, 'rows have a reader');
-    for (let index = 0; index < rows.length;) {
-      const records: LineRecord[] = [];
-      let bytes = 0;
-      let keyBytes = 0;
-      let headerBytes = 0;
+  /** Appends what each step has staged, also in front of a fault. */
+  async #appendSteps(steps: Iterator<void>): Promise<void> {
+    for (let isDone = false; !isDone;) {
       try {
-        for (; index < rows.length && bytes + headerBytes < BYTES_AT_ONCE; index += 1) {
-          const record = this.#read(rows, index, reader);
-          if (record === undefined) continue;
-          this.#show(rows, index);
-          records.push(record);
-          bytes += record.value?.length ?? 0;
-          keyBytes += record.key?.length ?? 0;
-          for (const [name, value] of record.headers ?? NO_HEADERS) headerBytes += name.length + (value?.length ?? 0);
-        }
+        isDone = steps.next().done === true;
       } finally {
-        this.#ledger.reach(rows.line(index));
-        this.#appender.append(records, bytes, keyBytes + headerBytes);
+        this.#handOver();
       }
       await this.#appender.room();
       this.#ledger.forget(this.#appender.kept.records);
     }
   }
 
-  /** `undefined` for a row that is skipped or set aside. */
-  #read(rows: Rows, index: number, reader: LineReader): LineRecord | undefined {
-    const line = rows.line(index);
-    if (line < this.#ledger.fromLine) return undefined;
-    try {
-      const record = reader(rows.value(index), line);
-      if (record !== undefined) this.#ledger.take(line, 1);
-      return record;
-    } catch (error) {
-      this.#ledger.reject(rows.text(index), error);
-      return undefined;
+  #handOver(): void {
+    const records = this.#records;
+    this.#records = new StagedRecords();
+    this.#appender.append(records);
+    records.release();
+  }
+
+  /** `first` is the number of the first line. Yields whenever enough is staged. */
+  *#stageLines(given: PackedValues, first: number, isUnended: boolean): Generator<void, void> {
+    let lines = given;
+    for (let index = 0; index < lines.length;) {
+      const { sureEnd, unsureEnd } = this.#stageSure(lines, index, first);
+      // Others may use the memory of the lines at a yield.
+      if (sureEnd < unsureEnd || this.#isFull) lines = lines.kept();
+      if (sureEnd < unsureEnd) {
+        const rest = new PackedValues(lines.bytes, lines.ranges.subarray(2 * sureEnd, 2 * unsureEnd));
+        yield* this.#stageRows(this.#table?.push(rest) ?? [rowsOf(rest, first + sureEnd)]);
+      }
+      index = unsureEnd;
+      if (this.#isFull) yield;
+    }
+    this.#jsonWatch?.see(lines, first, isUnended);
+  }
+
+  get #isFull(): boolean {
+    return this.#records.bytes >= BYTES_AT_ONCE;
+  }
+
+  #stageSure(lines: PackedValues, index: number, first: number): Stretch {
+    const [kernel, table, ledger] = [this.#kernel, this.#table, this.#ledger];
+    if (kernel === undefined || (table !== undefined && table.shape === undefined)) return unsure(index, lines.length);
+    if (first + index < ledger.fromLine) return unsure(index, Math.min(lines.length, ledger.fromLine - first));
+    if (this.#watch?.isDone === false) return unsure(index, index + 1);
+    const stretch = kernel.stage(lines, index, this.#records, table?.shape, table?.isOpen);
+    const { sureEnd, length } = stretch;
+    if (sureEnd === index) return stretch;
+    if (length === sureEnd - index) ledger.take(first + index, length);
+    else for (let record = 0; record < length; record += 1) ledger.take(first + stretch.lineOf(record), 1);
+    ledger.reach(first + sureEnd);
+    table?.skip(sureEnd - index);
+    return stretch;
+  }
+
+  /** As `stageLines`, with the reader. */
+  *#stageRows(parts: Iterable<Rows>): Generator<void, void> {
+    for (const rows of parts) {
+      this.#ledger.reach(rows.line(0));
+      for (let index = 0; index < rows.length; index += 1) {
+        if (rows.line(index) >= this.#ledger.fromLine) this.#stageRow(rows, index);
+        this.#ledger.reach(rows.line(index + 1));
+        if (this.#isFull) yield;
+      }
     }
   }
+
+  #stageRow(rows: Rows, index: number): void {
+    const line = rows.line(index);
+    try {
+      const record = required(this.#reader, 'rows have a reader')(rows.value(index), line);
+      if (record === undefined) return;
+      this.#records.push(record, record.publishingId);
+    } catch (error) {
+      this.#ledger.reject(rows.text(index), error);
+      return;
+    }
+    this.#ledger.take(line, 1);
+    this.#show(rows, index);
+  }
+}
+
+function rowsOf(lines: PackedValues, first: number): Rows {
+  return {
+    length: lines.length,
+    line: (index) => first + index,
+    text: (index) => untrimmed(lines, index),
+    value: (index) => lines.value(index),
+  };
 }
 
 function lastOf(lines: PackedValues, count: number): PackedValues {

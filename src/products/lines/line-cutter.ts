@@ -4,7 +4,7 @@ import type { LineMemory } from '../../codec/line-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { PackedValues } from '../../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
-import { listForm } from './input-forms.ts';
+import { listForm } from '../../text/input-forms.ts';
 import type { LineMeter } from './record-meter.ts';
 
 const NEWLINE = 10;

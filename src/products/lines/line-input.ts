@@ -4,10 +4,11 @@ import { LARGE_BODY_BYTES } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
-import { FormWatch } from './input-forms.ts';
+import { FormWatch } from '../../text/input-forms.ts';
 import { JsonLinesWatch } from './json-doubts.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
-import { lineReader, parsesLines, type ReaderOptions } from './line-reader.ts';
+import { KernelReader } from '../../text/kernel-reader.ts';
+import { type LastId, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
 import { recordMeter } from './record-meter.ts';
 
 export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledger' | 'table'> {
@@ -42,13 +43,16 @@ export async function appendLines(
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
   const isParsed = table !== undefined || parsesLines(options);
   const watch = raw || format === 'records' || table !== undefined ? undefined : new FormWatch(names, warn);
+  const lastId: LastId = { id: undefined };
+  const reader = lineReader(options, isParsed, lastId);
   const lines = new LineAppender(memory, appender, {
     maxLineBytes,
     measuredBytes: Math.min(options.maxLineBytes, Math.max(LARGE_BODY_BYTES, maxLineBytes)),
     // A ledger may skip such a line, or set it aside whole.
     meter: format === 'records' && ledger === undefined ? recordMeter(options.maxRecordBytes) : undefined,
     trim: crlf && table === undefined,
-    reader: lineReader(options, isParsed),
+    reader,
+    kernel: reader && KernelReader.of(options, lastId),
     ledger,
     table,
     watch,

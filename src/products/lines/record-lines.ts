@@ -1,7 +1,8 @@
 /** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
 import { isUtf8 } from 'node:buffer';
 import type { RecordBatch } from '../../index.ts';
-import type { LineHeaders } from './json-content.ts';
+import type { LineHeaders } from '../../text/json-content.ts';
+import { linesOf } from '../../text/kernel-writer.ts';
 
 const NEWLINE = 10;
 
@@ -24,11 +25,9 @@ export function valueLinesOf(batch: RecordBatch): Buffer {
   return lines;
 }
 
-/** Every record as a JSON object on a line. Put together by hand: half the time of `JSON.stringify` on an object. */
-export function jsonLinesOf(batch: RecordBatch): string {
-  let lines = '';
-  for (let index = 0; index < batch.length; index += 1) lines += `${jsonRecordOf(batch, index)}\n`;
-  return lines;
+/** Every record as a JSON object on a line. */
+export function jsonLinesOf(batch: RecordBatch): Buffer {
+  return linesOf(batch, 'read', (index) => Buffer.from(`${jsonRecordOf(batch, index)}\n`));
 }
 
 /** Record `index` of the batch as a JSON object. */

@@ -1,7 +1,7 @@
 /** Refuses a record line before its end has arrived, once one of its strings is too long for any record. */
 import { LARGE_BODY_BYTES } from '../../limits/limits.ts';
-import { refuse } from './json-line.ts';
-import { QUOTE } from './json-scanner.ts';
+import { refuse } from '../../text/json-line.ts';
+import { QUOTE } from '../../text/json-scanner.ts';
 
 const BACKSLASH = 0x5c;
 const LETTER_U = 0x75;

@@ -1,7 +1,7 @@
 /** Connects all parts of a test to its server before the first record is due. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { throwIfAborted } from '../../errors/aborted.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import { CONNECT_SILENCE_MAX } from './connection-pool.ts';
 import type { Follower } from './follower.ts';
 import { connectionsOf } from './plan.ts';

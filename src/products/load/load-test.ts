@@ -9,7 +9,7 @@ import { awaitOutcome } from '../command/awaited-outcomes.ts';
 import { usageError } from '../command/usage.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { isInFeed } from '../../internal.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import { compare, readBaseline } from './baseline.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import { Ledger } from './ledger.ts';

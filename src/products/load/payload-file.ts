@@ -7,13 +7,11 @@ import { lineMemory } from '../../codec/line-memory.ts';
 import { type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import type { RecordInput } from '../../index.ts';
-import { PackedValues } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
-import { type AppendTarget, BoundedAppender } from '../lines/bounded-appender.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import { type AppendTarget, BoundedAppender, listOf, type Records } from '../lines/bounded-appender.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import { appendLines } from '../lines/line-input.ts';
-import type { LineRecord } from '../lines/record-line.ts';
+import type { LineRecord } from '../../text/record-line.ts';
 import type { PayloadPart } from './makers.ts';
 
 const CHUNK_BYTES: number = 64 * KIB;
@@ -68,9 +66,8 @@ export class PayloadFile implements AppendTarget {
   }
 
   /** Resolves when there is room for more. */
-  async appendOrThrow(given: readonly RecordInput[] | PackedValues): Promise<number> {
-    const values = given instanceof PackedValues ? given.kept().values() : undefined;
-    const records = values?.map((value) => ({ value })) ?? (given as LineRecord[]);
+  async appendOrThrow(given: Records): Promise<number> {
+    const records = listOf(given);
     const bytes = records.reduce((sum, record) => sum + memoryOf(record), 0);
     this.#parts.push({ records, bytes });
     this.#bytes += bytes;

@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { machineFacts } from '../command/machine.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import { awaitFollowers, connect } from './connecting.ts';
 import { Follower } from './follower.ts';
 import type { LoadOptions } from './options.ts';

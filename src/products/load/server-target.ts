@@ -11,7 +11,7 @@ import { throwIfAborted } from '../../errors/aborted.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { FeedDescription, StreamOptions } from '../../index.ts';
 import { unlessGone } from '../../internal.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import type { OffsetRange } from '../server/append-tally.ts';
 import type { ConnectionPool } from './connection-pool.ts';
 import type { Call } from './makers.ts';

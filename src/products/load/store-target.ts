@@ -8,7 +8,7 @@ import { invalid } from '../../errors/argument-checks.ts';
 import type { CompactionOptions, Store, Stream } from '../../index.ts';
 import { hasWal } from '../../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
-import type { Warn } from '../lines/input-forms.ts';
+import type { Warn } from '../../text/input-forms.ts';
 import type { LoadSettings } from './settings.ts';
 import { idOf } from './stamp.ts';
 import { type Appender, appending, STREAM_PREFIX, type Target, type TargetStream } from './targets.ts';

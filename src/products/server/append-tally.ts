@@ -1,8 +1,8 @@
 /** Appends batches of one request, as a publisher or not, and keeps account of where the records went. */
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { PublishedInput, Publisher, RecordInput, Stream } from '../../index.ts';
-import { type GroupSplit, isBareValue, PackedValues, type RecordSpool } from '../../internal.ts';
-import type { AppendTarget } from '../lines/bounded-appender.ts';
+import type { Published, Publisher, Stream } from '../../index.ts';
+import { type GroupSplit, StagedRecords } from '../../internal.ts';
+import type { AppendTarget, Records } from '../lines/bounded-appender.ts';
 
 /** Records with consecutive offsets. */
 export interface OffsetRange {
@@ -44,7 +44,7 @@ export class AppendTally implements AppendTarget {
   }
 
   /** Throws what records are refused with before any of them is published or appended. */
-  appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
+  appendOrThrow(records: Records): Promise<number> {
     if (this.#publisher !== undefined) return (this.#publishing = this.#publish(this.#publisher, records));
     const { length } = records;
     const splits: GroupSplit[] = [];
@@ -57,22 +57,21 @@ export class AppendTally implements AppendTarget {
   }
 
   /** All of them from this offset on, or none. */
-  async appendAt(expectedOffset: number, records: RecordSpool): Promise<void> {
+  async appendAt(expectedOffset: number, records: StagedRecords): Promise<void> {
     await this.#stream.appendSpool(records, expectedOffset, this.#withdrawal);
     if (records.length > 0) this.#add(expectedOffset, records.length);
   }
 
-  async #publish(publisher: Publisher, records: readonly RecordInput[] | PackedValues): Promise<number> {
-    const list = records instanceof PackedValues ? records.values() : records;
-    const numbered = list.map((record) => this.#withId(record));
+  async #publish(publisher: Publisher, records: Records): Promise<number> {
+    const ids = this.#idsOf(records);
     const nextId = this.#nextPublishingId;
     const earlier = this.#publishing;
-    const published = await publisher.appendManyUntil(this.#withdrawal, numbered).catch((error: unknown) => {
+    const answers = await published(publisher, ids, records, this.#withdrawal).catch((error: unknown) => {
       const { storedRanges = [] } = error as { readonly storedRanges?: readonly OffsetRange[] };
       for (const range of storedRanges) this.#add(range.firstOffset, range.records);
       throw error;
     });
-    for (const { offset, duplicate } of published) {
+    for (const { offset, duplicate } of answers) {
       if (duplicate) this.#duplicates += 1;
       else this.#add(offset ?? 0, 1);
     }
@@ -92,14 +91,19 @@ export class AppendTally implements AppendTarget {
     };
   }
 
-  #withId(record: RecordInput | PublishedInput): PublishedInput {
-    const publishingId =
-      !isBareValue(record) && 'publishingId' in record ? record.publishingId : this.#nextPublishingId;
-    this.#nextPublishingId = publishingId + 1;
-    if (!Number.isSafeInteger(publishingId)) {
-      throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing id must not exceed 2^53 - 1');
+  #idsOf(records: Records): number[] {
+    const named = records instanceof StagedRecords ? records.publishingIds : undefined;
+    const ids: number[] = [];
+    for (let index = 0; index < records.length; index += 1) {
+      const given = named?.[index] ?? NaN;
+      const publishingId = Number.isNaN(given) ? this.#nextPublishingId : given;
+      this.#nextPublishingId = publishingId + 1;
+      if (!Number.isSafeInteger(publishingId)) {
+        throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing id must not exceed 2^53 - 1');
+      }
+      ids.push(publishingId);
     }
-    return isBareValue(record) ? { publishingId, value: record } : { ...record, publishingId };
+    return ids;
   }
 
   #add(firstOffset: number, records: number): void {
@@ -109,4 +113,13 @@ export class AppendTally implements AppendTarget {
     else if (this.#ranges.length < RANGES_MAX) this.#ranges.push({ firstOffset, records });
     else this.#ranged = false;
   }
+}
+
+function published(publisher: Publisher, ids: number[], records: Records, signal: AbortSignal): Promise<Published[]> {
+  if (records instanceof StagedRecords) return publisher.appendStaged(ids, records, signal);
+  const staged = new StagedRecords();
+  staged.addAll(records);
+  const answers = publisher.appendStaged(ids, staged, signal);
+  staged.release();
+  return answers;
 }

@@ -1,19 +1,11 @@
 /** The lines of a request's body as records: appended as they arrive, or collected for one atomic append. */
-import type { RecordSpool } from '../../internal.ts';
+import type { StagedRecords } from '../../internal.ts';
 import { type AppendTarget, BoundedAppender } from '../lines/bounded-appender.ts';
-import type { OptionNames } from '../lines/input-forms.ts';
+import { PARAMETER_NAMES } from '../../text/input-forms.ts';
 import { appendLines, type LineInputOptions } from '../lines/line-input.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
 import { atomicBytesMax, boundedExpansion, chunksOf } from './body.ts';
 import type { Exchange } from './exchange.ts';
-
-const NAMES: OptionNames = {
-  raw: 'raw=true',
-  lines: 'format=lines',
-  records: 'format=records',
-  unit: 'timestampUnit',
-  order: 'dateOrder',
-};
 
 export type BodyLineOptions = Omit<LineInputOptions, 'names' | 'maxLineBytes' | 'bound' | 'pace'>;
 
@@ -27,7 +19,7 @@ export async function appendChunks(
   const room = bodyMemory.claim(exchange);
   try {
     await appendLines(chunksOf(exchange, settings.maxBodyBytes), lineMemory, appender, {
-      names: NAMES,
+      names: PARAMETER_NAMES,
       maxLineBytes: settings.maxLineBytes,
       bound: (chunks) => boundedExpansion(chunks, settings.maxBodyBytes),
       pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(heldBytes()))),
@@ -41,7 +33,7 @@ export async function appendChunks(
 /** Calls `append` once, when all lines have arrived and are good. Their memory is accounted for until it is done. */
 export async function appendWhole(
   exchange: Exchange,
-  append: (records: RecordSpool) => Promise<void>,
+  append: (records: StagedRecords) => Promise<void>,
   options: BodyLineOptions,
 ): Promise<void> {
   const { settings, bodyMemory, lineMemory } = exchange.context;
@@ -55,7 +47,7 @@ export async function appendWhole(
   const appender = new BoundedAppender({ appendOrThrow }, 0);
   try {
     await appendLines(chunksOf(exchange, maxBytes), lineMemory, appender, {
-      names: NAMES,
+      names: PARAMETER_NAMES,
       maxLineBytes: settings.maxLineBytes,
       bound: (chunks) => boundedExpansion(chunks, maxBytes),
       pace: (taken, heldBytes) => exchange.patiently(taken.then(() => room.hold(records.memoryBytes + heldBytes()))),

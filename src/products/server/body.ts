@@ -7,7 +7,7 @@ import { KIB, METADATA_DEPTH_MAX } from '../../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
 import { gunzipped, isGzip } from '../lines/gunzip.ts';
 import { type Chunks, startOf } from '../lines/input-decoder.ts';
-import { JsonProblem, scanJson } from '../lines/json-scanner.ts';
+import { JsonProblem, scanJson } from '../../text/json-scanner.ts';
 import { ClientGone } from './connections.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest, type HttpError } from './problem.ts';

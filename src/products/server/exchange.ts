@@ -114,9 +114,9 @@ export class Exchange {
   }
 
   /** Resolves when the client has taken enough for more; rejects with `ClientGone` when it never will. */
-  async write(text: string): Promise<void> {
+  async write(text: string | Uint8Array): Promise<void> {
     const { response } = this;
-    if (text === '') return;
+    if (text.length === 0) return;
     if (response.destroyed) throw new ClientGone();
     if (response.write(text)) return;
     await new Promise<void>((resolve, reject) => {

@@ -8,6 +8,8 @@ const AHEAD_BYTES: number = MIB;
 /** Records that are turned into text at once. */
 const RECORDS_AT_ONCE = 1_024;
 
+type Text = string | Uint8Array;
+
 /** Records that were read together. */
 interface Piece {
   /** The offset or position of the first. */
@@ -16,7 +18,7 @@ interface Piece {
   /** Stored bytes, where the text may be much shorter. */
   readonly bytes?: number;
   /** The lines of the first `count`. */
-  texts(count: number): Iterable<string>;
+  texts(count: number): Iterable<Text>;
 }
 
 /** A range of a stream or a feed. */
@@ -31,8 +33,8 @@ export interface PageSource {
 export class Page {
   readonly #source: PageSource;
   readonly #limit: number;
-  readonly #texts: AsyncGenerator<string>;
-  readonly #ahead: string[] = [];
+  readonly #texts: AsyncGenerator<Text>;
+  readonly #ahead: Text[] = [];
   #failure: { readonly error: unknown } | undefined;
   #firstOffset: number | undefined;
   #passedBytes = 0;
@@ -75,7 +77,7 @@ export class Page {
     return !this.#isLast;
   }
 
-  async writeTo(write: (text: string) => Promise<void>): Promise<void> {
+  async writeTo(write: (text: Text) => Promise<void>): Promise<void> {
     for (let text = this.#ahead.shift(); text !== undefined; text = this.#ahead.shift()) await write(text);
     if (this.#failure !== undefined) throw this.#failure.error;
     for await (const text of this.#texts) await write(text);
@@ -85,7 +87,7 @@ export class Page {
     await this.#texts.return(undefined);
   }
 
-  async *#read(pieces: AsyncIterable<Piece>): AsyncGenerator<string> {
+  async *#read(pieces: AsyncIterable<Piece>): AsyncGenerator<Text> {
     let left = this.#limit;
     try {
       for await (const piece of pieces) {
@@ -107,7 +109,7 @@ export function streamSource(
   stream: Stream,
   options: ReadOptions,
   watch: StartWatch,
-  linesOf: (batch: RecordBatch) => string,
+  linesOf: (batch: RecordBatch) => Text,
 ): PageSource {
   return {
     async *read(limit) {

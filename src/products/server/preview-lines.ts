@@ -1,7 +1,7 @@
 /** Records as lines that hold the beginnings of keys and values, for people who look at a page and not at megabytes. */
 import { isUtf8 } from 'node:buffer';
 import type { RecordBatch } from '../../index.ts';
-import type { LineHeaders } from '../lines/json-content.ts';
+import type { LineHeaders } from '../../text/json-content.ts';
 
 /** As `jsonLinesOf`, with `bytes` of each key, of each value and of the headers together, and with their lengths. */
 export function previewLinesOf(batch: RecordBatch, bytes: number): string {

@@ -5,7 +5,7 @@ import { quote } from '../../errors/quote.ts';
 import type { ReadFrom, ReadOptions, RecordBatch, Stream } from '../../index.ts';
 import { isTime, orderCheckOf, type ReadStart, reliesOnOrder } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
-import type { LineHeaders } from '../lines/json-content.ts';
+import type { LineHeaders } from '../../text/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
 import { DATE_LENGTH_MAX } from '../../units/dates.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';

@@ -3,15 +3,15 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { storeAccessOf } from '../../../src/products/cli/directory-access.ts';
 import { copyRecords } from '../../../src/products/cli/export/copy.ts';
-import type { RowEncoder } from '../../../src/products/cli/export/row.ts';
+import type { Encoder } from '../../../src/products/cli/export/row.ts';
 import { RemoteStore } from '../../../src/products/cli/remote/remote-store.ts';
 import type { RecordRange } from '../../../src/products/cli/store-access.ts';
 import { served } from '../../server/server-fixture.ts';
 import { until } from '../../support/child-processes.ts';
 import { numbered, openStore } from '../../support/test-store.ts';
 
-const encoder: RowEncoder = {
-  add: ({ stream, offset }) => Buffer.from(`${stream}${offset}`),
+const encoder: Encoder = {
+  add: (stream, batch) => Array.from(batch, ({ offset }) => Buffer.from(`${stream}${offset}`)),
   end: () => Buffer.alloc(0),
 };
 

@@ -15,6 +15,7 @@ import { ScriptedServer } from '../../support/scripted-server.ts';
 import { StoreFolder } from '../../support/test-store.ts';
 import { runCli } from '../cli-process.ts';
 import { proxiedStream } from './remote-fixture.ts';
+import { stagedOf } from '../../support/staged-records.ts';
 
 const TOKEN = 'a-token-of-enough-length';
 
@@ -173,7 +174,7 @@ test('a read-only server refuses every change, and says where to go', async (t) 
     () => stream.trim(1),
     () => stream.configure({ cleanup: 'compact' }),
     () => stream.changeOffsets({ set: { a: 0 }, delete: [] }),
-    () => stream.appendOrThrow(['b']),
+    () => stream.appendOrThrow(stagedOf(['b'])),
   ]) {
     await assert.rejects(change, { code: 'ERR_MILLRACE_READ_ONLY', message: /server of the process that writes/ });
   }

@@ -8,6 +8,7 @@ import { served } from '../../server/server-fixture.ts';
 import { until } from '../../support/child-processes.ts';
 import { finished, runCli } from '../cli-process.ts';
 import { proxiedStream, remoteStream, startCommand } from './remote-fixture.ts';
+import { stagedOf } from '../../support/staged-records.ts';
 
 const VALUES = Array.from({ length: 1_000 }, (_, index) => `value ${index}`);
 
@@ -61,18 +62,21 @@ test("a proxy's refusal of the size is met in the same way", async (t) => {
   proxy.plan(({ headers }) =>
     Number(headers['content-length']) > 9_000 ? { kind: 'answer', status: 413 } : undefined,
   );
-  await Promise.all([remote.appendOrThrow(VALUES.slice(0, 600)), remote.appendOrThrow(VALUES.slice(600))]);
+  await Promise.all([
+    remote.appendOrThrow(stagedOf(VALUES.slice(0, 600))),
+    remote.appendOrThrow(stagedOf(VALUES.slice(600))),
+  ]);
   assert.deepEqual(await valuesOf(local), VALUES);
 });
 
 test('a batch that is stored in part is counted so, and nothing follows it', async (t) => {
   const { local, remote } = await proxiedStream(t, { maxLineBytes: 100 });
-  await remote.appendOrThrow(['a']);
+  await remote.appendOrThrow(stagedOf(['a']));
   await local.append('other');
   const refused = { code: 'ERR_MILLRACE_RECORD_TOO_LARGE', message: /^record 4 exceeds/ };
   const batches = [['bb', 'ccc', 'x'.repeat(200), 'd'], ['e']];
-  await Promise.all(batches.map((batch) => assert.rejects(remote.appendOrThrow(batch), refused)));
-  assert.throws(() => remote.appendOrThrow(['f']), refused);
+  await Promise.all(batches.map((batch) => assert.rejects(remote.appendOrThrow(stagedOf(batch)), refused)));
+  assert.throws(() => remote.appendOrThrow(stagedOf(['f'])), refused);
   assert.deepEqual(remote.kept, { records: 3, bytes: 6, firstOffset: 0, nextOffset: 4 });
   assert.deepEqual(await valuesOf(local), ['a', 'other', 'bb', 'ccc']);
 });
@@ -85,7 +89,7 @@ test('keys, timestamps, tombstones and the largest record arrive intact', async 
     { value: Buffer.alloc(RECORD_BYTES_DEFAULT, 1), key: null, timestamp: -1 },
     { value: Buffer.alloc(0), key: Buffer.alloc(0), timestamp: 7 },
   ];
-  await remote.appendOrThrow(records);
+  await remote.appendOrThrow(stagedOf(records));
   const found = [];
   for await (const { value, key, timestamp } of remote.read({ from: 'first', limit: 9 })) {
     found.push({ value, key, timestamp });
@@ -119,7 +123,10 @@ test('a batch that reached no server is not said to be unknown', async (t) => {
   const site = await served(t, { idleTimeout: 1_000 });
   const remote = await remoteStream(t, site.server.url);
   await site.server.close();
-  await assert.rejects(remote.appendOrThrow(['a']), { code: 'ERR_MILLRACE_UNAVAILABLE', message: /is running$/ });
+  await assert.rejects(remote.appendOrThrow(stagedOf(['a'])), {
+    code: 'ERR_MILLRACE_UNAVAILABLE',
+    message: /is running$/,
+  });
 });
 
 test('a quiet pipe outlives its connections and the limit of a body, and Ctrl-C counts what was stored', async (t) => {

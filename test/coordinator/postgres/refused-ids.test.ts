@@ -5,12 +5,12 @@ import { after, before, describe, test, type TestContext } from 'node:test';
 import { MISSING_RANGES_MAX, OffsetStamps, REFUSED_RANGES_MAX } from '../../../src/backends/postgres/offset-stamps.ts';
 import type { Stream } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
-import { PackedRecords } from '../../../src/record/packed-records.ts';
 import { serve } from '../../../src/products/server/server.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { coded, StoreFolder, texts } from '../../support/test-store.ts';
+import { stagedOf } from '../../support/staged-records.ts';
 
 const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
@@ -137,13 +137,8 @@ describe('a resend through another process after a conflict', { skip }, () => {
       await assert.rejects(theirs.append(at + 1, value, given), notStored(at + 1));
       await assert.rejects(theirs.append(at + 1, 'a', { ...given, key: 'x' }), notStored(at + 1));
     }
-    const packed = (value: string): PackedRecords => {
-      const records = new PackedRecords(Buffer.from(value));
-      records.add(0, -1, 0, value.length);
-      return records;
-    };
-    assert.equal((await theirs.appendPacked(5, packed('a'))).duplicates, 1);
-    await assert.rejects(theirs.appendPacked(5, packed('p5')), notStored(5));
+    assert.equal((await theirs.appendPacked(5, stagedOf(['a']))).duplicates, 1);
+    await assert.rejects(theirs.appendPacked(5, stagedOf(['p5'])), notStored(5));
   });
 
   test('waits for an append in flight that stores or passes its id', async (t) => {

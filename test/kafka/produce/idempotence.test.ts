@@ -9,13 +9,13 @@ import { BatchAppender } from '../../../src/products/kafka/produce/batch-appende
 import { INIT_PRODUCER_ID } from '../../../src/products/kafka/produce/init-producer-id.ts';
 import { firstIdOf } from '../../../src/products/kafka/produce/publishing-ids.ts';
 import { checkOriginal } from '../../../src/products/kafka/produce/stored-original.ts';
-import { PackedRecords } from '../../../src/record/packed-records.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { brokerContext, startKafka } from '../../support/kafka.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { numbered, openStore, StoreFolder, texts } from '../../support/test-store.ts';
 import { batchOf } from '../records/batches.ts';
+import { stagedOf } from '../../support/staged-records.ts';
 
 const TOPIC = { name: 't', id: '', partitionCount: 1, maxMessageBytes: 2 ** 20, logAppendTime: false };
 const GAP = 'OUT_OF_ORDER_SEQUENCE_NUMBER';
@@ -171,8 +171,7 @@ it('finds the offsets of older retries among other records, unless they are gone
   await one.send(7);
   await one.stream.trim(3);
   assert.deepEqual([await other.send(0, 2), await other.send(2, 3), await other.send(5, 2)], [STORED, 3, 6]);
-  const records = new PackedRecords(Buffer.from('2'));
-  records.add(0, -1, 0, 1, undefined);
+  const records = stagedOf(['2']);
   const retry = { stream: other.stream, reference: '@kafka-producer:7', firstId: 2, records };
   assert.deepEqual([await checkOriginal(retry, undefined), await checkOriginal(retry, undefined, 1)], [3, undefined]);
 });

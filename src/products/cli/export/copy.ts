@@ -1,13 +1,12 @@
 /** Takes the selected records through an encoder to the output. */
 import { counted } from '../../command/text.ts';
-import { MillraceError } from '../../../errors/millrace-error.ts';
 import type { StreamInfo } from '../../../index.ts';
 import { hasTimeFilter } from '../../../internal.ts';
 import { startProgress } from '../progress.ts';
-import { type AccessedRecord, existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
+import { existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
 import type { Write } from './output-file.ts';
 import { deletedMeanwhile, remainingPages, type Source } from './remaining-pages.ts';
-import { bytesOf, type RowEncoder, rowOf } from './row.ts';
+import type { Encoder } from './row.ts';
 
 export interface Selection {
   readonly name: string;
@@ -16,7 +15,7 @@ export interface Selection {
 }
 
 export interface Destination {
-  readonly encoder: RowEncoder;
+  readonly encoder: Encoder;
   readonly write: Write;
   /** Progress would be mixed with the records there. */
   readonly isTerminal: boolean;
@@ -37,7 +36,8 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
     exported.bytes += part.length;
     return to.write(part);
   };
-  const progress = to.isTerminal ? undefined : startProgress('export', await totalBytes(store, selection));
+  const isShown = !to.isTerminal && process.stderr.isTTY;
+  const progress = isShown ? startProgress('export', await totalBytes(store, selection)) : undefined;
   let doneBytes = 0;
   let late: string | undefined;
   const onDisorder = (warning: string): string => (late ??= warning);
@@ -46,13 +46,11 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
       exported.streams += 1;
       const source: Source = [stream, access, late === undefined ? { ...range, onDisorder } : range];
       for await (const page of remainingPages(source, selection.isPrefix, exported.warnings)) {
-        for (const record of page) {
-          const part = encode(stream, record, to.encoder);
-          if (part !== undefined) await write(part);
-          exported.records += 1;
-          doneBytes += bytesOf(record);
-        }
-        progress?.update(doneBytes, counted(exported.records, 'record'));
+        for (const part of to.encoder.add(stream, page)) await write(part);
+        exported.records += page.length;
+        if (progress === undefined) continue;
+        for (const cursor = page.cursor(); cursor.next();) doneBytes += cursor.userBytes;
+        progress.update(doneBytes, counted(exported.records, 'record'));
       }
     }
     if (late !== undefined) exported.warnings.push(late);
@@ -60,20 +58,6 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
     return exported;
   } finally {
     progress?.end();
-  }
-}
-
-function encode(stream: string, record: AccessedRecord, encoder: RowEncoder): Uint8Array | undefined {
-  try {
-    return encoder.add(rowOf(stream, record));
-  } catch (cause) {
-    if (!/Invalid string length|Cannot create a string longer/.test(String(cause))) throw cause;
-    const { offset } = record;
-    throw new MillraceError(
-      'ERR_MILLRACE_RECORD_TOO_LARGE',
-      `record ${offset} of ${JSON.stringify(stream)} is too large for a string: leave it out with --from and --to`,
-      { details: { stream, offset }, cause },
-    );
   }
 }
 

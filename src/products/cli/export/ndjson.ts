@@ -1,34 +1,40 @@
 /** Rows as JSON lines. Every line has every member, because readers take the columns from the first lines. */
-import { type Content, isDate, type Row, type RowEncoder } from './row.ts';
+import type { RecordBatch } from '../../../index.ts';
+import { MIB } from '../../../limits/limits.ts';
+import { ByteCollector } from '../../lines/byte-collector.ts';
+import { writeLines } from '../../../text/kernel-writer.ts';
+import { type Content, type Encoder, isDate, type Row, withRow } from './row.ts';
 
-const PART_CHARACTERS = 256 * 1024;
+const PART_BYTES: number = MIB;
 
-export class NdjsonEncoder implements RowEncoder {
-  #lines = '';
-  /** Neighbours often share their time, which is slow to format. */
-  #timestamp = NaN;
-  #time = '';
+export class NdjsonEncoder implements Encoder {
+  /** Its memory is used again: the first touch of new memory costs more than the lines. */
+  readonly #lines = new ByteCollector();
 
-  add({ stream, offset, timestamp, key, json, original, headers }: Row): Uint8Array | undefined {
-    if (timestamp !== this.#timestamp) {
-      this.#time = isDate(timestamp) ? `"${new Date(timestamp).toISOString()}"` : 'null';
-      this.#timestamp = timestamp;
-    }
-    const list = headers.map(
-      ([name, value]) => `{"name":${JSON.stringify(name)},"value":${text(value)},"value_base64":${base64(value)}}`,
-    );
-    this.#lines +=
-      `{"stream":${JSON.stringify(stream)},"offset":${offset},"time":${this.#time},"timestamp":${timestamp},` +
-      `"key":${text(key)},"key_base64":${base64(key)},"value":${json ?? 'null'},` +
-      `"value_text":${text(original)},"value_base64":${base64(original)},"headers":[${list.join()}]}\n`;
-    return this.#lines.length < PART_CHARACTERS ? undefined : this.end();
+  add(stream: string, batch: RecordBatch): Uint8Array[] {
+    const prefix = `{"stream":${JSON.stringify(stream)},"offset":`;
+    const lineOf = (index: number): Buffer =>
+      withRow(stream, batch.record(index), (row) => Buffer.from(prefix + restOf(row)));
+    writeLines(batch, 'exported', lineOf, (part) => this.#lines.push(part), prefix);
+    return this.#lines.length < PART_BYTES ? [] : [this.end()];
   }
 
   end(): Uint8Array {
-    const part = Buffer.from(this.#lines);
-    this.#lines = '';
-    return part;
+    return this.#lines.lend();
   }
+}
+
+/** The line from the offset on. */
+function restOf({ offset, timestamp, key, json, original, headers }: Row): string {
+  const time = isDate(timestamp) ? `"${new Date(timestamp).toISOString()}"` : 'null';
+  const list = headers.map(
+    ([name, value]) => `{"name":${JSON.stringify(name)},"value":${text(value)},"value_base64":${base64(value)}}`,
+  );
+  return (
+    `${offset},"time":${time},"timestamp":${timestamp},"key":${text(key)},"key_base64":${base64(key)},` +
+    `"value":${json ?? 'null'},"value_text":${text(original)},"value_base64":${base64(original)},` +
+    `"headers":[${list.join()}]}\n`
+  );
 }
 
 function text(content: Content): string {

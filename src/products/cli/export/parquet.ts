@@ -1,19 +1,21 @@
 /** Rows as a Parquet file, a row group at a time. */
 import type * as Library from 'hyparquet-writer';
 import { loaded } from '../../command/open-place.ts';
-import { type Content, isDate, type Row, type RowEncoder } from './row.ts';
+import type { RecordBatch } from '../../../index.ts';
+import { snappyCompressor } from '../../../text/snappy.ts';
+import { type Columns, RowGroup } from './parquet-group.ts';
+import type { Encoder } from './row.ts';
 
 type Element = Library.SchemaElement;
 
 interface Column extends Pick<Library.ColumnSource, 'encoding' | 'statistics'> {
   /** Its own element, then those nested in it. */
-  readonly schema: readonly [Element, ...Element[]];
-  readonly of: (row: Row) => unknown;
+  readonly schema: readonly [Element & { readonly name: keyof Columns }, ...Element[]];
 }
 
 const GROUP_BYTES = 16 * 1024 * 1024;
-/** What a row or a header counts beside its content, so that empty ones fill a group too. */
-const ENTRY_BYTES = 256;
+/** A group exceeds its size by no more than these. */
+const RECORDS_AT_ONCE = 256;
 
 const BYTES = { type: 'BYTE_ARRAY', repetition_type: 'OPTIONAL' } as const;
 const TEXT = { ...BYTES, converted_type: 'UTF8', logical_type: { type: 'STRING' } } as const;
@@ -24,23 +26,19 @@ const TIME = {
   converted_type: 'TIMESTAMP_MILLIS',
   logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: true, unit: 'MILLIS' },
 } as const;
-const VALUE: Element = { name: 'value', ...BYTES, logical_type: { type: 'JSON' } };
+const VALUE = { name: 'value', ...BYTES, logical_type: { type: 'JSON' } } as const;
 
 /** Statistics stay in memory until the end, so only columns with short values have them. */
 const COLUMNS: readonly Column[] = [
-  { schema: [{ name: 'stream', ...TEXT, repetition_type: 'REQUIRED' }], of: (row) => row.stream, statistics: true },
-  { schema: [{ name: 'offset', ...INTEGER }], of: (row) => BigInt(row.offset), statistics: true, encoding: 'PLAIN' },
-  {
-    schema: [{ name: 'time', ...TIME }],
-    of: ({ timestamp }) => (isDate(timestamp) ? BigInt(timestamp) : null),
-    statistics: true,
-  },
-  { schema: [{ name: 'timestamp', ...INTEGER }], of: (row) => BigInt(row.timestamp), statistics: true },
-  { schema: [{ name: 'key', ...TEXT }], of: (row) => text(row.key) },
-  { schema: [{ name: 'key_bytes', ...BYTES }], of: (row) => binary(row.key) },
-  { schema: [VALUE], of: (row) => text(row.json), encoding: 'PLAIN' },
-  { schema: [{ name: 'value_text', ...TEXT }], of: (row) => text(row.original), encoding: 'PLAIN' },
-  { schema: [{ name: 'value_bytes', ...BYTES }], of: (row) => binary(row.original), encoding: 'PLAIN' },
+  { schema: [{ name: 'stream', ...TEXT, repetition_type: 'REQUIRED' }], statistics: true },
+  { schema: [{ name: 'offset', ...INTEGER }], statistics: true, encoding: 'PLAIN' },
+  { schema: [{ name: 'time', ...TIME }], statistics: true },
+  { schema: [{ name: 'timestamp', ...INTEGER }], statistics: true },
+  { schema: [{ name: 'key', ...TEXT }] },
+  { schema: [{ name: 'key_bytes', ...BYTES }] },
+  { schema: [VALUE], encoding: 'PLAIN' },
+  { schema: [{ name: 'value_text', ...TEXT }], encoding: 'PLAIN' },
+  { schema: [{ name: 'value_bytes', ...BYTES }], encoding: 'PLAIN' },
   {
     schema: [
       { name: 'headers', repetition_type: 'REQUIRED', converted_type: 'LIST', num_children: 1 },
@@ -50,12 +48,11 @@ const COLUMNS: readonly Column[] = [
       { name: 'value', ...TEXT },
       { name: 'value_bytes', ...BYTES },
     ],
-    of: (row) => row.headers.map(([name, value]) => ({ name, value: text(value), value_bytes: binary(value) })),
   },
 ];
 
 /** Throws `ERR_MILLRACE_UNSUPPORTED` if the library is not installed. */
-export async function parquetEncoder(): Promise<RowEncoder> {
+export async function parquetEncoder(): Promise<Encoder> {
   return new ParquetEncoder(await loaded('hyparquet-writer', () => importUnbundled('hyparquet-writer')));
 }
 
@@ -65,24 +62,26 @@ function importUnbundled(name: string): Promise<typeof Library> {
 }
 
 /** The library writes to memory here, so its calls return no promises. */
-class ParquetEncoder implements RowEncoder {
+class ParquetEncoder implements Encoder {
   readonly #output: Library.ByteWriter;
   readonly #file: Library.ParquetWriter;
-  #rows: Row[] = [];
-  #bytes = 0;
+  #group = new RowGroup();
 
   constructor({ ByteWriter, ParquetWriter }: typeof Library) {
     const schema = [{ name: 'record', num_children: COLUMNS.length }, ...COLUMNS.flatMap((column) => column.schema)];
     this.#output = new ByteWriter();
-    this.#file = new ParquetWriter({ writer: this.#output, schema, statistics: false });
+    const snappy = snappyCompressor();
+    const compressors = snappy === undefined ? {} : { SNAPPY: snappy };
+    this.#file = new ParquetWriter({ writer: this.#output, schema, statistics: false, compressors });
   }
 
-  add(row: Row): Uint8Array | undefined {
-    this.#rows.push(row);
-    this.#bytes += row.bytes + ENTRY_BYTES * (1 + row.headers.length);
-    if (this.#bytes < GROUP_BYTES) return undefined;
-    this.#writeGroup();
-    return this.#take();
+  *add(stream: string, batch: RecordBatch): Generator<Uint8Array, void> {
+    for (let rest = batch; rest.length > 0; rest = rest.rest(RECORDS_AT_ONCE)) {
+      this.#group.add(stream, rest.first(RECORDS_AT_ONCE));
+      if (this.#group.bytes < GROUP_BYTES) continue;
+      this.#writeGroup();
+      yield this.#take();
+    }
   }
 
   end(): Uint8Array {
@@ -94,16 +93,15 @@ class ParquetEncoder implements RowEncoder {
   }
 
   #writeGroup(): void {
-    const rowGroupSize = this.#rows.length;
-    const columnData = COLUMNS.map(({ schema: [{ name }], of, ...options }) => ({
+    const { columns } = this.#group;
+    this.#group = new RowGroup();
+    const columnData = COLUMNS.map(({ schema: [{ name }], ...options }) => ({
       name,
-      data: this.#rows.map(of),
+      data: columns[name],
       offsetIndex: false,
       ...options,
     }));
-    this.#rows = [];
-    this.#bytes = 0;
-    void this.#file.write({ columnData, rowGroupSize });
+    void this.#file.write({ columnData, rowGroupSize: columns.offset.length });
   }
 
   #take(): Uint8Array {
@@ -111,13 +109,4 @@ class ParquetEncoder implements RowEncoder {
     this.#output.index = 0;
     return part;
   }
-}
-
-/** The library would allocate an `ArrayBuffer` for every string. */
-function text(content: Content): Buffer | null {
-  return typeof content === 'string' ? Buffer.from(content) : null;
-}
-
-function binary(content: Content): Buffer | null {
-  return typeof content === 'string' ? null : content;
 }

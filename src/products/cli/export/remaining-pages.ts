@@ -1,9 +1,10 @@
 /** Reads a stream whose records retention, a trim or its deletion may remove meanwhile. */
 import { isMillraceError, MillraceError } from '../../../errors/millrace-error.ts';
-import type { AccessedRecord, RecordRange, StreamAccess } from '../store-access.ts';
+import type { RecordBatch } from '../../../index.ts';
+import type { RecordRange, StreamAccess } from '../store-access.ts';
 
 export type Source = readonly [name: string, access: StreamAccess, range: RecordRange];
-type Pages = AsyncGenerator<Iterable<AccessedRecord>>;
+type Pages = AsyncGenerator<RecordBatch>;
 
 /** Adds to `warnings` what the pages lack. */
 export async function* remainingPages(source: Source, isPrefix: boolean, warnings: string[]): Pages {
@@ -31,9 +32,8 @@ async function* pastTrims([name, access, range]: Source, isPrefix: boolean, warn
       }
       // `to` may be a time, so it cannot also keep the end where it was.
       for await (const page of access.pages({ ...range, from: resumed })) {
-        const records = [...page];
-        yield records.filter(({ offset }) => offset < end);
-        if (records.some(({ offset }) => offset >= end - 1)) break;
+        yield page.before(end);
+        if (page.countBefore(end - 1) < page.length) break;
       }
       return;
     } catch (error) {

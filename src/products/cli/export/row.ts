@@ -1,6 +1,8 @@
 /** A record as a row of an export. Each column has one type, so a stray record cannot break a query of the others. */
 import { isUtf8 } from 'node:buffer';
-import { JsonProblem, scanJson } from '../../lines/json-scanner.ts';
+import { MillraceError } from '../../../errors/millrace-error.ts';
+import type { RecordBatch } from '../../../index.ts';
+import { JsonProblem, scanJson } from '../../../text/json-scanner.ts';
 import type { AccessedRecord } from '../store-access.ts';
 
 /** A string if it is UTF-8. */
@@ -21,10 +23,9 @@ export interface Row {
   readonly bytes: number;
 }
 
-/** A file format. The bytes that it returns are valid until the next call. */
-export interface RowEncoder {
-  /** Returns the next part of the file when enough rows have gathered. */
-  add(row: Row): Uint8Array | undefined;
+/** A file format. Each part of the file that it gives out is valid until the next. */
+export interface Encoder {
+  add(stream: string, batch: RecordBatch): Iterable<Uint8Array>;
   end(): Uint8Array;
 }
 
@@ -36,7 +37,22 @@ const CLOSERS: Readonly<Record<string, string>> = { '{': '}', '[': ']', '"': '"'
 const ESCAPES = /\\(?:\\|ud[89ab]..\\ud[c-f]..|(ud[89a-f]..))/gi;
 const [YEAR_1, YEAR_10000] = [-62_135_596_800_000, 253_402_300_800_000];
 
-export function rowOf(stream: string, record: AccessedRecord): Row {
+/** What `use` makes of the record's row. */
+export function withRow<T>(stream: string, record: AccessedRecord, use: (row: Row) => T): T {
+  try {
+    return use(rowOf(stream, record));
+  } catch (cause) {
+    if (!/Invalid string length|Cannot create a string longer/.test(String(cause))) throw cause;
+    const { offset } = record;
+    throw new MillraceError(
+      'ERR_MILLRACE_RECORD_TOO_LARGE',
+      `record ${offset} of ${JSON.stringify(stream)} is too large for a string: leave it out with --from and --to`,
+      { details: { stream, offset }, cause },
+    );
+  }
+}
+
+function rowOf(stream: string, record: AccessedRecord): Row {
   const { offset, timestamp, key, value, headers } = record;
   const content = contentOf(value);
   const json = typeof content === 'string' ? jsonOf(content, value as Buffer) : null;
@@ -52,7 +68,7 @@ export function rowOf(stream: string, record: AccessedRecord): Row {
   };
 }
 
-export function bytesOf({ key, value, headers }: AccessedRecord): number {
+function bytesOf({ key, value, headers }: AccessedRecord): number {
   let bytes = (key?.length ?? 0) + (value?.length ?? 0);
   for (const [name, header] of headers) bytes += name.length + (header?.length ?? 0);
   return bytes;
@@ -63,7 +79,7 @@ export function isDate(timestamp: number): boolean {
   return timestamp >= YEAR_1 && timestamp < YEAR_10000;
 }
 
-function contentOf(bytes: Buffer | null): Content {
+export function contentOf(bytes: Buffer | null): Content {
   return bytes && (isUtf8(bytes) ? bytes.toString() : Buffer.from(bytes));
 }
 

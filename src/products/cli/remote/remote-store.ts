@@ -1,33 +1,25 @@
 /** A store behind its HTTP server. */
 import { type Call, Client, type HistoryToken } from '../../client/client.ts';
 import { readOnlyServer, RequestFailure, UnknownOutcome } from '../../client/failures.ts';
-import { encodeRecords } from '../../client/request-lines.ts';
-import { decoded, linesOf, type WireRecord } from '../../client/wire-records.ts';
+import { encodeStaged } from '../../client/request-lines.ts';
+import { batchOf, decoded, linesOf, type WireRecord } from '../../client/wire-records.ts';
 import { isMillraceError, MillraceError } from '../../../errors/millrace-error.ts';
 import type {
   ConsumerOffset,
   FeedDescription,
   FeedInfo,
   ListStreamsOptions,
-  RecordInput,
+  RecordBatch,
   StreamConfig,
   StreamInfo,
   StreamOptions,
   TrimOptions,
 } from '../../../index.ts';
-import { type OffsetChanges, type PackedValues, type RecordSpool, unlessGone } from '../../../internal.ts';
+import { type OffsetChanges, type StagedRecords, unlessGone } from '../../../internal.ts';
 import type { Committed } from '../../lines/batch-body.ts';
-import type { Kept } from '../../lines/bounded-appender.ts';
+import type { Kept, Records } from '../../lines/bounded-appender.ts';
 import type { ReadRecords } from '../confirm-settings.ts';
-import type {
-  AccessedRecord,
-  FeedAccess,
-  Lines,
-  LinesRequest,
-  RecordRange,
-  StoreAccess,
-  StreamAccess,
-} from '../store-access.ts';
+import type { FeedAccess, Lines, LinesRequest, RecordRange, StoreAccess, StreamAccess } from '../store-access.ts';
 import { RemoteAppender } from './remote-appender.ts';
 import { RemoteReader } from './remote-reader.ts';
 
@@ -150,13 +142,13 @@ class RemoteStream implements StreamAccess {
     return this.#appender.kept;
   }
 
-  appendOrThrow(records: readonly RecordInput[] | PackedValues): Promise<number> {
+  appendOrThrow(records: Records): Promise<number> {
     return this.#appender.appendOrThrow(records);
   }
 
   /** One request, which is never split. */
-  appendAt(records: RecordSpool, expectedOffset: number): Promise<unknown> {
-    const { query, text: body } = encodeRecords(records.decode());
+  appendAt(records: StagedRecords, expectedOffset: number): Promise<unknown> {
+    const { query, text: body } = encodeStaged(records);
     const call = { method: 'POST', path: `${this.#path}/records`, query: { ...query, expectedOffset }, body } as const;
     return change<{ records: number }>(this.#client, call, 'records');
   }
@@ -173,8 +165,8 @@ class RemoteStream implements StreamAccess {
     for await (const page of this.#pages({ ...range, json: false })) yield* page.map(decoded);
   }
 
-  async *pages(range: RecordRange): AsyncGenerator<AccessedRecord[]> {
-    for await (const page of this.#pages({ ...range, json: false })) yield page.map(decoded);
+  async *pages(range: RecordRange): AsyncGenerator<RecordBatch> {
+    for await (const page of this.#pages({ ...range, json: false })) yield batchOf(page);
   }
 
   async *#pages(request: LinesRequest): AsyncGenerator<WireRecord[]> {

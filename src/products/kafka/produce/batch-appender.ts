@@ -1,9 +1,8 @@
 /** Takes the batch of one partition from the wire into its stream. Nothing is appended unless all of it is valid. */
 import { LoopShare } from '../../../base/loop-share.ts';
-import { releaseMemory } from '../../../base/release-memory.ts';
 import { Semaphore } from '../../../base/semaphore.ts';
 import type { Stream } from '../../../index.ts';
-import type { GroupSplit, PackedRecords } from '../../../internal.ts';
+import type { GroupSplit, StagedRecords } from '../../../internal.ts';
 import { KIB, MIB, STREAM_NAME_BYTES_MAX } from '../../../limits/limits.ts';
 import { memoryPlan } from '../../../limits/memory-budget.ts';
 import type { BrokerContext } from '../api.ts';
@@ -21,8 +20,6 @@ import { IdempotentProducers, type ProducerState } from './idempotent-producers.
 const BUDGET_BYTES: number = 128 * MIB;
 /** What a batch costs however small it is: about the memory of its promises, and the time of copying so many bytes. */
 export const BATCH_COST: number = 4 * KIB;
-/** A smaller decompressed batch may share its memory with other buffers. */
-const RELEASED_BYTES_MIN: number = 64 * KIB;
 
 export interface SentBatch {
   readonly topic: Topic;
@@ -67,18 +64,15 @@ export class BatchAppender {
         now: this.#context.clock.now(),
         logAppendTime: topic.logAppendTime,
       };
-      const { records, memoryBytes, bytes: decoded } = await readRecords(batch, rules, this.loopShare);
+      const { records, memoryBytes } = await readRecords(batch, rules, this.loopShare);
       const logAppendTime = topic.logAppendTime ? rules.now : -1;
       const partition = `${topic.name} ${index}`;
       const queued =
         batch.producer === undefined
           ? appendPlain(stream, records, logAppendTime)
           : await this.#producers.append(stream, { partition, stamp: batch.producer, records, logAppendTime });
-      this.charge(BATCH_COST + memoryBytes, queued.durable);
-      // Several times the size of the request, it would cause most of the garbage collections.
-      if (batch.codec !== CODEC.none && decoded.length >= RELEASED_BYTES_MIN) {
-        queued.durable.then(() => releaseMemory(decoded)).catch(() => undefined);
-      }
+      this.charge(BATCH_COST + bytes.length + memoryBytes, queued.durable);
+      queued.durable.then(() => records.release()).catch(() => undefined);
       return queued;
     } finally {
       this.#budget.release(reserved);
@@ -103,7 +97,7 @@ export class BatchAppender {
   }
 }
 
-function appendPlain(stream: Stream, records: PackedRecords, logAppendTime: number): Queued {
+function appendPlain(stream: Stream, records: StagedRecords, logAppendTime: number): Queued {
   const splits: GroupSplit[] = [];
   const firstOffset = stream.appendOrThrow(records, splits);
   return { durable: firstOffset.then((first) => ({ baseOffset: baseOffsetOf(first, splits), logAppendTime })) };

@@ -5,7 +5,7 @@
 import { lru } from '../../../base/lru.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
 import type { Publisher, Stream } from '../../../index.ts';
-import { type PackedRecords, TRANSIENT_PUBLISHER_PREFIX } from '../../../internal.ts';
+import { type StagedRecords, TRANSIENT_PUBLISHER_PREFIX } from '../../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import type { ProducerStamp } from '../records/batch-reader.ts';
 import { type Appended, baseOffsetOf, type Queued } from './appended.ts';
@@ -22,7 +22,7 @@ export interface StampedBatch {
   /** Names the topic and the index. */
   readonly partition: string;
   readonly stamp: ProducerStamp;
-  readonly records: PackedRecords;
+  readonly records: StagedRecords;
   readonly logAppendTime: number;
 }
 
@@ -138,7 +138,7 @@ class History {
             producerId: stamp.id,
             producerEpoch: stamp.epoch,
             lastSequence: sequenceOf(retry.firstId + records.length - 1),
-            lastTimestamp: records.timestamp(records.length - 1, logAppendTime),
+            lastTimestamp: records.times?.at(-1) ?? logAppendTime,
           };
         }
         if (duplicates === 0) return { baseOffset: baseOffsetOf(firstOffset, splits), logAppendTime };

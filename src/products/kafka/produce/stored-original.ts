@@ -1,7 +1,7 @@
 /** Looks in the stream for the original of a retry, since a publisher remembers only its last id and offset. */
 import { isMillraceError } from '../../../errors/millrace-error.ts';
 import type { Stream } from '../../../index.ts';
-import type { PackedRecords } from '../../../internal.ts';
+import type { StagedRecords } from '../../../internal.ts';
 import { MIB } from '../../../limits/limits.ts';
 import { KafkaError } from '../errors.ts';
 
@@ -12,7 +12,7 @@ export interface Retry {
   readonly stream: Stream;
   readonly reference: string;
   readonly firstId: number;
-  readonly records: PackedRecords;
+  readonly records: StagedRecords;
 }
 
 /**
@@ -52,9 +52,14 @@ async function search({ stream, reference, firstId, records }: Retry, bytes: num
 }
 
 async function compare({ stream, records }: Retry, from: number, count: number): Promise<void> {
+  const sent = records.toBatch();
   for await (const { offset, key, value } of stream.read({ from, limit: count })) {
     if (offset >= from + count) return;
-    if (records.matches(offset - from, key, value)) continue;
+    if (isSame(sent.key(offset - from), key) && isSame(sent.value(offset - from), value)) continue;
     throw new KafkaError('OUT_OF_ORDER_SEQUENCE_NUMBER', 'the producer has used these sequences for other records');
   }
+}
+
+function isSame(one: Buffer | null, other: Buffer | null): boolean {
+  return one === null || other === null ? one === other : one.equals(other);
 }

@@ -1,9 +1,10 @@
-/** Validates the records of a batch and notes where their parts lie, without an object for each. */
+/** Validates the records of a batch and stages them, without an object for each. */
 import { keepShape } from '../../../base/keep-shape.ts';
 import type { LoopShare } from '../../../base/loop-share.ts';
+import { releaseMemory } from '../../../base/release-memory.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
-import { PackedRecords } from '../../../internal.ts';
-import { MIB } from '../../../limits/limits.ts';
+import { RecordRanges, StagedRecords } from '../../../internal.ts';
+import { KIB, MIB } from '../../../limits/limits.ts';
 import { KafkaError } from '../errors.ts';
 import { CODEC } from './batch-format.ts';
 import { invalidRecord, type ProducedBatch } from './batch-reader.ts';
@@ -11,9 +12,13 @@ import { decompress } from './decompress.ts';
 
 /** Records and headers of one batch together: each takes memory and time however small it is. */
 export const ENTRIES_MAX = 2_000_000;
-/** About what the lists of an append take for each of them. */
-const ENTRY_BYTES = 64;
+/** About what the lists of an append take for each record. */
+const LIST_BYTES = 16;
 const RECORD_BYTES_MIN = 7;
+/** The most that a record without headers grows by when it is staged. */
+const STAGED_GROWTH = 12;
+/** A smaller decompressed batch may share its memory with other buffers. */
+const RELEASED_BYTES_MIN: number = 64 * KIB;
 const NO_TIMESTAMP = -1;
 /** So many refused records are named in a response. */
 export const RECORD_ERRORS_MAX = 1_000;
@@ -28,10 +33,8 @@ export interface RecordRules {
 }
 
 export interface DecodedRecords {
-  readonly records: PackedRecords;
+  readonly records: StagedRecords;
   readonly memoryBytes: number;
-  /** What `records` lie in. */
-  readonly bytes: Buffer;
 }
 
 export class KeylessRecords extends KafkaError {
@@ -58,7 +61,10 @@ export async function readRecords(batch: ProducedBatch, rules: RecordRules, shar
       ? tooLarge(count, error.message)
       : invalidRecord(error.message);
   }
-  return reader.finish();
+  const decoded = reader.finish();
+  // Several times the size of the request, it would cause most of the garbage collections.
+  if (codec !== CODEC.none && bytes.length >= RELEASED_BYTES_MIN) releaseMemory(bytes);
+  return decoded;
 }
 
 /** On `MESSAGE_TOO_LARGE`, the Java client splits a batch by size and retries, which may never isolate the record. */
@@ -74,7 +80,8 @@ class RecordReader {
   readonly #logAppendTime: boolean;
   readonly #needsKeys: boolean;
   readonly #maxRecordBytes: number;
-  readonly #records: PackedRecords;
+  readonly #records: StagedRecords;
+  readonly #record: RecordRanges;
   readonly #keyless: number[] = [];
   #at = 0;
   #entries = 0;
@@ -89,7 +96,8 @@ class RecordReader {
     this.#needsKeys = rules.needsKeys;
     this.#maxRecordBytes = rules.maxRecordBytes;
     this.#countEntries(batch.count);
-    this.#records = new PackedRecords(bytes, batch.count);
+    this.#records = new StagedRecords(bytes.length + batch.count * STAGED_GROWTH);
+    this.#record = new RecordRanges(bytes);
   }
 
   /** Reads about a mebibyte. Returns whether all records are read. */
@@ -105,8 +113,8 @@ class RecordReader {
   finish(): DecodedRecords {
     if (this.#at !== this.#bytes.length) throw invalidRecord('the batch has bytes after its last record');
     if (this.#keyless.length > 0) throw new KeylessRecords(this.#keyless);
-    const bytes = this.#bytes;
-    return { records: this.#records, memoryBytes: bytes.length + this.#entries * ENTRY_BYTES, bytes };
+    const records = this.#records;
+    return { records, memoryBytes: records.memoryBytes + records.length * LIST_BYTES };
   }
 
   #readRecord(index: number): void {
@@ -119,15 +127,16 @@ class RecordReader {
     const keyBytes = this.#length();
     const keyAt = this.#skip(keyBytes);
     const valueBytes = this.#length();
-    this.#records.add(keyAt, keyBytes, this.#skip(valueBytes), valueBytes, timestamp);
+    this.#record.set(keyAt, keyBytes, this.#skip(valueBytes), valueBytes);
     const headers = this.#varint();
     if (headers !== 0) this.#readHeaders(headers);
     if (this.#at !== end) throw invalidRecord(`record ${index} does not have its declared length of ${length} bytes`);
     const maxRecordBytes = this.#maxRecordBytes;
     if (this.#needsKeys && keyBytes < 0 && this.#keyless.length < RECORD_ERRORS_MAX) this.#keyless.push(index);
-    if (length > maxRecordBytes && this.#records.userBytes(index) > maxRecordBytes) {
+    if (length > maxRecordBytes && this.#record.userBytes > maxRecordBytes) {
       throw tooLarge(this.#count, `record ${index} exceeds the store's maxRecordBytes (${maxRecordBytes})`);
     }
+    this.#records.addRanges(this.#record, timestamp);
   }
 
   #readHeaders(count: number): void {
@@ -137,7 +146,7 @@ class RecordReader {
       const nameBytes = this.#length();
       const nameAt = this.#skip(nameBytes);
       const valueBytes = this.#length();
-      this.#records.addHeader(nameAt, nameBytes, this.#skip(valueBytes), valueBytes);
+      this.#record.addHeader(nameAt, nameBytes, this.#skip(valueBytes), valueBytes);
     }
   }
 

@@ -1,6 +1,6 @@
 /** A line that is a record as reads give it, so that what was read can be appended again. */
-import { quote } from '../../errors/quote.ts';
-import { HEADERS_MAX } from '../../limits/limits.ts';
+import { quote } from '../errors/quote.ts';
+import { HEADERS_MAX } from '../limits/limits.ts';
 import { contentOrProblem, headersOrProblem, type Ignored, type LineHeaders } from './json-content.ts';
 import { refuse, scanLine, type Where } from './json-line.ts';
 import { JsonProblem, scanJson } from './json-scanner.ts';

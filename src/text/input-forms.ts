@@ -12,6 +12,15 @@ export interface OptionNames {
   readonly csv?: string;
 }
 
+/** Over HTTP, and for `appendLines`. */
+export const PARAMETER_NAMES: OptionNames = {
+  raw: 'raw=true',
+  lines: 'format=lines',
+  records: 'format=records',
+  unit: 'timestampUnit',
+  order: 'dateOrder',
+};
+
 /** What is wrong with an input whose records are stored all the same. */
 export type Warn = (warning: string) => void;
 

@@ -2,16 +2,17 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import type { Stream, StreamRecord } from '../../src/index.ts';
-import { PackedRecords } from '../../src/record/packed-records.ts';
+import { StagedRecords } from '../../src/append/staged-records.ts';
+import { RecordRanges } from '../../src/record/record-ranges.ts';
 import { withRival } from '../support/rival-writers.ts';
 import { coded, collect, flushesSettled, openStore, StoreFolder } from '../support/test-store.ts';
 
 type Given = Pick<StreamRecord, 'key' | 'value' | 'headers' | 'timestamp'>;
 
-/** Overwrites the buffer as soon as `append` returns. */
-function withPacked<T>(records: Given[], append: (packed: PackedRecords) => T): T {
+/** Overwrites their memory as soon as `append` returns. */
+function withPacked<T>(records: Given[], append: (packed: StagedRecords) => T): T {
   const bytes = Buffer.alloc(2_000_000).subarray(3);
-  const packed = new PackedRecords(bytes);
+  const [packed, record] = [new StagedRecords(), new RecordRanges(bytes)];
   let end = 0;
   const put = (part: Buffer | null): [number, number] => {
     const at = end;
@@ -19,11 +20,13 @@ function withPacked<T>(records: Given[], append: (packed: PackedRecords) => T): 
     return [at, part?.length ?? -1];
   };
   for (const { key, value, headers, timestamp } of records) {
-    packed.add(...put(key), ...put(value), timestamp);
-    for (const [name, content] of headers) packed.addHeader(...put(Buffer.from(name)), ...put(content));
+    record.set(...put(key), ...put(value));
+    for (const [name, content] of headers) record.addHeader(...put(Buffer.from(name)), ...put(content));
+    packed.addRanges(record, timestamp);
   }
   const appended = append(packed);
-  bytes.fill(0xee);
+  packed.arena.tail.memory.bytes.fill(0xee);
+  packed.release();
   return appended;
 }
 
@@ -99,32 +102,33 @@ test('a shared store tells where packed records went between those of another wr
 
 test('packed records have the limits of others, and a refusal adds nothing', async (t) => {
   const [invalid, tooLarge] = [coded('ERR_MILLRACE_INVALID_ARGUMENT'), coded('ERR_MILLRACE_RECORD_TOO_LARGE')];
-  const packed = new PackedRecords(Buffer.alloc(70_000, 'a').fill(0xff, 69_999));
+  const [packed, record] = [new StagedRecords(), new RecordRanges(Buffer.alloc(70_000, 'a').fill(0xff, 69_999))];
   for (const [at, bytes] of [
     [69_999, 2],
     [-1, 1],
     [0, -2],
     [0.5, 1],
   ] as const) {
-    assert.throws(() => packed.add(0, -1, at, bytes), invalid);
+    assert.throws(() => record.set(0, -1, at, bytes), invalid);
   }
-  assert.throws(() => packed.add(0, 65_537, 0, 1), tooLarge);
-  assert.throws(() => packed.add(0, 1, 0, 1, 0.5), invalid);
-  packed.add(0, 1, 0, 1);
-  for (const bytes of [-1, 0, 1]) assert.throws(() => packed.addHeader(69_999, bytes, 0, 1), invalid);
-  assert.throws(() => packed.addHeader(0, 256, 0, 1), tooLarge);
-  assert.throws(() => packed.addHeader(0, 1, 0, 65_536), tooLarge);
-  for (let count = 0; count < 1_024; count += 1) packed.addHeader(0, 1, 0, -1);
-  assert.throws(() => packed.addHeader(0, 1, 0, -1), tooLarge);
+  assert.throws(() => record.set(0, 65_537, 0, 1), tooLarge);
+  assert.throws(() => packed.addRanges(record, 0.5), invalid);
+  record.set(0, 1, 0, 1);
+  for (const bytes of [-1, 0, 1]) assert.throws(() => record.addHeader(69_999, bytes, 0, 1), invalid);
+  assert.throws(() => record.addHeader(0, 256, 0, 1), tooLarge);
+  assert.throws(() => record.addHeader(0, 1, 0, 65_536), tooLarge);
+  for (let count = 0; count < 1_024; count += 1) record.addHeader(0, 1, 0, -1);
+  assert.throws(() => record.addHeader(0, 1, 0, -1), tooLarge);
+  packed.addRanges(record, undefined);
   const stream = await (await openStore(t, { maxRecordBytes: 2_000 })).stream('s');
   const before = Date.now();
   await stream.appendOrThrow(packed);
-  packed.add(0, 1, 0, 2_000);
+  record.set(0, 1, 0, 2_000);
+  packed.addRanges(record, undefined);
   assert.throws(() => stream.appendOrThrow(packed), tooLarge);
   await assert.rejects(stream.publisher('p').appendPacked(Number.MAX_SAFE_INTEGER, packed), invalid);
   assert.deepEqual(
     (await stored(stream)).map(({ headers, timestamp }) => [headers.length, timestamp >= before]),
     [[1_024, true]],
   );
-  assert.throws(() => new PackedRecords({ length: 2 ** 31 } as Uint8Array), invalid);
 });

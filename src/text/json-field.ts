@@ -2,7 +2,7 @@
  * A field of JSON lines, by a path such as `user.id` or `items.0.sku`. Names may hold dots themselves: in each object,
  * the longest name that the rest of the path begins with counts, and the last of equal ones, as for `JSON.parse`.
  */
-import { quote } from '../../errors/quote.ts';
+import { quote } from '../errors/quote.ts';
 import { refuse } from './json-line.ts';
 import { BACKSLASH, scanJson } from './json-scanner.ts';
 import { stringBytes } from './json-values.ts';

@@ -2,8 +2,8 @@
  * Checks JSON from outside where it lies, and finds the members of an object. `JSON.parse` would build a tree of up to
  * fifty times the size of its text on the heap, and cannot be stopped at a limit.
  */
-import { quote } from '../../errors/quote.ts';
-import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../../limits/limits.ts';
+import { quote } from '../errors/quote.ts';
+import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../limits/limits.ts';
 
 export const QUOTE = 0x22;
 export const BACKSLASH = 0x5c;

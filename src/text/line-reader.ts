@@ -1,7 +1,7 @@
 /** How lines that are parsed become records. */
-import { isMillraceError } from '../../errors/millrace-error.ts';
-import { checkRecordLimits } from '../../internal.ts';
-import { expiredWarning } from '../../errors/expired-warning.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { expiredWarning } from '../errors/expired-warning.ts';
+import { checkRecordLimits } from '../record/header-input.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { LineHeaders } from './json-content.ts';
 import { refuse, type Where } from './json-line.ts';
@@ -35,16 +35,25 @@ export interface ReaderOptions extends FieldOptions {
   readonly firstPublishingId?: number | undefined;
 }
 
+/** The publishing id of the last record that was read. */
+export interface LastId {
+  id: number | undefined;
+}
+
 /** Whether each line has to be a JSON object. */
 export function parsesLines({ format, keyField, timestampField }: ReaderOptions): boolean {
   return format === 'records' || keyField !== undefined || timestampField !== undefined;
 }
 
 /** `undefined` when lines are values as they are, and need no reader. */
-export function lineReader(options: ReaderOptions, isParsed: boolean = parsesLines(options)): LineReader | undefined {
+export function lineReader(
+  options: ReaderOptions,
+  isParsed: boolean = parsesLines(options),
+  lastId: LastId = { id: undefined },
+): LineReader | undefined {
   const { headers = [], maxRecordBytes } = options;
   if (!isParsed && headers.length === 0) return undefined;
-  const read: LineReader = isParsed ? parser(options) : (value) => ({ value });
+  const read: LineReader = isParsed ? parser(options, lastId) : (value) => ({ value });
   return (bytes, line) => {
     let record = read(bytes, line);
     if (record === undefined) return undefined;
@@ -54,9 +63,9 @@ export function lineReader(options: ReaderOptions, isParsed: boolean = parsesLin
   };
 }
 
-function parser(options: ReaderOptions): LineReader {
+function parser(options: ReaderOptions, lastId: LastId): LineReader {
   const { format, raw, maxAge, firstPublishingId, names, warn } = options;
-  const checkId = firstPublishingId === undefined ? undefined : idCheck(firstPublishingId);
+  const checkId = firstPublishingId === undefined ? undefined : idCheck(firstPublishingId, lastId);
   const fieldRecord = fieldRecordReader(options);
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
@@ -89,16 +98,17 @@ function parser(options: ReaderOptions): LineReader {
 }
 
 /** An id that does not rise would pass for a duplicate, and requests are ordered by the first id that they announce. */
-function idCheck(firstId: number): (record: LineRecord, line: number) => void {
-  let last: number | undefined;
-  return ({ publishingId = last === undefined ? firstId : last + 1 }, line) => {
+function idCheck(firstId: number, lastId: LastId): (record: LineRecord, line: number) => void {
+  return (record, line) => {
+    const last = lastId.id;
+    const { publishingId = last === undefined ? firstId : last + 1 } = record;
     if (last === undefined && publishingId !== firstId) {
       throw refuse(line, `the first publishingId must equal Millrace-Publishing-Id, ${firstId}, not ${publishingId}`);
     }
     if (last !== undefined && publishingId <= last) {
       throw refuse(line, `publishingId must be above that of the record before, ${last}, not ${publishingId}`);
     }
-    last = publishingId;
+    lastId.id = publishingId;
   };
 }
 

@@ -2,10 +2,10 @@
  * The time in a field of a JSON line. Unlike a date that a user types, it is stored, so nothing is guessed and nothing
  * depends on the time zone of the process.
  */
-import { isMillraceError } from '../../errors/millrace-error.ts';
-import { quote } from '../../errors/quote.ts';
-import { DATE_ORDERS, type DateOrder, reasonOf } from '../../units/calendar-day.ts';
-import { type ExactDate, readExactDate } from '../../units/dates.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { quote } from '../errors/quote.ts';
+import { DATE_ORDERS, type DateOrder, reasonOf } from '../units/calendar-day.ts';
+import { type ExactDate, isZoneOffset, NO_SUCH_ZONE, readExactDate } from '../units/dates.ts';
 import type { OptionNames, Warn } from './input-forms.ts';
 import type { ValueReader } from './json-field.ts';
 import { QUOTE } from './json-scanner.ts';
@@ -25,7 +25,7 @@ export interface EventTimeOptions {
 }
 
 /** The power of ten that makes milliseconds of each. */
-const POWERS: Readonly<Record<TimestampUnit, number>> = { s: 3, ms: 0, us: -3, ns: -6 };
+export const POWERS: Readonly<Record<TimestampUnit, number>> = { s: 3, ms: 0, us: -3, ns: -6 };
 const TEXT_BYTES_MAX = 200;
 const EARLIEST: number = Date.parse('0000-01-01T00:00:00Z');
 const LATEST: number = Date.parse('9999-12-31T23:59:59.999Z');
@@ -89,6 +89,7 @@ function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | 
     const timestamp = isoTime(parts);
     if (timestamp === undefined) return `is ${quote(text)}, but there is no such date or time`;
     const { 4: hours, 8: zone } = parts;
+    if (!isZoneOffset(minutesEastOf(parts))) return `is ${quote(text)}, but ${NO_SUCH_ZONE}`;
     return { timestamp, assumedZone: hours !== undefined && zone === undefined ? 'UTC' : undefined };
   }
   try {
@@ -120,11 +121,13 @@ function epochTime(parts: RegExpExecArray, unit: TimestampUnit): number {
 /** A leap second counts as the second behind it, as in Unix time. */
 function isoTime(parts: RegExpExecArray): number | undefined {
   const [, year, month, day, hours = 0, minutes = 0, seconds = 0, fraction = ''] = parts;
-  const { 9: sign, 10: zoneHours = 0, 11: zoneMinutes = 0 } = parts;
   const date = new Date(0);
   const midnight = date.setUTCFullYear(Number(year), Number(month) - 1, Number(day));
   const inHour = 1_000 * (60 * Number(minutes) + Number(seconds)) + Number(fraction.slice(0, 3).padEnd(3, '0'));
   if (date.getUTCMonth() !== Number(month) - 1 || Number(hours) > (inHour === 0 ? 24 : 23)) return undefined;
-  const minutesEast = (sign === '-' ? -1 : 1) * (60 * Number(zoneHours) + Number(zoneMinutes));
-  return midnight + 60_000 * (60 * Number(hours) - minutesEast) + inHour;
+  return midnight + 60_000 * (60 * Number(hours) - minutesEastOf(parts)) + inHour;
+}
+
+function minutesEastOf({ 9: sign, 10: hours = '0', 11: minutes = '0' }: RegExpExecArray): number {
+  return (sign === '-' ? -1 : 1) * (60 * Number(hours) + Number(minutes));
 }

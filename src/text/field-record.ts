@@ -1,5 +1,5 @@
 /** A record whose value is a JSON object, and whose key or timestamp is a field of that object. */
-import { quote } from '../../errors/quote.ts';
+import { quote } from '../errors/quote.ts';
 import { eventTimeReader, type EventTimeOptions, textOf } from './event-time.ts';
 import { keyOrProblem } from './field-key.ts';
 import { JsonField, type ValueReader } from './json-field.ts';

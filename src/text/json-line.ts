@@ -1,7 +1,7 @@
 /** A line that has to be a JSON object. */
 import { isUtf8 } from 'node:buffer';
-import type { ErrorCode } from '../../errors/codes.ts';
-import { type ErrorDetails, MillraceError } from '../../errors/millrace-error.ts';
+import type { ErrorCode } from '../errors/codes.ts';
+import { type ErrorDetails, MillraceError } from '../errors/millrace-error.ts';
 import { formOf } from './input-forms.ts';
 import { type JsonLimits, JsonProblem, type MemberVisitor, scanJson } from './json-scanner.ts';
 

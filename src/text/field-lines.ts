@@ -1,0 +1,93 @@
+/** The lines of an `appendLines` whose keys or timestamps are fields of the lines. */
+import { piecesOf } from '../append/line-group.ts';
+import type { StagedRecords } from '../append/staged-records.ts';
+import { required } from '../base/assert.ts';
+import { invalid, shown } from '../errors/argument-checks.ts';
+import { warn } from '../errors/warnings.ts';
+import { DATE_ORDERS } from '../units/calendar-day.ts';
+import { TIMESTAMP_UNITS } from './event-time.ts';
+import { PARAMETER_NAMES } from './input-forms.ts';
+import { KernelReader, unsure } from './kernel-reader.ts';
+import { type LineReader, lineReader, type ReaderOptions } from './line-reader.ts';
+
+/** Where `appendLines` finds a record's key and timestamp. With either field, each line must be a JSON object. */
+export interface LineFields {
+  /** The field that holds the key, such as `user.id`: a string, a number or a boolean. */
+  readonly keyField?: string | undefined;
+  /** The field that holds the timestamp, or its parts with commas between them. A time without a zone is UTC. */
+  readonly timestampField?: string | undefined;
+  /** The unit of numbers in that field, which are refused without it. */
+  readonly timestampUnit?: 's' | 'ms' | 'us' | 'ns' | undefined;
+  /** Whether a date such as `01/02/2016` in that field has the day or the month first. */
+  readonly dateOrder?: 'dmy' | 'mdy' | undefined;
+}
+
+export const LINE_FIELDS: readonly (keyof LineFields)[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
+
+type Settings = LineFields & Pick<ReaderOptions, 'maxRecordBytes'>;
+
+interface Readers {
+  readonly reader: LineReader;
+  readonly kernel: KernelReader | undefined;
+}
+
+/** By their settings. They last from call to call, so that each warning comes once however many streams there are. */
+const recent = new Map<string, Readers>();
+const RECENT_MAX = 256;
+
+/** Reads each option once. `undefined` if no field is named. */
+export function checkedFields({
+  keyField,
+  timestampField,
+  timestampUnit,
+  dateOrder,
+}: LineFields): LineFields | undefined {
+  for (const [name, path] of Object.entries({ keyField, timestampField })) {
+    if (path !== undefined && typeof path !== 'string') throw invalid(`${name} must be a string, not ${shown(path)}`);
+  }
+  checkChoice('timestampUnit', timestampUnit, TIMESTAMP_UNITS, timestampField);
+  checkChoice('dateOrder', dateOrder, DATE_ORDERS, timestampField);
+  return (keyField ?? timestampField) === undefined
+    ? undefined
+    : { keyField, timestampField, timestampUnit, dateOrder };
+}
+
+function checkChoice(
+  name: string,
+  given: string | undefined,
+  choices: readonly string[],
+  field: string | undefined,
+): void {
+  if (given === undefined) return;
+  if (!choices.includes(given)) throw invalid(`${name} must be one of ${choices.join(', ')}, not ${shown(given)}`);
+  if (field === undefined) throw invalid(`${name} requires timestampField`);
+}
+
+/** Throws for the first line that is refused, with its number in the chunk. */
+export function stageFieldLines(chunk: Uint8Array | string, settings: Settings, records: StagedRecords): void {
+  const { reader, kernel } = readersOf(settings);
+  let first = 1;
+  for (const lines of piecesOf(chunk)) {
+    for (let index = 0; index < lines.length;) {
+      const { sureEnd, unsureEnd } = kernel?.stage(lines, index, records) ?? unsure(index, lines.length);
+      for (index = sureEnd; index < unsureEnd; index += 1) {
+        const record = reader(lines.value(index), first + index);
+        if (record !== undefined) records.push(record);
+      }
+    }
+    first += lines.length;
+  }
+}
+
+function readersOf(settings: Settings): Readers {
+  const name = JSON.stringify(settings);
+  let readers = recent.get(name);
+  if (readers === undefined) {
+    const tell = (warning: string): void => warn('MILLRACE_ASSUMED_TIME', `appendLines: ${warning}`);
+    const options: ReaderOptions = { ...settings, format: 'lines', names: PARAMETER_NAMES, warn: tell };
+    readers = { reader: required(lineReader(options), 'fields need a reader'), kernel: KernelReader.of(options) };
+    if (recent.size === RECENT_MAX) recent.clear();
+    recent.set(name, readers);
+  }
+  return readers;
+}

@@ -1,0 +1,53 @@
+/** What the kernel needs of a CSV header: the JSON in front of each cell, and how to tell data from a later header. */
+import { type TextMemory, textMemory } from '../codec/text-memory.ts';
+
+/** All that `trim` removes, and the letters that are not the upper case of their own lower case. */
+const DOUBTFUL: readonly string[] = [
+  ...Array.from('\t\n\v\f\r \u00a0\u1680\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2007\u2008\u2009\u200a'),
+  ...Array.from('\u2028\u2029\u202f\u205f\u3000\ufeff'),
+  ...Array.from('\u0130\u01c5\u01c8\u01cb\u01f2\u03f4\u1e9e\u2126\u212a\u212b'),
+  ...Array.from('ᾈᾉᾊᾋᾌᾍᾎᾏᾘᾙᾚᾛᾜᾝᾞᾟᾨᾩᾪᾫᾬᾭᾮᾯᾼῌῼ'),
+];
+const ASCII = 0x80;
+
+export interface TableShape {
+  /** `undefined` for one without a name. */
+  readonly columns: readonly (string | undefined)[];
+  load(memory: TextMemory): void;
+}
+
+/**
+ * `later`: the names by which a later header is known, in any order and case; empty if there can be none. `fields`: the
+ * columns of the key and the timestamp. `undefined` for a table that the kernel cannot read.
+ */
+export function tableShape(
+  separator: string,
+  columns: readonly (string | undefined)[],
+  later: readonly string[],
+  fields: readonly (string | undefined)[],
+): TableShape | undefined {
+  const room = textMemory();
+  const members = columns.map((name) => Buffer.from(name === undefined ? '' : `,${JSON.stringify(name)}:`));
+  const names = Buffer.concat(members);
+  if (room === undefined || columns.length > room.nameEnds.length || names.length > room.names.length) return undefined;
+  if (Buffer.byteLength(separator) !== 1 || (later.length > 0 && later.length !== columns.length)) return undefined;
+  if (fields.some((field) => field !== undefined && !columns.includes(field))) return undefined;
+  let end = 0;
+  const nameEnds = members.map(({ length }) => (end += length));
+  const folded = new Set(later.map((name) => name.trim().toLowerCase()));
+  const initials = new Uint8Array(room.initials.length);
+  for (const text of [...DOUBTFUL, ...[...folded].flatMap((name) => [name, name.toUpperCase()])]) {
+    const point = text.codePointAt(0) ?? 0;
+    initials[point < ASCII ? point : ASCII + (point % (initials.length - ASCII))] = 1;
+  }
+  return {
+    columns,
+    load(memory) {
+      memory.names.set(names);
+      memory.nameEnds.set(nameEnds);
+      memory.initials.set(initials);
+      // A header holds each name, so only as many of its cells as there are repeated names can be anything else.
+      memory.kernel.configure_table(separator.charCodeAt(0), columns.length, 1 + later.length - folded.size);
+    },
+  };
+}

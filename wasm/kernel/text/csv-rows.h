@@ -1,0 +1,113 @@
+/* Rows of CSV become JSON objects, as in `csv-table.ts`. The lines lie one behind the other, with their CRs. */
+
+typedef struct {
+  const u8 *at, *end;
+  u32 has_quotes;
+} Cell;
+
+static Cell cells[COLUMNS];
+static struct {
+  u32 separator, columns, proofs;
+} table;
+
+/* A row is neither empty nor a header if `proofs` of its cells begin as no name does. */
+EXPORT("configure_table") void configure_table(u32 separator, u32 columns, u32 proofs) {
+  table = (typeof(table)){separator, columns, proofs};
+}
+
+/* The line behind the first one that leaves no quote open. */
+static u32 after_csv_row(u32 line, u32 is_open) {
+  do {
+    const u8 *end = line_end(line);
+    for (const u8 *at = line_start(line); (at = find(at, end, '"')) < end; at++) is_open ^= 1;
+  } while (++line < line_count && is_open);
+  return line;
+}
+
+/* Where the line's cells end. Python's csv module doubles the CR on Windows. */
+INLINE const u8 *cells_end(u32 line) {
+  const u8 *start = line_start(line), *end = line_end(line);
+  end -= end > start && end[-1] == '\r';
+  return end - (end > start && end[-1] == '\r');
+}
+
+/* Finds the cells of the row, and moves `*line` to its last line. Returns whether it has one for each column. */
+static int cut_cells(u32 *line) {
+  const u8 *at = line_start(*line), *end = cells_end(*line), *last = line_end(line_count - 1);
+  for (Cell *cell = cells;; cell++, at++) {
+    cell->has_quotes = 0;
+    if (at < end && *at == '"') {
+      for (cell->at = ++at; (at = find(at, last, '"')) + 1 < last && at[1] == '"'; at += 2) cell->has_quotes = 1;
+      if (at == last) return 0;
+      cell->end = at++;
+      while (cell->end >= line_end(*line)) end = cells_end(++*line);
+    } else {
+      cell->at = at;
+      for (u32 count = 16; count == 16 && at < end; at += count) {
+        v128_t bytes = wasm_v128_load(at);
+        v128_t odd = wasm_v128_or(equal(bytes, '"'), equal(bytes, '\r'));
+        count = before(wasm_v128_or(equal(bytes, table.separator), odd));
+      }
+      cell->end = at = at < end ? at : end;
+    }
+    if (cell == cells + table.columns - 1) return at == end;
+    if (at == end || *at != table.separator) return 0;
+  }
+}
+
+/* Of the character at `at`: a number below INITIALS. */
+INLINE u32 initial_of(const u8 *at) {
+  if (*at < 0x80) return *at;
+  u32 more = 1 + (*at >= 0xe0) + (*at >= 0xf0), point = *at & 0x3f >> more;
+  for (u32 index = 1; index <= more; index++) point = point << 6 | (at[index] & 0x3f);
+  return 0x80 + point % (INITIALS - 0x80);
+}
+
+static int is_data(void) {
+  u32 proofs = 0;
+  for (const Cell *cell = cells; cell < cells + table.columns; cell++) {
+    const u8 *at = cell->at;
+    while (at < cell->end && *at == ' ') at++;
+    if (at < cell->end && !initials[initial_of(at)] && ++proofs == table.proofs) return 1;
+  }
+  return 0;
+}
+
+/* Writes the cell with each pair of quotes as one. */
+static u8 *put_cell(u8 *out, const Cell *cell) {
+  if (!cell->has_quotes) return put_bytes(out, cell->at, cell->end - cell->at);
+  for (const u8 *at = cell->at; at < cell->end; at += 1 + (*at == '"')) *out++ = *at;
+  return out;
+}
+
+/* Returns 0 if a cell is not UTF-8, or has no name. */
+static u8 *put_object(u8 *start) {
+  static u8 unquoted[INPUT_BYTES + SLACK];
+  u8 *out = start;
+  for (u32 column = 0, name = 0; column < table.columns; name = name_ends[column++]) {
+    const Cell *cell = &cells[column];
+    if (name < name_ends[column]) out = put_bytes(out, names + name, name_ends[column] - name);
+    else if (cell->at == cell->end) continue;
+    else if (column == 0 && *cell->at > ' ' && *cell->at < 0x80) out = PUT(out, ",\"\":");
+    else return 0;
+    const u8 *at = cell->at, *end = cell->end;
+    if (cell->has_quotes) at = unquoted, end = put_cell(unquoted, cell);
+    if ((out = put_string(out, at, end)) == 0) return 0;
+  }
+  *start = '{';
+  return PUT(out, "}");
+}
+
+static u32 read_csv(u32 *line) {
+  const u8 *start = line_start(*line);
+  int is_blank = start == cells_end(*line), has_mark = is_same(start, (const u8 *)"\xef\xbb\xbf", 3);
+  if (!is_blank && (has_mark || !cut_cells(line) || !is_data())) return UNSURE;
+  *line += 1;
+  if (is_blank) return BLANK;
+  if (settings.time >= 0 && !take_time(cells[settings.time].at, cells[settings.time].end)) return UNSURE;
+  u8 *key = begin_record(0), *value = settings.key < 0 ? key : put_cell(key, &cells[settings.key]);
+  if (settings.key >= 0 && value == key) return UNSURE;
+  if ((value = end_key_field(value, settings.key < 0 ? -1 : value - key, 0)) == 0) return UNSURE;
+  u8 *end = put_object(value);
+  return end ? end_record(end, end - value) : UNSURE;
+}

@@ -1,0 +1,95 @@
+/* The memory that the kernel shares with `src/codec/text-memory.ts`, which has the same sizes and orders. */
+#include <stdint.h>
+#include <wasm_simd128.h>
+
+typedef uint8_t u8;
+typedef uint32_t u32;
+typedef int32_t i32;
+typedef uint64_t u64;
+typedef int64_t i64;
+
+#define EXPORT(name) __attribute__((export_name(name)))
+#define INLINE static inline __attribute__((always_inline))
+
+#define INPUT_BYTES 262144
+/* Any one record or line fits, however much its escapes add. Only the pages that are used take memory. */
+#define OUTPUT_BYTES (10 * INPUT_BYTES)
+/* So much is staged in one call, so that it is still in the cache when it is copied. */
+#define STAGED_BYTES 65536
+/* Loads and copies go 16 bytes at a time, and past their end. */
+#define SLACK 64
+#define ROWS 4096
+#define COLUMNS 1024
+#define PATH_BYTES 1024
+#define NAMES_BYTES 65536
+#define INITIALS 1024
+
+/* A record to format. Positions count from the input's start, and a length of -1 is null. */
+typedef struct {
+  double offset, timestamp;
+  i32 key_at, key_bytes, value_at, value_bytes, headers, kinds;
+} Row;
+
+/* What `stage` has done. The lines from `sure_end` to `unsure_end` are the caller's. */
+typedef struct {
+  double least_id;
+  u32 records, bytes, user_bytes, value_bytes, headers, largest, sure_end, unsure_end, doubts;
+} Staged;
+
+static u8 input[INPUT_BYTES + SLACK] __attribute__((aligned(16)));
+static u8 output[OUTPUT_BYTES + SLACK] __attribute__((aligned(16)));
+/* For each line in the input: where it starts and ends, plus `shift`. */
+static u32 ranges[2 * INPUT_BYTES];
+static Row rows[ROWS];
+static Staged staged;
+/* For each staged record: its timestamp and its publishing id, or NaN, and its first line. */
+static double times[ROWS], ids[ROWS];
+static u32 first_lines[ROWS];
+static u8 key_path[PATH_BYTES], time_path[PATH_BYTES];
+/* The headers that every record gets, as they lie in a key field. */
+static u8 common_headers[NAMES_BYTES + SLACK];
+/* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. */
+static u8 names[NAMES_BYTES + SLACK];
+static u32 name_ends[COLUMNS];
+/* By `initial_of`: whether a cell that begins so may be blank, or the name of a column. */
+static u8 initials[INITIALS];
+
+EXPORT("area") void *area(u32 index) {
+  static void *const all[] = {input,    output,    ranges,         rows,  &staged,   times,   ids, first_lines,
+                              key_path, time_path, common_headers, names, name_ends, initials};
+  return all[index];
+}
+
+static u32 line_count, shift;
+
+/* The input has `count` lines, and begins at `start` of the bytes that their ranges tell of. */
+EXPORT("loaded") void loaded(u32 count, u32 start) { line_count = count, shift = start; }
+
+INLINE u8 *line_start(u32 line) { return input + (ranges[2 * line] - shift); }
+INLINE u8 *line_end(u32 line) { return input + (ranges[2 * line + 1] - shift); }
+
+#define PUT(out, text) ((u8 *)__builtin_memcpy(out, text, sizeof text - 1) + sizeof text - 1)
+
+INLINE u8 *put_bytes(u8 *out, const u8 *from, u32 length) {
+  for (u32 at = 0; at < length; at += 16) wasm_v128_store(out + at, wasm_v128_load(from + at));
+  return out + length;
+}
+
+INLINE v128_t equal(v128_t bytes, u8 wanted) { return wasm_i8x16_eq(bytes, wasm_i8x16_splat(wanted)); }
+
+/* How many of 16 bytes come before the first that is marked. */
+INLINE u32 before(v128_t marks) { return __builtin_ctz(wasm_i8x16_bitmask(marks) | 0x10000); }
+
+/* The first `wanted` from `at` on, or `end`. */
+INLINE const u8 *find(const u8 *at, const u8 *end, u8 wanted) {
+  for (u32 count = 16; count == 16 && at < end; at += count) count = before(equal(wasm_v128_load(at), wanted));
+  return at < end ? at : end;
+}
+
+INLINE int is_digit(u32 byte) { return byte - '0' < 10; }
+
+INLINE int is_same(const u8 *one, const u8 *other, u32 length) {
+  for (u32 at = 0; at < length; at++)
+    if (one[at] != other[at]) return 0;
+  return 1;
+}
