@@ -1,4 +1,4 @@
-/** `npm run bench:kafka`: the Kafka listener against librdkafka's mock broker, and against `appendMany`. */
+/** `npm run bench:kafka`: the Kafka listener, producing against `appendMany` and consuming against a mock broker. */
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { parseCount, workingDirectory } from '../options.ts';
@@ -10,7 +10,8 @@ import { type Audience, deliveryCost } from './delivery.ts';
 
 const HELP = `usage: npm run bench:kafka -- [options]
 
-Runs rdkafka_performance against the listener and against librdkafka's mock broker, which stores nothing durably.
+Runs rdkafka_performance against the listener. Producing is compared with appendMany, which stores the same records,
+and consuming with librdkafka's mock broker.
 Each broker is a process of its own, and is warmed up first. All records have the same, compressible value.
 
 Producing: idempotent, acks=all, linger.ms=5, timed from the first acknowledgement.
@@ -81,7 +82,7 @@ async function measureProducing(dir: string): Promise<void> {
   for (const { name, bytes, count } of SIZES) {
     const rounds = await repeat(() => produce(dir, count / divisor, bytes));
     const column = (key: keyof Round): number[] => rounds.map((round) => round[key]);
-    compare(`produce ${name}, records/s, against the mock`, column('rate'), column('mockRate'), '>=', RATE_TARGET);
+    compare(`produce ${name}, records/s, against appendMany`, column('rate'), column('appendRate'), '>=', RATE_TARGET);
     compare(`produce ${name}, CPU ns/record, against appendMany`, column('cpu'), column('appendCpu'), '<=', CPU_TARGET);
   }
 }
@@ -99,7 +100,7 @@ async function measureConsuming(dir: string): Promise<void> {
   }
 }
 
-type Round = Record<'rate' | 'mockRate' | 'cpu' | 'appendCpu', number>;
+type Round = Record<'rate' | 'appendRate' | 'cpu' | 'appendCpu', number>;
 
 async function produce(dir: string, count: number, bytes: number): Promise<Round> {
   const listener = await withBroker('listener', dir, producedPartitions, async ({ client, cpuAfter }) => {
@@ -108,15 +109,12 @@ async function produce(dir: string, count: number, bytes: number): Promise<Round
     const rate = await client.produce(count, bytes);
     return { rate, cpu: ((await cpuAfter()) - before) / count };
   });
-  const mockRate = await withBroker('mock', dir, producedPartitions, async ({ client }) => {
-    await client.produce(WARM_UP_COUNT, bytes);
-    return client.produce(count, bytes);
+  const appended = await withBroker('listener', dir, producedPartitions, async ({ cpuAfter }) => {
+    const [before, start] = [await cpuAfter(WARM_UP_COUNT, bytes), performance.now()];
+    const appendCpu = ((await cpuAfter(count, bytes)) - before) / count;
+    return { appendCpu, appendRate: (1_000 * count) / (performance.now() - start) };
   });
-  const appendCpu = await withBroker('listener', dir, producedPartitions, async ({ cpuAfter }) => {
-    const before = await cpuAfter(WARM_UP_COUNT, bytes);
-    return ((await cpuAfter(count, bytes)) - before) / count;
-  });
-  return { ...listener, mockRate, appendCpu };
+  return { ...listener, ...appended };
 }
 
 function consume(kind: BrokerKind, dir: string, bytes: number): Promise<number[]> {
