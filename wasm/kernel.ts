@@ -106,7 +106,7 @@ export interface TextKernel extends Pick<KernelMemory, 'memory'> {
   loaded_rows(count: number, start: number): void;
   format(form: number, from: number, to: number, prefixBytes: number): number;
   classify(count: number): void;
-  snappy(length: number): void;
+  snappy(base: number, done: number, length: number): void;
 }
 
 const modules = new Map<string, object>();

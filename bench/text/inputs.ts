@@ -97,8 +97,8 @@ export function writeInputs(dir: string, corpus: Corpus, rows: number): Inputs {
     rows,
     largeLines: Math.ceil(rows / perLine),
     csv: write('rows.csv', header, (row) => `${csvOf(row)}\n`),
-    // The kernel leaves a row with a stray quote to the parser.
-    oddCsv: write('odd.csv', header, (row, index) => `${csvOf(row)}${index % 10 === 9 ? '"' : ''}\n`),
+    // The kernel leaves a row that begins with a byte order mark to the parser.
+    oddCsv: write('odd.csv', header, (row, index) => `${index % 10 === 9 ? '\uFEFF' : ''}${csvOf(row)}\n`),
     json: write('rows.ndjson', '', (row) => `${JSON.stringify(row)}\n`),
     records: write('records.ndjson', '', (row) => `${recordOf(row)}\n`),
     large: write(

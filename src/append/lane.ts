@@ -2,13 +2,13 @@
  * A lane: one producer thread's way into the store.
  *
  * A commit goes like this. An append checks its records, and a `FrameAppender` writes them as frames into the open
- * block of the ring, which gives them their offsets and an entry in the memtable. Single records and lists of plain
- * values are written where they stand; all others come as `StagedRecords`. If the ring is full or others wait already,
- * a copy waits in the `TurnQueue` until a flush frees a slot. `Durability` then keeps the caller's promise with the
- * block. The `BlockCloser` closes the block when the tick ends or the WAL worker is free, and rings the doorbell. That
- * worker writes and syncs every closed block, and publishes how far the log is durable. `Durability` sees this and
- * resolves the promises in order. A diskless store resolves them once the block's object is committed instead. Later
- * the `Sealer` ends the slot's filling, a flush turns it into a segment, and `release` hands the slot back.
+ * block of the ring, which gives them their offsets and an entry in the memtable. Many records come as a `RecordGroup`:
+ * a list, plain lines, or `StagedRecords`. If the ring is full or others wait already, a copy waits in the `TurnQueue`
+ * until a flush frees a slot. `Durability` then keeps the caller's promise with the block. The `BlockCloser` closes the
+ * block when the tick ends or the WAL worker is free, and rings the doorbell. That worker writes and syncs every closed
+ * block, and publishes how far the log is durable. `Durability` sees this and resolves the promises in order. A
+ * diskless store resolves them once the block's object is committed instead. Later the `Sealer` ends the slot's
+ * filling, a flush turns it into a segment, and `release` hands the slot back.
  */
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';

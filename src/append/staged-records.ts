@@ -1,6 +1,6 @@
 /**
  * The one form in which many records wait for the ring: encoded as in a frame, back to back and outside the heap. They
- * enter the ring a frame at a time, in one copy. Callers' lists, parsed lines and Kafka's batches all become this.
+ * enter the ring a frame at a time, in one copy. Parsed lines, Kafka's batches and lists that wait become this.
  */
 import { RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameMemory } from '../record/frame-writer.ts';

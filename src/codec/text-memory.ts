@@ -4,7 +4,7 @@ import { startTextKernel, type TextKernel } from '../../wasm/kernel.ts';
 export const TEXT_INPUT_BYTES = 262_144;
 export const TEXT_ROWS = 4_096;
 const OUTPUT_BYTES = 10 * TEXT_INPUT_BYTES;
-const [COLUMNS, PATH_BYTES, NAMES_BYTES, INITIALS] = [1_024, 1_024, 65_536, 1_024];
+const [COLUMNS, PATH_BYTES, NAMES_BYTES, INITIALS, NAME_HASHES] = [1_024, 1_024, 65_536, 1_024, 8_192];
 /** A row to format has two doubles, and then six words. */
 export const ROW_WORDS = 10;
 
@@ -29,6 +29,7 @@ export class TextMemory {
   readonly names: Buffer = this.#bytes(11, NAMES_BYTES);
   readonly nameEnds: Uint32Array = new Uint32Array(this.#buffer, this.kernel.area(12), COLUMNS);
   readonly initials: Buffer = this.#bytes(13, INITIALS);
+  readonly nameHashes: Buffer = this.#bytes(14, NAME_HASHES);
   /** Whoever fills the memory counts this up, so that the one before can tell. */
   fillings: number = 0;
 

@@ -2,7 +2,7 @@ import type { ErrorCode } from './codes.ts';
 
 /** The stable codes of process warnings. `npm run docs` copies the comments into the error reference. */
 type WarningCode =
-  /** A time in a field of [`appendLines`](api.md#streamappendlines) has no zone, or its unit looks wrong. */
+  /** A time in a field of [`appendLines`](api.md#streamappendlines) has no zone, or may be misread. */
   | 'MILLRACE_ASSUMED_TIME'
   /** A [task](diagnostics.md#background-tasks) met an error that is not retryable, and nothing listens to failures. */
   | 'MILLRACE_BACKGROUND_FAILED'

@@ -21,6 +21,8 @@ export interface EventTimeOptions {
   /** Of dates such as `01/02/2016`, which are refused without it. */
   readonly dateOrder?: DateOrder | undefined;
   readonly names: OptionNames;
+  /** A program appends the lines, so warnings say nothing of commands. */
+  readonly isEmbedded?: boolean;
   readonly warn: Warn;
 }
 
@@ -36,17 +38,20 @@ const CLOCK = String.raw`(\d\d):?([0-5]\d)(?::?([0-5]\d|60)(?:[.,](\d+))?)?`;
 /** Java and Temporal add the name of the zone in brackets. */
 const ZONE = String.raw`(z|utc|gmt|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)(?:\[[\w/+-]+\])?`;
 const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${ZONE})?)?$`, 'i');
+/** ISO 8601 has a T before the time, and most programs write seconds. */
+const PERIOD = / (\d\d?):(\d\d) ?-(\d\d):(\d\d)$/;
 const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
+const LOCAL_FLAGS = ', although --since, --until, --from and --to read such a time as local';
 const ASSUMPTIONS = {
-  UTC: (instant: string) =>
-    `has no time zone, and is read as UTC (${instant}), although --since, --until, --from and --to read such a time ` +
-    'as local: add Z or an offset such as +01:00',
+  UTC: (instant: string, contrast: string) =>
+    `has no time zone, and is read as UTC (${instant})${contrast}: add Z or an offset such as +01:00`,
   CST: () => 'is read as -06:00, as RFC 2822 defines CST: if it is the time of China, write +0800',
 } as const;
 
 /** Gives milliseconds since 1970, rounded down. Warns once of each kind of doubt. */
-export function eventTimeReader({ timestampUnit, dateOrder, names, warn }: EventTimeOptions): ValueReader<number> {
-  const warned = { ofUnit: false, UTC: false, CST: false };
+export function eventTimeReader(options: EventTimeOptions): ValueReader<number> {
+  const { timestampUnit, dateOrder, names, warn } = options;
+  const warned = { ofUnit: false, ofPeriod: false, UTC: false, CST: false };
   const ofNumber = (parts: RegExpExecArray, line: number): number | string => {
     if (timestampUnit === undefined) return `is the number ${parts[0]}: set ${names.unit} to s, ms, us or ns`;
     const time = epochTime(parts, timestampUnit);
@@ -69,10 +74,26 @@ export function eventTimeReader({ timestampUnit, dateOrder, names, warn }: Event
     const { timestamp, assumedZone } = date;
     if (assumedZone !== undefined && !warned[assumedZone]) {
       warned[assumedZone] = true;
-      warn(`line ${line}: ${quote(text)} ${ASSUMPTIONS[assumedZone](new Date(timestamp).toISOString())}`);
+      const assumption = ASSUMPTIONS[assumedZone](
+        new Date(timestamp).toISOString(),
+        options.isEmbedded === true ? '' : LOCAL_FLAGS,
+      );
+      warn(`line ${line}: ${quote(text)} ${assumption}`);
+    }
+    if (!warned.ofPeriod && mayBePeriod(text)) {
+      warned.ofPeriod = true;
+      const instant = new Date(timestamp).toISOString();
+      warn(
+        `line ${line}: ${quote(text)} is read as a time with an offset (${instant}): of a period, give only the start`,
+      );
     }
     return timestamp;
   };
+}
+
+function mayBePeriod(text: string): boolean {
+  const parts = PERIOD.exec(text);
+  return parts !== null && 60 * Number(parts[1]) + Number(parts[2]) < 60 * Number(parts[3]) + Number(parts[4]);
 }
 
 /** For a text that was refused. Names the option only if it would help. */
@@ -99,6 +120,7 @@ function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | 
   } catch (error) {
     if (!isMillraceError(error)) throw error;
     const reason = reasonOf(error);
+    if (reason === NO_SUCH_ZONE) return `is ${quote(text)}, but ${reason}`;
     return `${FORMS}, not ${quote(text)}${reason === undefined ? '' : `: ${reason}`}`;
   }
 }

@@ -7,6 +7,7 @@ import { warn } from '../errors/warnings.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { TIMESTAMP_UNITS } from './event-time.ts';
 import { PARAMETER_NAMES } from './input-forms.ts';
+import { refuse } from './json-line.ts';
 import { KernelReader, unsure } from './kernel-reader.ts';
 import { type LineReader, lineReader, type ReaderOptions } from './line-reader.ts';
 
@@ -65,6 +66,11 @@ function checkChoice(
 
 /** Throws for the first line that is refused, with its number in the chunk. */
 export function stageFieldLines(chunk: Uint8Array | string, settings: Settings, records: StagedRecords): void {
+  // Encoding would replace it, and could make two keys equal.
+  if (typeof chunk === 'string' && settings.keyField !== undefined && !chunk.isWellFormed()) {
+    const index = chunk.split('\n').findIndex((line) => !line.isWellFormed());
+    throw refuse(index + 1, 'the line contains an unpaired surrogate, which UTF-8 cannot encode');
+  }
   const { reader, kernel } = readersOf(settings);
   let first = 1;
   for (const lines of piecesOf(chunk)) {
@@ -84,7 +90,13 @@ function readersOf(settings: Settings): Readers {
   let readers = recent.get(name);
   if (readers === undefined) {
     const tell = (warning: string): void => warn('MILLRACE_ASSUMED_TIME', `appendLines: ${warning}`);
-    const options: ReaderOptions = { ...settings, format: 'lines', names: PARAMETER_NAMES, warn: tell };
+    const options: ReaderOptions = {
+      ...settings,
+      format: 'lines',
+      names: PARAMETER_NAMES,
+      isEmbedded: true,
+      warn: tell,
+    };
     readers = { reader: required(lineReader(options), 'fields need a reader'), kernel: KernelReader.of(options) };
     if (recent.size === RECENT_MAX) recent.clear();
     recent.set(name, readers);

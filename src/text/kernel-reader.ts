@@ -125,7 +125,7 @@ export class KernelReader {
     const { format, timestampUnit, headers = [] } = options;
     const place = (path: string | undefined, area: Buffer): number => {
       if (path === undefined) return -1;
-      return table === undefined ? area.write(path) : table.columns.indexOf(path);
+      return table === undefined ? area.write(path) : table.columns.lastIndexOf(path);
     };
     table?.load(memory);
     memory.commonHeaders.set(this.#headers);

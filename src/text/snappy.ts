@@ -1,7 +1,7 @@
 /** Snappy's raw format by the text kernel, for the pages of a Parquet file. */
 import { textMemory } from '../codec/text-memory.ts';
 
-/** No copy reaches further back. */
+/** The kernel takes so much at once. Copies reach into the block before. */
 const BLOCK_BYTES = 65_536;
 
 /** `undefined` where the kernel cannot run. */
@@ -15,9 +15,10 @@ export function snappyCompressor(): ((bytes: Uint8Array) => Uint8Array) | undefi
     const parts: Uint8Array[] = [Uint8Array.from(size)];
     memory.fillings += 1;
     for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
-      const block = bytes.subarray(at, at + BLOCK_BYTES);
-      memory.input.set(block);
-      memory.kernel.snappy(block.length);
+      const base = Math.max(0, at - BLOCK_BYTES);
+      const window = bytes.subarray(base, at + BLOCK_BYTES);
+      memory.input.set(window);
+      memory.kernel.snappy(base, at - base, window.length);
       parts.push(Buffer.from(memory.written));
     }
     return Buffer.concat(parts);

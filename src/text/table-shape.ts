@@ -8,7 +8,7 @@ const DOUBTFUL: readonly string[] = [
   ...Array.from('\u0130\u01c5\u01c8\u01cb\u01f2\u03f4\u1e9e\u2126\u212a\u212b'),
   ...Array.from('ᾈᾉᾊᾋᾌᾍᾎᾏᾘᾙᾚᾛᾜᾝᾞᾟᾨᾩᾪᾫᾬᾭᾮᾯᾼῌῼ'),
 ];
-const ASCII = 0x80;
+const [SPACE, ASCII] = [0x20, 0x80];
 
 export interface TableShape {
   /** `undefined` for one without a name. */
@@ -40,14 +40,25 @@ export function tableShape(
     const point = text.codePointAt(0) ?? 0;
     initials[point < ASCII ? point : ASCII + (point % (initials.length - ASCII))] = 1;
   }
+  const hashes = new Uint8Array(room.nameHashes.length);
+  for (const name of folded) hashes[hashOf(name) % hashes.length] = 1;
   return {
     columns,
     load(memory) {
       memory.names.set(names);
       memory.nameEnds.set(nameEnds);
       memory.initials.set(initials);
+      memory.nameHashes.set(hashes);
       // A header holds each name, so only as many of its cells as there are repeated names can be anything else.
       memory.kernel.configure_table(separator.charCodeAt(0), columns.length, 1 + later.length - folded.size);
     },
   };
+}
+
+/** As the kernel's `is_proof`: the same in any case, and with any space. */
+function hashOf(name: string): number {
+  return Buffer.from(name).reduce(
+    (hash, byte) => (byte <= SPACE ? hash : (Math.imul(31, hash) + (byte | SPACE)) >>> 0),
+    0,
+  );
 }

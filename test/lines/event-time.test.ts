@@ -160,3 +160,23 @@ test('an offset that no zone has is refused, because it is more likely the end o
   ];
   assert.deepEqual(timesOf(edges.map((text) => `"${text}"`)), [NOON, NOON, NOON, NOON]);
 });
+
+test('a period whose end could be an offset gets one warning', () => {
+  const warnings: string[] = [];
+  const texts = [
+    '2026-01-31 07:00-05:00',
+    '2026-01-31T03:00-09:00',
+    '2026-01-31 03:00-09:00',
+    '2026-01-31 04:00-08:00',
+  ];
+  assert.deepEqual(
+    timesOf(
+      texts.map((text) => `"${text}"`),
+      undefined,
+      (text) => warnings.push(text),
+    ),
+    Array(4).fill(NOON),
+  );
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0]!, /^line 3: .* of a period, give only the start$/);
+});

@@ -79,6 +79,7 @@ test('appendLines stores nothing of a chunk with a bad line, and gives its numbe
   const good = `${event(1)}\n\n`.repeat(3_000);
   for (const [bad, code] of [
     ['{"user":', 'ERR_MILLRACE_INVALID_ARGUMENT'],
+    ['{"at":1,"user":{"id":"\ud800"}}', 'ERR_MILLRACE_INVALID_ARGUMENT'],
     ['{"at":1}', 'ERR_MILLRACE_INVALID_ARGUMENT'],
     [event(2, 'soon'), 'ERR_MILLRACE_INVALID_ARGUMENT'],
     [event(2) + ' '.repeat(1_000), 'ERR_MILLRACE_RECORD_TOO_LARGE'],
@@ -108,5 +109,5 @@ test('appendLines with fields takes conditions and signals, keeps the order of c
     ['0', '4', '5', '6'],
   );
   assert.equal(warnings.length, 1);
-  assert.match(warnings[0]!, /line 1: "2040-01-31 12:00" has no time zone/);
+  assert.match(warnings[0]!, /line 1: "2040-01-31 12:00" has no time zone, and is read as UTC \S+: add Z/);
 });

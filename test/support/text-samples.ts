@@ -58,5 +58,11 @@ export const USUAL_TEXTS: Readonly<Record<string, readonly [text: string, readin
   'CSV with lines in a cell': [table((n) => `${iso(n)},u${n},"a\r\n\nb"`, '\r\n'), CSV],
   'CSV in Cyrillic': [`город,имя\n${lines(() => 'Москва,Ольга')}`, { csv: true }],
   'CSV with columns without names': [`,a,b,,\n${lines((n) => `${n},${n},x${n},,`)}`, { csv: true }],
+  'CSV whose names are digits': [
+    `,0,1,2,3,4,5,6,7,8,9\n${lines((n) => Array<string>(11).fill(`${n}0`).join())}`,
+    { csv: true },
+  ],
+  'CSV with spaces': [table((n) => ` ${iso(n)} , u${n}, note`), CSV],
+  'CSV with a stray quote': [table((n) => `${iso(n)},u${n},${n === 5 ? '5" disk' : 'tape'}`), CSV],
   'CSV without a header': [lines((n) => `${n}|x`), { csv: true, columns: ['n', 'x'], keyField: 'n' }],
 };

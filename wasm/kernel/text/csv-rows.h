@@ -10,16 +10,20 @@ static struct {
   u32 separator, columns, proofs;
 } table;
 
-/* A row is neither empty nor a header if `proofs` of its cells begin as no name does. */
+/* A row is neither empty nor a header if `proofs` of its cells are neither blank nor a name. */
 EXPORT("configure_table") void configure_table(u32 separator, u32 columns, u32 proofs) {
   table = (typeof(table)){separator, columns, proofs};
 }
 
-/* The line behind the first one that leaves no quote open. */
+/* The line behind the first one that leaves no quoted cell open. The caller's parser has the last word. */
 static u32 after_csv_row(u32 line, u32 is_open) {
   do {
-    const u8 *end = line_end(line);
-    for (const u8 *at = line_start(line); (at = find(at, end, '"')) < end; at++) is_open ^= 1;
+    const u8 *start = line_start(line), *end = line_end(line);
+    for (const u8 *at = start; (at = find(at, end, '"')) < end; at++) {
+      if (!is_open) is_open = at == start || at[-1] == table.separator;
+      else if (at + 1 < end && at[1] == '"') at++;
+      else is_open = 0;
+    }
   } while (++line < line_count && is_open);
   return line;
 }
@@ -63,13 +67,22 @@ INLINE u32 initial_of(const u8 *at) {
   return 0x80 + point % (INITIALS - 0x80);
 }
 
+/* Whether the cell is neither blank nor a name, by its first character or, in ASCII, by its hash. */
+INLINE int is_proof(const Cell *cell) {
+  const u8 *at = cell->at;
+  while (at < cell->end && *at == ' ') at++;
+  if (at == cell->end) return 0;
+  if (!initials[initial_of(at)]) return 1;
+  if (*at < ' ') return 0;
+  u32 hash = 0;
+  for (; at < cell->end && *at < 0x80; at++) hash = *at <= ' ' ? hash : 31 * hash + (*at | 32);
+  return at == cell->end && !cell->has_quotes && !name_hashes[hash % NAME_HASHES];
+}
+
 static int is_data(void) {
   u32 proofs = 0;
-  for (const Cell *cell = cells; cell < cells + table.columns; cell++) {
-    const u8 *at = cell->at;
-    while (at < cell->end && *at == ' ') at++;
-    if (at < cell->end && !initials[initial_of(at)] && ++proofs == table.proofs) return 1;
-  }
+  for (const Cell *cell = cells; cell < cells + table.columns; cell++)
+    if (is_proof(cell) && ++proofs == table.proofs) return 1;
   return 0;
 }
 

@@ -77,6 +77,8 @@ INLINE u32 end_record(u8 *out, i32 value_bytes) {
 /* Takes the timestamp from the text of a field. Returns whether it is sure of it. */
 static int take_time(const u8 *at, const u8 *end) {
   if (end - at > TIME_BYTES_MAX) return 0;
+  while (at < end && *at == ' ') at++;
+  while (at < end && end[-1] == ' ') end--;
   int lacks_zone = 0;
   i64 time = date_of(at, end, &lacks_zone);
   if (time == NO_NUMBER) {

@@ -23,6 +23,7 @@ typedef int64_t i64;
 #define PATH_BYTES 1024
 #define NAMES_BYTES 65536
 #define INITIALS 1024
+#define NAME_HASHES 8192
 
 /* A record to format. Positions count from the input's start, and a length of -1 is null. */
 typedef struct {
@@ -53,10 +54,12 @@ static u8 names[NAMES_BYTES + SLACK];
 static u32 name_ends[COLUMNS];
 /* By `initial_of`: whether a cell that begins so may be blank, or the name of a column. */
 static u8 initials[INITIALS];
+/* By the hash of `is_proof`: whether a name has it. */
+static u8 name_hashes[NAME_HASHES];
 
 EXPORT("area") void *area(u32 index) {
-  static void *const all[] = {input,    output,    ranges,         rows,  &staged,   times,   ids, first_lines,
-                              key_path, time_path, common_headers, names, name_ends, initials};
+  static void *const all[] = {input, output, ranges, rows, &staged, times, ids, first_lines,
+                              key_path, time_path, common_headers, names, name_ends, initials, name_hashes};
   return all[index];
 }
 

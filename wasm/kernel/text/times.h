@@ -78,6 +78,8 @@ static i64 date_of(const u8 *at, const u8 *end, int *lacks_zone) {
   if (time == NO_NUMBER || end - at == 10) return time;
   u32 hours = two_digits(at + 11, end), minutes = two_digits(at + 14, end), seconds = 0;
   if ((at[10] != ' ' && (!is_iso || (at[10] | 32) != 't')) || at[13] != ':') return NO_NUMBER;
+  /* It may be a period, as in 08:00-09:00, which deserves a warning. */
+  if (at[10] == ' ' && end - at > 21 && at[16] != ':' && end[-6] == '-') return NO_NUMBER;
   if ((at += 16) < end && *at == ':') {
     seconds = two_digits(at + 1, end);
     if ((at += 3) + 1 < end && (*at == '.' || *at == ',') && is_digit(at[1]))
