@@ -17,6 +17,8 @@ interface Server {
 }
 
 const NEWLINE = 10;
+/** Once through the file would be only one or two flushes. */
+export const PRODUCED_PASSES = 4;
 
 export class BuildRuns {
   readonly #cli: string;
@@ -87,7 +89,9 @@ export class BuildRuns {
   produce(): Promise<Cost> {
     const settings = ['enable.idempotence=true', 'linger.ms=5'].flatMap((setting) => ['-X', setting]);
     const flags = ['-P', '-t', 's', '-p', '0', '-z', 'lz4', ...settings, '-l', this.#inputs.large];
-    return this.#served(({ kafka }) => commandCost('kcat', ['-b', kafka, ...flags]));
+    return this.#served(({ kafka }) => {
+      for (let pass = 0; pass < PRODUCED_PASSES; pass += 1) commandCost('kcat', ['-b', kafka, ...flags]);
+    });
   }
 
   #source(): string {

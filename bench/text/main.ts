@@ -8,7 +8,7 @@ import { buildRelease, LAST_RELEASE } from '../peers/release.ts';
 import { makeScratch } from '../scratch.ts';
 import { spreadOf } from '../statistics.ts';
 import { processorTicks, stealBetween } from '../steal.ts';
-import { BuildRuns } from './build-runs.ts';
+import { BuildRuns, PRODUCED_PASSES } from './build-runs.ts';
 import type { Cost } from './cost.ts';
 import { CORPORA, type Corpus, type Inputs, writeInputs } from './inputs.ts';
 import { peerCost, PEERS, type PeerTask } from './peer-runs.ts';
@@ -56,7 +56,7 @@ const CASES: readonly Case[] = [
     run: (build) => build.produce(),
     limit: 0.65,
     target: 0.45,
-    records: (inputs) => inputs.largeLines,
+    records: (inputs) => PRODUCED_PASSES * inputs.largeLines,
     needs: 'kcat',
   },
 ];

@@ -11,7 +11,8 @@ import { decodeLz4 } from './codecs/lz4.ts';
 import { decodeSnappy } from './codecs/snappy.ts';
 import { decodeZstd, isOneZstdFrame } from './codecs/zstd.ts';
 
-const USUAL_RATIO = 4;
+/** Above that of JSON, so that the output seldom has to grow. Pages that are not written take no memory. */
+const USUAL_RATIO = 8;
 /** A smaller batch is decoded sooner than it gets to the thread pool and back. */
 const ZSTD_BYTES_MIN = 4_096;
 
