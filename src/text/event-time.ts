@@ -5,7 +5,7 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { DATE_ORDERS, type DateOrder, reasonOf } from '../units/calendar-day.ts';
-import { type ExactDate, isZoneOffset, NO_SUCH_ZONE, readExactDate } from '../units/dates.ts';
+import { type ExactDate, readExactDate } from '../units/dates.ts';
 import type { OptionNames, Warn } from './input-forms.ts';
 import type { ValueReader } from './json-field.ts';
 import { QUOTE } from './json-scanner.ts';
@@ -38,8 +38,10 @@ const CLOCK = String.raw`(\d\d):?([0-5]\d)(?::?([0-5]\d|60)(?:[.,](\d+))?)?`;
 /** Java and Temporal add the name of the zone in brackets. */
 const ZONE = String.raw`(z|utc|gmt|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)(?:\[[\w/+-]+\])?`;
 const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${ZONE})?)?$`, 'i');
-/** ISO 8601 has a T before the time, and most programs write seconds. */
-const PERIOD = / (\d\d?):(\d\d) ?-(\d\d):(\d\d)$/;
+/** A time without seconds, and a minus before what may be a later time. */
+const PERIOD = /([ t])(\d\d?):(\d\d) ?-(\d\d):(\d\d)$/i;
+const ZONE_WEST_MINUTES_MAX: number = 12 * 60;
+const PERIOD_ADVICE = 'of a period, give only the start';
 const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
 const LOCAL_FLAGS = ', although --since, --until, --from and --to read such a time as local';
 const ASSUMPTIONS = {
@@ -71,6 +73,8 @@ export function eventTimeReader(options: EventTimeOptions): ValueReader<number> 
     if (number !== null) return ofNumber(number, line);
     const date = dateOrProblem(text, dateOrder);
     if (typeof date === 'string') return date + orderAdvice(text, dateOrder, names.order);
+    const period = periodIn(text);
+    if (period === 'sure') return `is ${quote(text)}, but no time zone has that offset: ${PERIOD_ADVICE}`;
     const { timestamp, assumedZone } = date;
     if (assumedZone !== undefined && !warned[assumedZone]) {
       warned[assumedZone] = true;
@@ -80,20 +84,23 @@ export function eventTimeReader(options: EventTimeOptions): ValueReader<number> 
       );
       warn(`line ${line}: ${quote(text)} ${assumption}`);
     }
-    if (!warned.ofPeriod && mayBePeriod(text)) {
+    if (!warned.ofPeriod && period === 'possible') {
       warned.ofPeriod = true;
       const instant = new Date(timestamp).toISOString();
-      warn(
-        `line ${line}: ${quote(text)} is read as a time with an offset (${instant}): of a period, give only the start`,
-      );
+      warn(`line ${line}: ${quote(text)} is read as a time with an offset (${instant}): ${PERIOD_ADVICE}`);
     }
     return timestamp;
   };
 }
 
-function mayBePeriod(text: string): boolean {
+/** Whether the offset is rather the end of a period. Behind the T of ISO 8601, one that a zone has is not doubted. */
+function periodIn(text: string): 'sure' | 'possible' | undefined {
   const parts = PERIOD.exec(text);
-  return parts !== null && 60 * Number(parts[1]) + Number(parts[2]) < 60 * Number(parts[3]) + Number(parts[4]);
+  if (parts === null) return undefined;
+  const end = 60 * Number(parts[4]) + Number(parts[5]);
+  if (end <= 60 * Number(parts[2]) + Number(parts[3])) return undefined;
+  if (end > ZONE_WEST_MINUTES_MAX) return 'sure';
+  return parts[1] === ' ' ? 'possible' : undefined;
 }
 
 /** For a text that was refused. Names the option only if it would help. */
@@ -110,7 +117,6 @@ function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | 
     const timestamp = isoTime(parts);
     if (timestamp === undefined) return `is ${quote(text)}, but there is no such date or time`;
     const { 4: hours, 8: zone } = parts;
-    if (!isZoneOffset(minutesEastOf(parts))) return `is ${quote(text)}, but ${NO_SUCH_ZONE}`;
     return { timestamp, assumedZone: hours !== undefined && zone === undefined ? 'UTC' : undefined };
   }
   try {
@@ -120,7 +126,6 @@ function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | 
   } catch (error) {
     if (!isMillraceError(error)) throw error;
     const reason = reasonOf(error);
-    if (reason === NO_SUCH_ZONE) return `is ${quote(text)}, but ${reason}`;
     return `${FORMS}, not ${quote(text)}${reason === undefined ? '' : `: ${reason}`}`;
   }
 }

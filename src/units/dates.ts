@@ -14,7 +14,6 @@ const ISO_YEAR = /^(\d{4}(t\d|z$| utc$| gmt$)|[+-]\d{6}(t\d|z?$))/;
 const ISO_BASIC = /^(\d{8}t\d\d)(\d\d)(\d\d)?(?!\d)/;
 
 const NO_SUCH_DATE = 'there is no such date';
-export const NO_SUCH_ZONE = 'no time zone has that offset: of a period, give only the start';
 const LATE_DAY = /(?<!\d)(29|30|31)(?!\d)/g;
 const DAY_MILLISECONDS = 86_400_000;
 /** `Date.parse` puts a text without a year into 2001, of whichever time zone. */
@@ -121,16 +120,10 @@ export function readExactDate(text: string, order?: DateOrder): ExactDate {
   if (calendarDay.doubt !== undefined) throw notADate(calendarDay.doubt);
   const timestamp = timestampOf(parts, 'Z');
   if (zone === undefined) return { timestamp, assumedZone: 'UTC' };
-  if (!isZoneOffset(Number(zone.slice(0, 3)) * 60 + Number(`${zone[0]}${zone.slice(4)}`))) throw notADate(NO_SUCH_ZONE);
   if (zone !== '-06:00' || !plain.includes('cst') || /-06:?00/.test(plain))
     return { timestamp, assumedZone: undefined };
   if (!RFC_2822.test(plain)) throw notADate('CST is ambiguous between America and China, so give its offset');
   return { timestamp, assumedZone: 'CST' };
-}
-
-/** Zones reach from -12:00 to +14:00. Anything beyond is more likely the end of a period, as in `20:00-21:00`. */
-export function isZoneOffset(minutesEast: number): boolean {
-  return minutesEast >= -12 * 60 && minutesEast <= 14 * 60;
 }
 
 function readCheckedDate(text: string, assumed?: (reading: string) => void): number {

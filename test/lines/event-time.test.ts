@@ -139,26 +139,22 @@ test('the order of day and month is given, never guessed', () => {
   assert.throws(() => timeOf('01/02/16', 'dmy'), /four digits$/);
 });
 
-test('an offset that no zone has is refused, because it is more likely the end of a period', () => {
-  for (const text of [
-    '2026-01-31 20:00-21:00',
-    '2026-01-31T12:00-12:01',
-    '2026/01/31 12:00 +1401',
-    '31 Jan 2026 12:00-13:00',
-  ]) {
-    assert.throws(
-      () => timesOf([`"${text}"`]),
-      { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /no time zone has/ },
-      text,
-    );
+test('a period whose end is the offset of no zone is refused', () => {
+  for (const text of ['2026-01-31 20:00-21:00', '2026-01-31T12:00-12:01', '31 Jan 2026 12:00-13:00']) {
+    const refusal = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /no time zone has/ };
+    assert.throws(() => timesOf([`"${text}"`]), refusal, text);
   }
-  const edges = [
+});
+
+test('any offset of a time that is no period is read as in 0.6.0', () => {
+  const texts = [
     '2026-01-31T00:00-12:00',
-    '2026-02-01T02:00+14:00',
-    '2026/01/31 00:00 -1200',
-    '1 Feb 2026 02:00 +1400',
+    '2026-02-01T03:00:00+15:00',
+    '2026-01-30T20:04:00-15:56',
+    '1 Feb 2026 03:00 +1500',
+    '2026-01-30 23:00-13:00',
   ];
-  assert.deepEqual(timesOf(edges.map((text) => `"${text}"`)), [NOON, NOON, NOON, NOON]);
+  assert.deepEqual(timesOf(texts.map((text) => `"${text}"`)), Array(texts.length).fill(NOON));
 });
 
 test('a period whose end could be an offset gets one warning', () => {
