@@ -25,6 +25,7 @@ import {
 } from '../../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
+import { ByteCollector } from '../lines/byte-collector.ts';
 import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import { noteFailures } from './failure-notes.ts';
 import { note } from './output.ts';
@@ -135,12 +136,12 @@ async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<Record
 }
 
 async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequest): AsyncGenerator<Lines> {
-  const linesOf = json ? jsonLinesOf : valueLinesOf;
+  const memory = new ByteCollector();
   const following = followUntil && { follow: true, signal: followUntil };
   const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
   try {
     for await (const batch of batches(stream, { ...range, ...following })) {
-      yield { text: linesOf(batch), records: batch.length };
+      yield { text: json ? jsonLinesOf(batch, memory) : valueLinesOf(batch), records: batch.length };
     }
   } finally {
     clearInterval(keepAlive);

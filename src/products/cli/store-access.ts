@@ -80,6 +80,7 @@ export interface LinesRequest extends TimeOptions {
 }
 
 export interface Lines {
+  /** Valid until the next lines are asked for. */
   readonly text: string | Uint8Array;
   readonly records: number;
 }

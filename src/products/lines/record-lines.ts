@@ -2,7 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import type { RecordBatch } from '../../index.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
-import { linesOf } from '../../text/kernel-writer.ts';
+import { linesOf, writeLines } from '../../text/kernel-writer.ts';
+import type { ByteCollector } from './byte-collector.ts';
 
 const NEWLINE = 10;
 
@@ -25,9 +26,12 @@ export function valueLinesOf(batch: RecordBatch): Buffer {
   return lines;
 }
 
-/** Every record as a JSON object on a line. */
-export function jsonLinesOf(batch: RecordBatch): Buffer {
-  return linesOf(batch, 'read', (index) => Buffer.from(`${jsonRecordOf(batch, index)}\n`));
+/** Every record as a JSON object on a line. With `memory`, they are valid until that is used again. */
+export function jsonLinesOf(batch: RecordBatch, memory?: ByteCollector): Buffer {
+  const lineOf = (index: number): Buffer => Buffer.from(`${jsonRecordOf(batch, index)}\n`);
+  if (memory === undefined) return linesOf(batch, 'read', lineOf);
+  writeLines(batch, 'read', lineOf, (part) => memory.push(part));
+  return memory.lend();
 }
 
 /** Record `index` of the batch as a JSON object. */
