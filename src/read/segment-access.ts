@@ -29,6 +29,8 @@ import { lru } from '../base/lru.ts';
 
 /** A run up to this size is read whole rather than through its segment's footer. */
 const WHOLE_RUN_BYTES = 512 * 1024;
+/** On a local disk, verifying more chunks than these to skip them costs more than the footer. */
+const WHOLE_RUN_CHUNKS = 8;
 /** Footers kept open. */
 const READERS_MAX = 64;
 /** Objects whose cached chunks can be found; the chunks of others age out. */
@@ -325,7 +327,8 @@ export class SegmentAccess {
   /** Where to start streaming: at the run's first chunk, or at the right one when skipping is worth a footer. */
   async #startOf(run: FoundRun, from: number): Promise<ChunkSpan> {
     const whole = wholeSpan(run);
-    if (from <= run.firstOffset || run.byteLength <= WHOLE_RUN_BYTES) return whole;
+    const isSmall = run.byteLength <= WHOLE_RUN_BYTES && (this.isRemote || run.chunks <= WHOLE_RUN_CHUNKS);
+    if (from <= run.firstOffset || isSmall) return whole;
     const { reader, entry } = await this.locate(run);
     const index = reader.footer.chunkForOffset(entry, entry.relative ? from - run.firstOffset : from);
     if (index === undefined) return whole;
