@@ -54,6 +54,12 @@ export class CommitDurability implements Durability {
     return this.#durableEnd;
   }
 
+  /** Whether records wait that are not part of a batch. */
+  get hasAppends(): boolean {
+    const fillings = [...this.#sealed.values(), { entries: this.#open }];
+    return fillings.some(({ entries }) => entries.some(({ streamId }) => streamId !== 0));
+  }
+
   add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number> {
     const promise = new Promise<number>(capture);
     this.push(capturedResolve, capturedReject, streamId, offset, splits);

@@ -208,6 +208,12 @@ export class FlushScheduler {
     this.#hurry.notify();
   }
 
+  /** Begins no further attempt. One that is under way may still commit. */
+  abandon(error: MillraceError): void {
+    this.#failure ??= error;
+    this.hurry();
+  }
+
   /** From now on a shortage of descriptors that lasts is a failure. */
   limitShortage(): void {
     this.#shortagePatience = SHORTAGE_PATIENCE;

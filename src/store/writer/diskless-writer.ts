@@ -5,7 +5,9 @@
  */
 import { required } from '../../base/assert.ts';
 import { setImmediate } from '../../base/event-loop.ts';
+import { Signal } from '../../base/signal.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import type { LocalBatch } from '../../flush/local-batches.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
 import type { Compression } from '../../record/stream-config.ts';
 import { ANY_COMMIT, type Followers } from '../../read/followers.ts';
@@ -47,9 +49,11 @@ export class DisklessWriter implements StoreWriter {
   readonly #filling: SharedFilling;
   /** Of the fillings that are sealed and not committed, by slot sequence. */
   readonly #notes = new Map<number, FillingCommit>();
+  readonly #abandoned = new WeakSet<LocalBatch>();
+  readonly #abandoning = new Signal();
   #release: (() => void) | undefined;
   #isSealingSoon = false;
-  #waitingTrims = 0;
+  #hurrying = 0;
 
   constructor(options: DisklessWriterOptions) {
     this.#options = options;
@@ -110,21 +114,45 @@ export class DisklessWriter implements StoreWriter {
     return this.lane;
   }
 
-  /** A trim waits for `appends`. Until they end, a filling is uploaded as soon as the one before is committed. */
+  /** Until `appends` settles, a filling is uploaded as soon as the one before is committed. */
   hurry(appends: Promise<unknown>): void {
-    const end = (): void => void (this.#waitingTrims -= 1);
-    this.#waitingTrims += 1;
+    const end = (): void => void (this.#hurrying -= 1);
+    this.#hurrying += 1;
     appends.then(end, end);
     this.#sealSoon();
   }
 
-  async flushAll(): Promise<void> {
+  abandonBatches(streamId: number): void {
+    this.lane.seal();
+    for (const batch of this.#batches)
+      if (batch.parts.some((part) => part.streamId === streamId)) this.#abandoned.add(batch);
+    this.#abandoning.notify();
+  }
+
+  get #batches(): LocalBatch[] {
+    return [...this.#notes.values()].flatMap(({ batches }) => batches);
+  }
+
+  /** At closing: drops the sealed fillings once they hold nothing but abandoned batches. */
+  async #dropAbandoned(error: MillraceError): Promise<void> {
+    const isWanted = (batch: LocalBatch): boolean => !this.#abandoned.has(batch);
+    while (this.#batches.length === 0 || this.#batches.some(isWanted) || this.#durability.hasAppends)
+      await this.#abandoning.wait();
+    this.flush.abandon(error);
+    this.lane.fail(error);
+  }
+
+  flushAll(): Promise<void> {
+    return this.#flushUntil(() => this.flush.drain());
+  }
+
+  async #flushUntil(ended: () => Promise<void>): Promise<void> {
     // Whatever becomes of stored offsets, appends are moved on.
     const tracking = Promise.allSettled([this.trackers.flush()]);
     try {
       await this.lane.drained();
       this.lane.seal();
-      await this.flush.drain();
+      await ended();
     } finally {
       // Not first: an offset that was stored after a batch waits for that batch's commit.
       await tracking;
@@ -144,10 +172,12 @@ export class DisklessWriter implements StoreWriter {
   async close(): Promise<void> {
     this.flush.limitShortage();
     this.trackers.stop();
+    const closed = new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
     try {
-      if (this.lane.failure === undefined) await this.flushAll();
+      if (this.lane.failure === undefined)
+        await this.#flushUntil(() => Promise.race([this.#dropAbandoned(closed), this.flush.drain()]));
     } finally {
-      this.lane.fail(new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed'));
+      this.lane.fail(closed);
       this.#pending(false);
     }
   }
@@ -212,7 +242,7 @@ export class DisklessWriter implements StoreWriter {
 
   /** Whether the filling does not wait for the interval. */
   get #isDue(): boolean {
-    return this.#notes.size === 0 && (this.#waitingTrims > 0 || this.#options.inline?.hasRoom === true);
+    return this.#notes.size === 0 && (this.#hurrying > 0 || this.#options.inline?.hasRoom === true);
   }
 
   /** At the end of the turn, so that its appends share a commit, with those of callers who were just answered. */
@@ -221,7 +251,7 @@ export class DisklessWriter implements StoreWriter {
     this.#isSealingSoon = true;
     setImmediate(() => {
       this.#isSealingSoon = false;
-      if (this.#isDue) this.lane.sealer.ask(this.#waitingTrims > 0 ? 'requested' : 'inline');
+      if (this.#isDue) this.lane.sealer.ask(this.#hurrying > 0 ? 'requested' : 'inline');
     });
   }
 }

@@ -34,6 +34,8 @@ export interface StoreWriter {
   onCommitted: () => void;
   /** Without a WAL: uploads what is appended without waiting for the interval, until `appends` settles. */
   hurry?(appends: Promise<unknown>): void;
+  /** Without a WAL: nobody waits for the stream's uncommitted batches any more, so `close` need not. */
+  abandonBatches?(streamId: number): void;
   /** Moves everything appended so far into segments. */
   flushAll(): Promise<void>;
   /** Appends are refused from now on. */
