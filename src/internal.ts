@@ -48,13 +48,13 @@ export { isInFeed } from './record/feed-definition.ts';
 export { namingWayOut } from './stream/trim-options.ts';
 
 // Consumers: their offsets, those that a product keeps itself, and how many the statistics list.
-export { changeOffsets, isFeed, type OffsetChanges, trackingStreamOf } from './stream/offset-changes.ts';
+export { changeOffsets, isFeed, type OffsetChanges, ownedOffset, trackingStreamOf } from './stream/offset-changes.ts';
 export type { ExternalPosition, PositionSource } from './store/stats/external-consumers.ts';
 export { LAG_SERIES_MAX } from './store/stats/lag-gauge.ts';
 
 // What `millrace/consume` reads, and the streams in which it keeps its state.
 export { ConsumerSource } from './store/consumer-source.ts';
-export { type ConsumerSummary, deadLetterNameOf, ORIGIN_HEADER, parseSummary } from './record/consumer-state.ts';
+export { type ConsumerSummary, ORIGIN_HEADER, parseSummary } from './record/consumer-state.ts';
 
 // Stored names to which the engine gives a meaning.
 export { LEASE_STREAM } from './record/lease-stream.ts';

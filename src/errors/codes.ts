@@ -89,7 +89,7 @@ export const ERROR_CODES = {
    * that it wrote itself until it is opened with `takeOver`. From a replica: another copy has its target.
    */
   ERR_MILLRACE_NOT_OWNER: { kind: 'conflict', retryable: false },
-  /** The coordinator rejected a change that conflicts with a concurrent one. */
+  /** A change conflicts with a concurrent one. Over HTTP, also: a running consumer owns the offset. */
   ERR_MILLRACE_CONFLICT: { kind: 'conflict', retryable: true },
   /** The stream's next offset is not the `expectedOffset`, so nothing was stored. `details.actual` has that offset. */
   ERR_MILLRACE_OFFSET_CONFLICT: { kind: 'conflict', retryable: false },

@@ -26,6 +26,8 @@ type WarningCode =
   | 'MILLRACE_CONSUMER_OFFSET'
   /** The offset of a [consumer](consume.md#moving-the-offset) was moved forward, which dropped its waiting records. */
   | 'MILLRACE_CONSUMER_RESET'
+  /** A [standby](consume.md#one-instance) in a store with `restoreIfMissing` cannot wait for one on another disk. */
+  | 'MILLRACE_CONSUMER_STANDBY'
   /** A handler runs on long after its [timeout](consume.md#timeouts), and holds up its key. */
   | 'MILLRACE_CONSUMER_STUCK'
   /** The encoding of the [database](postgres.md) cannot hold every character of names and metadata. */

@@ -18,12 +18,23 @@ export type ConsumerPart = 'state' | 'copies';
 /** The only header of a record in `copies`: the id of the stream that it was copied from. */
 export const ORIGIN_HEADER = 'streamId';
 
+/** Of the records that a consumer has read beyond its offset. */
+export interface FinishedRecords {
+  /** The encoded places of those that are handled, and their number. */
+  readonly spans: string;
+  readonly records: number;
+  readonly unfinished: number;
+  /** The source's. */
+  readonly epoch: number;
+}
+
 /** In the last record of the part `state`, as JSON. */
 export interface ConsumerSummary {
   readonly version: number;
   readonly reference: string;
   /** Each record up to this offset or position is handled, is a dead letter, or waits. -1 for none. */
   offset: number;
+  finished?: FinishedRecords | undefined;
   waiting: number;
   deadLetters: number;
   /** The name of their stream. */
@@ -33,12 +44,15 @@ export interface ConsumerSummary {
   lastError?: { offset: number; attempt: number; time: number; text: number | undefined };
 }
 
+export const DEAD_LETTER_PREFIX = 'dead.';
+
 /** The default name of the stream for dead letters. */
 export function deadLetterNameOf(source: string, reference: string): string {
   // With dots in the reference, consumers of different sources could get the same name.
-  const name = `dead.${source}.${reference.replace(/[%/\\]/g, encodeURIComponent).replaceAll('.', '%2E')}`;
+  const encoded = reference.replace(/[%/\\]/g, encodeURIComponent).replaceAll('.', '%2E');
+  const name = `${DEAD_LETTER_PREFIX}${source}.${encoded}`;
   if (Buffer.byteLength(name) <= STREAM_NAME_BYTES_MAX) return name;
-  return `dead.${crypto().createHash('sha256').update(name).digest('hex')}`;
+  return DEAD_LETTER_PREFIX + crypto().createHash('sha256').update(name).digest('hex');
 }
 
 export function isConsumerName(streamName: string): boolean {
@@ -54,8 +68,11 @@ export function sourceIdOf(consumerName: string): number {
   return Number.parseInt(consumerName.slice(`${CONSUMER_NAME_PREFIX}of-`.length), 10);
 }
 
-export function parseSummary(value: Buffer | null): ConsumerSummary {
-  const summary = JSON.parse(String(value)) as ConsumerSummary;
+export function parseSummary(record: { readonly offset: number; readonly value: Buffer | null }): ConsumerSummary {
+  const summary = JSON.parse(String(record.value)) as ConsumerSummary & { finished?: { at?: number } | undefined };
+  // An earlier release carries the field over into its own summaries, also when it no longer holds.
+  if (summary.finished?.at === record.offset) delete summary.finished.at;
+  else summary.finished = undefined;
   if (summary.version === SINGLE_VERSIONS.consumerState) return summary;
   const message = `the state of consumer ${JSON.stringify(summary.reference)} needs a newer release of millrace`;
   throw new MillraceError('ERR_MILLRACE_FORMAT_TOO_NEW', message);

@@ -4,19 +4,21 @@ import type { Timers } from '../base/timers.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { ConsumerPart } from '../record/consumer-state.ts';
+import { type ConsumerPart, deadLetterNameOf } from '../record/consumer-state.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Feed } from '../stream/feed/feed.ts';
 import { JsonFeed } from '../stream/feed/json-feed.ts';
 import { parsed } from '../stream/json-reader.ts';
 import { JsonStream } from '../stream/json-stream.ts';
+import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import { Stream } from '../stream/stream.ts';
 import type { StreamState } from '../stream/tail.ts';
 import { definitionOf } from '../record/feed-definition.ts';
 import { required } from '../base/assert.ts';
 import { eraseAll } from './consumer-copies.ts';
 import type { ConsumerStates } from './consumer-states.ts';
+import type { StoreParts } from './parts.ts';
 import { type Store, STORES } from './store.ts';
 
 export class ConsumerSource {
@@ -35,6 +37,7 @@ export class ConsumerSource {
   readonly #context: StreamContext;
   readonly #state: StreamState;
   readonly #states: ConsumerStates;
+  readonly #parts: StoreParts;
 
   /** Throws what an append to the source would. */
   constructor(given: unknown) {
@@ -50,7 +53,7 @@ export class ConsumerSource {
     stream.checkAppendable();
     const { context, state } = stream.readParts();
     [this.stream, this.#context, this.#state] = [stream, context, state];
-    [this.store, this.#states] = required(STORES.get(context), 'a stream has a store');
+    [this.store, this.#states, this.#parts] = required(STORES.get(context), 'a stream has a store');
     this.name = this.isFeed ? definitionOf(stream).name : stream.name;
     this.maxRecordBytes = stream.maxRecordBytes;
     ({ shared: this.isShared, clock: this.clock, timers: this.timers, closing: this.closing } = context);
@@ -63,6 +66,18 @@ export class ConsumerSource {
     return this.#context.tail.assignedEnd(this.#state).epoch;
   }
 
+  /** The same of a stream of the feed, if that is open here. */
+  epochOf(name: string, streamId: number): number | undefined {
+    const stream = this.store.catalogue.opened(name);
+    if (stream?.streamId !== streamId || stream.isDeleted) return undefined;
+    return this.#context.tail.assignedEnd(stream.readParts().state).epoch;
+  }
+
+  /** Whether a store on another disk may take this one's place through the replica. */
+  get isHandedOver(): boolean {
+    return this.#parts.settings.replica?.restoreIfMissing === true;
+  }
+
   /** A new object, as a read of the given source returns it. Throws for invalid JSON in a JSON view. */
   view(record: StreamRecord): unknown {
     const { headers } = record;
@@ -72,6 +87,26 @@ export class ConsumerSource {
 
   openPart(reference: string, part: ConsumerPart): Promise<Stream> {
     return this.#states.open(this.stream.streamId, reference, part);
+  }
+
+  deadLetterNameOf(reference: string): string {
+    return deadLetterNameOf(this.name, reference);
+  }
+
+  async openDeadLetters(name: string, options: OpenStreamOptions): Promise<Stream> {
+    this.#context.check();
+    return this.#states.openDeadLetters(name, options);
+  }
+
+  /** Until `work` ends, a diskless store uploads without waiting for its interval. */
+  hurry<T>(work: Promise<T>): Promise<T> {
+    this.#parts.writer?.hurry?.(work);
+    return work;
+  }
+
+  /** Closing does not wait for the batch that is on its way to this stream. */
+  abandonSave(state: Stream): void {
+    this.#parts.writer?.abandonBatches?.(state.streamId);
   }
 
   /** Makes the call once the earlier calls on the source and on `others`, such as a truncation, have taken effect. */

@@ -9,12 +9,14 @@ import {
   CONSUMER_NAME_PREFIX,
   type ConsumerPart,
   consumerPrefixOf,
+  DEAD_LETTER_PREFIX,
   deadLetterNameOf,
 } from '../record/consumer-state.ts';
 import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../record/consumer-state.ts';
 import { definitionOf, INDEX_NAME_PREFIX, isInFeed } from '../record/feed-definition.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
 import type { ConsumerTies } from '../stream/context.ts';
+import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import { rangeOf } from '../stream/stream-range.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { ConsumerError, ConsumerOffset } from '../tracking/consumers.ts';
@@ -39,6 +41,8 @@ export class ConsumerStates implements ConsumerTies {
   readonly guards: OffsetGuards = new OffsetGuards();
   readonly #parts: Parts;
   readonly #streams: () => OpenStreams;
+  /** The ids of the streams that the program has opened, if their names could be default ones for dead letters. */
+  readonly #opened = new Set<number>();
   /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
   #mayHaveOrphans = false;
 
@@ -65,6 +69,20 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
+  /** Unlike an opening by the program, this does not keep the stream from being deleted with its source. */
+  async openDeadLetters(name: string, options: OpenStreamOptions): Promise<Stream> {
+    return this.#streams().open(name, options);
+  }
+
+  /** For each opening by the program. */
+  noteOpening<Opened extends Stream | undefined>(name: string, opening: Promise<Opened>): Promise<Opened> {
+    if (!name.startsWith(DEAD_LETTER_PREFIX)) return opening;
+    return opening.then((stream) => {
+      if (stream !== undefined) this.#opened.add(stream.streamId);
+      return stream;
+    });
+  }
+
   async findSources(): Promise<void> {
     for (const { name } of await this.#list(CONSUMER_NAME_PREFIX)) this.sourceIds.add(sourceIdOf(name));
   }
@@ -85,10 +103,13 @@ export class ConsumerStates implements ConsumerTies {
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // The next start drops the waiting records after an offset that was moved back, and all if it was moved forward.
       const waiting = offset > summary.offset ? 0 : Math.min(summary.waiting, offset + 1);
+      const { records = 0, unfinished = 0 } = (offset === summary.offset ? summary.finished : undefined) ?? {};
+      // Some of the finished records may have been removed since.
+      const ahead = Math.min(lag, Math.max(lag - records, unfinished, 1));
       all.set(reference, {
         reference,
         offset,
-        lag: lag + waiting,
+        lag: ahead + waiting,
         waiting,
         deadLetters,
         ...(deadLetters > 0 && deadLetter !== undefined && { deadLetterStream: deadLetter }),
@@ -128,7 +149,7 @@ export class ConsumerStates implements ConsumerTies {
     const ids = new Map(sources.flatMap(({ streamId, name }) => (isConsumerName(name) ? [] : [[streamId, name]])));
     const [first] = ids.keys();
     if (first === undefined) return;
-    for (const id of ids.keys()) this.sourceIds.delete(id);
+    for (const id of ids.keys()) for (const known of [this.sourceIds, this.#opened]) known.delete(id);
     try {
       const streams = await this.#list(ids.size === 1 ? consumerPrefixOf(first) : CONSUMER_NAME_PREFIX);
       const orphans = streams.filter(({ name }) => ids.has(sourceIdOf(name)));
@@ -141,7 +162,7 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** Only a stream of the default name goes, and only if nobody has written, configured or consumed it. */
+  /** Only a stream of the default name goes, and only if nobody has opened, written, configured or consumed it. */
   async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
     const [streams, summary] = [this.#streams(), await this.#summary(stateName)];
     if (summary === undefined) return;
@@ -155,6 +176,8 @@ export class ConsumerStates implements ConsumerTies {
     if (dead === undefined || namesakes.some((found) => found !== undefined)) return;
     if (Object.keys({ ...dead.config.retention, ...dead.config.metadata }).length > 0) return;
     if ((await this.#list(consumerPrefixOf(dead.streamId))).length > 0) return;
+    // One that is older than its source was not created by the consumer.
+    if (this.#opened.has(dead.streamId) || dead.streamId < sourceIdOf(stateName)) return;
     await streams.deleteEmptied([dead], 'unwritten');
   }
 
@@ -196,12 +219,13 @@ export class ConsumerStates implements ConsumerTies {
     return found && findErasure(coordinator, source, found.handle);
   }
 
-  /** Retention must not delete a stream together with its waiting records. */
+  /** Retention must not delete a stream together with records that a consumer has begun or put aside. */
   async withoutWaiting(streams: readonly StreamDescription[]): Promise<StreamDescription[]> {
     const free = new Map(streams.map((stream) => [stream.streamId, stream]));
     for (const { name } of await this.#list(CONSUMER_NAME_PREFIX, 'state')) {
       const summary = free.has(sourceIdOf(name)) ? await unlessGone(this.#summary(name), undefined) : undefined;
-      if (summary !== undefined && summary.waiting > 0) free.delete(sourceIdOf(name));
+      if (summary !== undefined && summary.waiting + (summary.finished?.unfinished ?? 0) > 0)
+        free.delete(sourceIdOf(name));
     }
     return [...free.values()];
   }
@@ -241,8 +265,8 @@ export class ConsumerStates implements ConsumerTies {
 
   async #summary(name: string): Promise<ConsumerSummary | undefined> {
     const state = (await this.#streams().findIndex(name))?.handle;
-    for await (const { value } of state?.read({ from: 'last', reverse: true, limit: 1 }) ?? [])
-      return parseSummary(value);
+    for await (const record of state?.read({ from: 'last', reverse: true, limit: 1 }) ?? [])
+      return parseSummary(record);
     return undefined;
   }
 

@@ -62,7 +62,7 @@ const FLUSH_OPTIONS: ReadonlySet<string> = new Set(['signal']);
 const VERIFY_OPTIONS: ReadonlySet<string> = new Set(['signal', 'progress']);
 
 /** @internal Leads from a stream to its store. */
-export const STORES: WeakMap<StreamContext, readonly [Store, ConsumerStates]> = new WeakMap();
+export const STORES: WeakMap<StreamContext, readonly [Store, ConsumerStates, StoreParts]> = new WeakMap();
 
 /**
  * An open store; `open` makes it. Its events are `StoreEvents`. What is called after `close` is refused with
@@ -81,6 +81,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   readonly #directory: string | undefined;
   readonly #gauge: CatalogueGauge;
   readonly #streams: OpenStreams;
+  readonly #consumers: ConsumerStates;
   readonly #feeds: OpenFeeds;
   readonly #context: StreamContext;
   readonly #exitFlush: ExitFlush;
@@ -128,7 +129,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
       trimming: () => this.#requireTrimming(),
     });
     this.#context = context;
-    STORES.set(context, [this, consumers]);
+    this.#consumers = consumers;
+    STORES.set(context, [this, consumers, parts]);
     this.#streams = new OpenStreams(parts, segments, context);
     this.#feeds = new OpenFeeds(context, this.#streams, parts.wal);
     const external = new ExternalConsumers(context);
@@ -180,7 +182,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   stream(name: string, options?: OpenStreamOptions): Promise<Stream> {
     try {
       this.#check();
-      return Promise.resolve(this.#streams.open(name, options));
+      return this.#consumers.noteOpening(name, Promise.resolve(this.#streams.open(name, options)));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -190,7 +192,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
   findStream(name: string): Promise<Stream | undefined> {
     try {
       this.#check();
-      return namesFeed(name) ? Promise.resolve(undefined) : this.#streams.find(name);
+      return namesFeed(name) ? Promise.resolve(undefined) : this.#consumers.noteOpening(name, this.#streams.find(name));
     } catch (error) {
       return Promise.reject(error);
     }

@@ -33,9 +33,23 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
       `${subject} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,
     );
   }
+  for (const [reference, offset] of set) {
+    const refusal = ownedOffset(source, reference, offset);
+    if (refusal !== undefined) throw refusal;
+  }
   // Deletions go first to make room in a stream that is at its limit of consumers.
   for (const reference of deleted) await stream.deleteOffset(reference, { durable: true });
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
+}
+
+/** For a remote caller, who gets no warning: the error that says so if `storeOffset` would ignore this offset. */
+export function ownedOffset(source: Stream | Feed, reference: string, offset: number): MillraceError | undefined {
+  const stream = trackingStreamOf(source);
+  if (!stream.readParts().context.consumers.guards.ignores(stream.streamId, reference, offset)) return undefined;
+  const { subject, place } = termsOf(stream.name);
+  const cause = `consumer ${JSON.stringify(reference)} of ${subject} is running and stores its own ${place}`;
+  const message = `${cause}, so ${offset} was not stored: stop it first`;
+  return new MillraceError('ERR_MILLRACE_CONFLICT', message, { details: { reference } });
 }
 
 /** The stream that keeps the consumers of `source`. */

@@ -70,12 +70,14 @@ for (const kind of ['stream', 'feed'] as const) {
     const source = await sourceOf(store, kind);
     await (await store.stream('s')).append('x');
     await store.stream(`dead.${source.name}.configured`, { retention: { maxAge: HOUR } });
-    for (const name of ['unused', 'configured']) await consume(source, name, String, ONCE);
+    for (const name of ['unused', 'configured', 'opened', 'found']) await consume(source, name, String, ONCE);
+    await store.stream(`dead.${source.name}.opened`);
+    await store.findStream(`dead.${source.name}.found`);
     await consume(source, 'named', String, { ...ONCE, deadLetter: 'dead' });
     await consume(source, 'used', fail, ONCE);
     await (kind === 'feed' ? store.deleteFeed('f') : store.deleteStream('s'));
     const left = (await store.streams({ prefix: 'dead' })).map(({ name }) => name.split('.').at(-1));
-    assert.deepEqual(left, ['dead', 'configured', 'used']);
+    assert.deepEqual(left, ['dead', 'configured', 'found', 'opened', 'used']);
   });
 }
 
@@ -181,16 +183,37 @@ test('an acknowledged first record keeps a stream of dead letters from going wit
   const store = await openStore(t, { wal: false, diskless: { interval: 1 } });
   await consume(await store.stream('jobs'), 'c', String, ONCE);
   const { name } = (await store.streams()).find((stream) => stream.name !== 'jobs')!;
-  const dead = await store.stream(name);
   // The append comes when the store has found the stream empty, and is about to delete it.
   let appended: Promise<number> | undefined;
   for (const method of ['delete', 'deleteEmptied'] as const) {
     const original = Reflect.get(OpenStreams.prototype, method) as (...args: unknown[]) => Promise<unknown>;
     t.mock.method(OpenStreams.prototype, method, async function (this: OpenStreams, ...args: unknown[]) {
-      if (JSON.stringify(args).includes(name)) await (appended ??= dead.append('mine'));
+      if (JSON.stringify(args).includes(name))
+        await (appended ??= store.stream(name).then((dead) => dead.append('mine')));
       return original.apply(this, args);
     });
   }
   await store.deleteStream('jobs');
-  assert.deepEqual([await appended, String((await dead.get(0))?.value)], [0, 'mine']);
+  assert.deepEqual([await appended, String((await (await store.stream(name)).get(0))?.value)], [0, 'mine']);
+});
+
+test('a backoff gets the record, unless its third parameter means something else', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  await stream.append('x');
+  const backoffs = [
+    (attempt: number, _: unknown, base = HOUR / 2) => base * 2 ** attempt,
+    (attempt: number, _: unknown, most = 5) => attempt < most && HOUR,
+    (_attempt: number, _: unknown, delay = () => HOUR) => delay(),
+    (_attempt: number, _: unknown, { offset } = { offset: 5 }) => (offset + 1) * HOUR,
+    (attempt: number, _: unknown, delays = [HOUR]) => delays[attempt - 1] ?? false,
+    (...given: unknown[]) => (given.length - 2) * HOUR,
+  ] as ((attempt: number, error: unknown) => number | false)[];
+  for (const backoff of backoffs) {
+    const consumer = start(t, stream, fail, { backoff });
+    await consumer.shows(stream, { offset: 0 });
+    await consumer.stop();
+    const [{ nextRetryAt = 0 } = {}] = await stream.offsets();
+    assert.equal(Math.round((nextRetryAt - Date.now()) / HOUR), 1, String(backoff));
+    await stream.deleteOffset('c');
+  }
 });

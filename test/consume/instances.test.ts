@@ -104,3 +104,55 @@ test("a feed's waiting records take few lookups, however slow those are", async 
   await machine.finish(consume(feed, 'c', String, { retryWaiting: true, untilIdle: true }));
   assert.ok(mock.callCount() < 150, `${mock.callCount()} lookups`);
 });
+
+for (const [what, interval, commitTakes] of [
+  ['a long interval', 20_000, 0],
+  ['slow commits', 5, 9_000],
+] as const) {
+  test(`a stop succeeds with ${what}`, async (t) => {
+    const [machine, stop] = [new Machine(t, 'shared', SEED), new AbortController()];
+    const stream = await machine.finish((await machine.boot(interval)).store.stream('s'));
+    await machine.finish(stream.append('x'));
+    const { coordinator } = stream.readParts().context;
+    const commit = coordinator.commitBatches.bind(coordinator);
+    t.mock.method(coordinator, 'commitBatches', (...given: Parameters<typeof commit>) =>
+      machine.time.sleep(commitTakes).then(() => commit(...given)),
+    );
+    await machine.finish(consume(stream, 'c', () => stop.abort(), { signal: stop.signal }));
+    assert.equal(await machine.finish(stream.queryOffset('c')), 0);
+  });
+}
+
+for (const other of ['nothing', 'an append', 'a batch'] as const) {
+  test(`beside saves that stops have given up, closing waits for ${other}`, async (t) => {
+    const machine = new Machine(t, 'shared', SEED);
+    const [{ store, service }, { time }, stop] = [await machine.boot(), machine, new AbortController()];
+    const stream = await machine.finish(store.stream('s'));
+    await machine.finish(stream.appendMany(numbered(1_000)));
+    // Four are more than the ring has slots.
+    const ended = (other === 'nothing' ? [20, 70, 110, 170] : [20]).map((takes) =>
+      consume(stream, `c${takes}`, () => time.sleep(takes), { signal: stop.signal }),
+    );
+    time.after(1_100, () => service.setRates({ unavailable: 1 }));
+    time.after(4_000, () => stop.abort());
+    await machine.finish(Promise.all(ended.map((each) => assert.rejects(each, coded('ERR_MILLRACE_UNAVAILABLE')))));
+    const stored = {
+      nothing: () => undefined,
+      'an append': () => stream.append('x'),
+      'a batch': () => store.batch().append(stream, ['x']).commit(),
+    }[other]();
+    if (stored !== undefined) time.after(30_000, () => service.setRates({}));
+    await machine.finish(Promise.all([stored, store.close()]));
+    const reopened = await machine.finish((await machine.boot()).store.stream('s'));
+    assert.equal((await machine.finish(reopened.info())).records, stored === undefined ? 1_000 : 1_001);
+  });
+}
+
+test('a stream of dead letters that another process has made before its source stays', async (t) => {
+  const machine = new Machine(t, 'shared', SEED);
+  const [{ store }, monitor] = [await machine.boot(), await machine.boot()];
+  await machine.finish(monitor.store.stream('dead.s.c'));
+  await machine.finish(store.stream('s').then((stream) => consume(stream, 'c', fail, { untilIdle: true })));
+  await machine.finish(store.deleteStream('s'));
+  assert.equal((await machine.finish(store.streams()))[0]?.name, 'dead.s.c');
+});

@@ -65,7 +65,7 @@ export class Machine {
     this.random = new SeededRandom(seed);
   }
 
-  async boot(): Promise<SimulatedProcess> {
+  async boot(interval = 5): Promise<SimulatedProcess> {
     const { time, random } = this;
     const isLocal = this.#mode === 'local';
     const fileSystem = isLocal ? this.disk : new SimulatedDisk();
@@ -75,7 +75,7 @@ export class Machine {
     const service = new UnreliableService(random, {});
     const shared: OpenOptions = {
       wal: false,
-      diskless: { ...RING, interval: 5 },
+      diskless: { ...RING, interval },
       objects: { descriptor: { module: 'simulated:objects', options: {} }, open: openObjects },
       coordinator: { open: async () => coordinatorBehind(await this.#openCoordinator(), service) },
     };

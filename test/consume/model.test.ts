@@ -153,6 +153,14 @@ for (const mode of MODES) {
     test(`${mode} ${kind}: a busy key holds up no other`, (t) => servesOthers(new Machine(t, mode, SEED), kind));
     test(`${mode} ${kind}: a record with an uncaught error becomes a dead letter through orderly stops`, (t) =>
       findsUncaught(new Machine(t, mode, SEED), kind));
+    test(`${mode} ${kind}: what has finished beyond the offset outlasts crashes`, async (t) => {
+      const counts: Counts = {};
+      for (let history = 0; history < shortOrLong(2, 12); history += 1) {
+        const plan = { seed: SEED + history, kind, jobs: 90, keys: 5, concurrency: 8, attempts: 2, unit: 30 };
+        await playHistory(t, mode, { ...plan, imported: 8, failsOneIn: 30 * (history % 2) }, counts);
+      }
+      assert.ok(counts['crashed']! > 0);
+    });
     test(`a ${kind} of a ${mode} store is consumed whole and in order through failures and crashes`, async (t) => {
       const [random, counts] = [new SeededRandom(SEED + mode.length + 8 * kind.length), {} as Counts];
       const goals = ['stop', 'close', 'kill', 'power cut', 'dead', 'repeated', 'resumed'];

@@ -1,18 +1,13 @@
 /** What a backlog costs, and when retries run. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import type { Feed, Store, Stream, StreamRecord } from '../../src/index.ts';
+import type { Store, StreamRecord } from '../../src/index.ts';
 import { ConsumerSource } from '../../src/internal.ts';
-import { type Attempt, consume } from '../../src/products/consume/index.ts';
+import { consume } from '../../src/products/consume/index.ts';
 import { numbered, openStore } from '../support/test-store.ts';
 import { Machine } from './machine.ts';
-import { drain, fail, hang, HOUR, keyed, leaveWaiting, start } from './running.ts';
+import { copiesMade, drain, fail, hang, HOUR, keyed, leaveWaiting, start } from './running.ts';
 import { sourceOf } from './workload.ts';
-
-/** Each has a tombstone too. */
-async function copiesMade(source: Stream | Feed): Promise<number> {
-  return (await (await new ConsumerSource(source).openPart('c', 'copies')).info()).nextOffset / 2;
-}
 
 type Sleep = (milliseconds: number) => Promise<void>;
 
@@ -33,13 +28,11 @@ for (const kind of ['stream', 'feed'] as const) {
       const [lookups, seen] = [t.mock.method(stream.readParts().context.coordinator, 'findRuns'), [] as string[]];
       await consume(source, 'c', ({ value }) => seen.push(String(value)), { untilIdle: true });
       assert.deepEqual(seen, numbered(2_000));
-      // In a local store, it costs little to check the epoch of each of a feed's copies.
-      const checks = kind === 'feed' && !('deletionDeadline' in options) ? 2_000 : 0;
-      assert.ok(lookups.mock.callCount() < 200 + checks, `${lookups.mock.callCount()} lookups`);
+      assert.ok(lookups.mock.callCount() < 200, `${lookups.mock.callCount()} lookups`);
     });
   }
 
-  test(`${kind}: a restart, a slow handler and a brief failure do not copy the backlog`, (t) =>
+  test(`${kind}: a restart with a waiting record does not copy the backlog behind it`, (t) =>
     inSimulatedTime(t, async (store, sleep) => {
       const source = await sourceOf(store, kind);
       await (await store.stream('s')).appendMany(keyed(...numbered(15_000)));
@@ -48,14 +41,28 @@ for (const kind of ['stream', 'feed'] as const) {
       while ((await source.offsets())[0]?.waiting !== 1) await sleep(10);
       stop.abort();
       await first;
-      const handler = ({ offset }: StreamRecord, { attempt }: Attempt) =>
-        offset > 0 || attempt > 1 || sleep(1_500).then(fail);
-      const options = { concurrency: 8, backoff: () => 500, failed: () => undefined, untilIdle: true };
-      await consume(source, 'c', handler, options);
+      await consume(source, 'c', ({ offset }) => offset > 3 || sleep(600), { concurrency: 8, untilIdle: true });
       assert.equal((await source.offsets())[0]?.lag, 0);
-      assert.ok((await copiesMade(source)) < 1_500);
+      assert.equal(await copiesMade(source), 1);
     }));
 }
+
+test('a key that recovers alone reads few of the copies of other keys', async (t) => {
+  const stream = await (await openStore(t, { wal: {} })).stream('s');
+  await stream.appendMany(numbered(8_000).map((value, index) => ({ key: String(index % 100), value })));
+  await leaveWaiting(t, stream, 8_000);
+  const reads = t.mock.method(await new ConsumerSource(stream).openPart('c', 'copies'), 'readBatches');
+  const consumer = start(t, stream, ({ key }) => String(key) === '7' || fail(), {
+    attempts: Infinity,
+    backoff: () => HOUR,
+  });
+  await consumer.shows(stream, { waiting: 7_920 });
+  const read = reads.mock.calls.reduce(
+    (sum, { arguments: [range] }) => sum + Number(range?.to) - Number(range?.from),
+    0,
+  );
+  assert.ok(read > 80 && read < 4_000, `${read} copies were read`);
+});
 
 test('a key that becomes free is served from behind the backlog of a busy one', (t) =>
   inSimulatedTime(t, async (store, sleep) => {

@@ -1,6 +1,7 @@
 /** A consumer that runs beside a test. */
 import type { TestContext } from 'node:test';
 import type { ConsumerOffset, Feed, Store, Stream, StreamRecord } from '../../src/index.ts';
+import { ConsumerSource } from '../../src/internal.ts';
 import { consume, type ConsumeOptionsFor, type Handler, type RecordOf } from '../../src/products/consume/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
@@ -92,4 +93,9 @@ export async function countsOf(source: Stream | Feed) {
     waiting,
     deadLetters,
   }));
+}
+
+/** Each has a tombstone too. */
+export async function copiesMade(source: Stream | Feed): Promise<number> {
+  return (await (await new ConsumerSource(source).openPart('c', 'copies')).info()).nextOffset / 2;
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
+import { decodeSpans, encodeSpans, extend, outside, type Span, within } from '../../src/products/consume/finished.ts';
 import { Schedule } from '../../src/products/consume/schedule.ts';
 import { countEntries, pushEntry, splitTree } from '../../src/products/consume/trees.ts';
 
@@ -37,6 +38,26 @@ test('a schedule gives its waiters by time, and those of one time in their order
         waiters.toSorted((left, right) => left.delay - right.delay),
       );
       assert.equal(schedule.firstTurn, Infinity);
+    }),
+  );
+});
+
+test('spans are a set of places', () => {
+  const placesOf = (spans: Span[]) =>
+    spans.flatMap(([from, to]) => Array.from({ length: to - from }, (_, n) => from + n));
+  fc.assert(
+    fc.property(fc.uniqueArray(fc.nat(30), { minLength: 1 }), fc.nat(30), fc.nat(30), (places, from, to) => {
+      const [spans, all] = [[] as Span[], placesOf([[from, to]])];
+      for (const place of places.sort((left, right) => left - right)) extend(spans, place, place + 1);
+      assert.deepEqual(placesOf(decodeSpans(encodeSpans(spans))), places);
+      assert.deepEqual(
+        placesOf(within(spans, from, to)),
+        all.filter((place) => places.includes(place)),
+      );
+      assert.deepEqual(
+        placesOf(outside(spans, from, to)),
+        all.filter((place) => !places.includes(place)),
+      );
     }),
   );
 });

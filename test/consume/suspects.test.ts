@@ -1,7 +1,7 @@
 /** Who gets the blame for a crash. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Queue } from '../../src/products/consume/backlog.ts';
+import { Queue } from '../../src/products/consume/queue.ts';
 import { Caution, suspected, timeAlone } from '../../src/products/consume/caution.ts';
 import type { Summary } from '../../src/products/consume/format.ts';
 import { onUncaught } from '../../src/products/consume/uncaught.ts';
@@ -15,16 +15,13 @@ test('retries of other keys do not use up the attempts that are saved first', ()
   assert.equal(saved.indexOf(false), 17);
 });
 
-test('rejections are heard only beside a listener of the application, so that they still end the process', (t) => {
-  const others = process.listeners('unhandledRejection');
-  process.removeAllListeners('unhandledRejection');
-  t.after(() => others.forEach((listener) => process.on('unhandledRejection', listener)));
-  const heard: string[] = [];
-  t.after(onUncaught(() => heard.push('consumer')));
-  const reject = () => process.emit('unhandledRejection', new Error('lost'), Promise.resolve());
-  assert.equal(reject(), false);
-  process.once('unhandledRejection', () => heard.push('application'));
-  assert.deepEqual([reject(), reject(), heard], [true, false, ['consumer', 'application']]);
+test('only a monitor hears of uncaught errors, so the listeners that decide how the process ends stay alone', (t) => {
+  process.on('unhandledRejection', String);
+  t.after(() => process.off('unhandledRejection', String));
+  const counts = () => ['unhandledRejection', 'uncaughtException'].map((name) => process.listenerCount(name));
+  const before = counts();
+  t.after(onUncaught(String));
+  assert.deepEqual(counts(), before);
 });
 
 test('a suspect that shared a crash with another gets more time alone, and keeps its attempts', () => {

@@ -15,6 +15,8 @@ export interface Plan {
   readonly attempts: number;
   /** Milliseconds that all durations are multiples of. */
   readonly unit: number;
+  /** One of so many jobs fails, by default of four. 0: none does. */
+  readonly failsOneIn?: number;
   readonly readAhead?: number;
   /** So many jobs at the start have one key, are slow and succeed. */
   readonly imported?: number;
@@ -36,7 +38,7 @@ const ROUND = 30;
 const POLL_INTERVAL = 100;
 
 /** Its id is its offset or position. Its first `failures` attempts fail. */
-export function jobOf({ seed, kind, keys, attempts, unit, imported = 0 }: Plan, id: number) {
+export function jobOf({ seed, kind, keys, attempts, unit, imported = 0, failsOneIn = 4 }: Plan, id: number) {
   if (id < imported) return { stream: 's', key: 'i', queue: 'i', value: `${id}`, failures: 0, duration: 15 * unit };
   const random = new SeededRandom((seed + id * 7_919) >>> 0);
   const key = random.below(8) === 0 ? null : `k${random.below(keys)}`;
@@ -46,7 +48,7 @@ export function jobOf({ seed, kind, keys, attempts, unit, imported = 0 }: Plan, 
     key,
     queue: kind === 'feed' ? stream : (key ?? `#${id}`),
     value: `${id} `.repeat(random.below(3) === 0 ? random.below(3_000) + 1 : 1),
-    failures: random.below(4) === 0 ? 1 + random.below(attempts) : 0,
+    failures: failsOneIn > 0 && random.below(failsOneIn) === 0 ? 1 + random.below(attempts) : 0,
     failure: FAILURES[random.below(FAILURES.length)]!,
     duration: random.below(3) === 0 ? unit * random.below(12) : 0,
   };

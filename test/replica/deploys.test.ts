@@ -9,10 +9,11 @@ import { termKey } from '../../src/backup/target/format.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { attachProducer, backups, MillraceError, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
 import { serveKafka } from '../../src/products/kafka/index.ts';
-import { leaveWaiting, ownStreams } from '../consume/running.ts';
+import { leaveWaiting, ownStreams, start } from '../consume/running.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
+import { warningsOf } from '../support/coded-warnings.ts';
 import { useThreads } from '../support/single-thread.ts';
 import { stateOf } from '../support/state-of.ts';
 import { steered } from '../support/steered-object-store.ts';
@@ -469,4 +470,18 @@ suite('an earlier disk', () => {
     await assert.rejects(append(back, 'x'), fenced('replaced'));
     assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
   });
+});
+
+test('a consumer with nothing to do leaves the target to the running instance, and a standby warns', async (t) => {
+  const warnings = warningsOf(t, 'MILLRACE_CONSUMER_STANDBY');
+  const [scene, old] = await withWriter(t);
+  const stream = await old.stream('s');
+  await start(t, stream, String).shows(stream, { lag: 0 });
+  await old.replicated();
+  const newcomer = await scene.open('new');
+  await start(t, await newcomer.stream('s'), String, { standby: true, untilIdle: true }).ended;
+  await newcomer.close();
+  await append(old, 'b');
+  await old.replicated();
+  assert.deepEqual([await valuesOf(await scene.restored()), warnings().length], [['a', 'b'], 1]);
 });

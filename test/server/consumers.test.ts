@@ -1,6 +1,8 @@
 /** Several changes of consumer offsets in one request. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { start } from '../consume/running.ts';
+import { warningsOf } from '../support/coded-warnings.ts';
 import { served } from './server-fixture.ts';
 
 const CONSUMERS = '/v1/streams/s/consumers';
@@ -55,3 +57,31 @@ test('the consumers of all streams are listed by lag, up to a limit', async (t) 
   await client.store.close();
   assert.equal((await client.get('/v1/consumers')).status, 503);
 });
+
+for (const kind of ['stream', 'feed'] as const) {
+  test(`the offset of a ${kind}'s running consumer is refused, and a batch commits without it`, async (t) => {
+    warningsOf(t, 'MILLRACE_CONSUMER_OFFSET');
+    const client = await served(t);
+    const stream = await client.store.stream('s');
+    const [source, path] = [
+      kind === 'feed' ? await client.store.feed('s', { prefix: 's' }) : stream,
+      `/v1/${kind}s/s/consumers`,
+    ];
+    await stream.appendMany(['a', 'b']);
+    const consumer = start(t, source, String);
+    await consumer.shows(source, { offset: 1 });
+    const put = () => client.ask('PUT', `${path}/c`, { json: { offset: 0 } });
+    for (const answer of [await put(), await client.ask('PATCH', path, { json: { set: { other: 0, c: 0 } } })])
+      assert.deepEqual([answer.status, answer.json<{ code: string }>().code], [409, 'ERR_MILLRACE_CONFLICT']);
+    const batch = await client.ask('POST', '/v1/batch', {
+      json: { offsets: [{ [kind]: 's', consumer: 'c', offset: 0 }] },
+    });
+    assert.match(JSON.stringify([batch.status, batch.json()]), /^.200,.*"warnings".*0 was not stored/);
+    assert.deepEqual(
+      (await source.offsets()).map(({ offset }) => offset),
+      [1],
+    );
+    await consumer.stop();
+    assert.equal((await put()).status, 200);
+  });
+}

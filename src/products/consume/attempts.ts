@@ -2,12 +2,13 @@
 import { isError } from '../../base/any-error.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { warn } from '../../errors/warnings.ts';
-import type { Backlog, Item, Queue } from './backlog.ts';
+import type { Backlog } from './backlog.ts';
 import { type Caution, crashError } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { deadLettersOf, isEcho, reasonOf } from './dead-letters.ts';
 import { placeOf, type SourceRecord } from './format.ts';
 import type { Failure } from './options.ts';
+import type { Item, Queue } from './queue.ts';
 import type { Retries } from './retries.ts';
 import type { Saver } from './saver.ts';
 
@@ -56,6 +57,8 @@ export class Attempts {
     const controller = new AbortController();
     let failure: { readonly error: unknown } | undefined;
     consumer.handlers.add(controller);
+    queue.busySince = consumer.source.clock.monotonic();
+    saver.soon();
     try {
       await this.#call(item, view, controller);
     } catch (error) {

@@ -6,61 +6,28 @@ import { assert, required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
-import { type DeadLetter, reasonOf } from './dead-letters.ts';
-import { bytesOf, decodeCopy, encodeCopy, type Entry, placeOf, queueIdOf } from './format.ts';
-import type { QueueState, SourceRecord } from './format.ts';
+import { Copier, type FailedAttempt } from './copier.ts';
+import { copyReason, type Situation, SLOW_HANDLER } from './copy-rule.ts';
+import type { DeadLetter } from './dead-letters.ts';
+import { encodeSpans, extend, outside, type Span, within } from './finished.ts';
+import { bytesOf, placeOf, queueIdOf, type QueueState, type SourceRecord, type Summary } from './format.ts';
 import type { Journal } from './journal.ts';
 import { Loader } from './loading.ts';
-import { pushEntry, splitTree } from './trees.ts';
+import { type Item, Queue } from './queue.ts';
+import { splitTree } from './trees.ts';
 
 /** How far a consumer reads ahead to find a free key. */
 const BYTES_IN_MEMORY: number = 32 * MIB;
 /** Milliseconds that a full read-ahead may wait before it makes room for other keys. */
 const LONG_WAIT = 1_000;
-/** A failure may pass. So many records behind it are copied at once, and the others after so many milliseconds. */
-const FIRST_COPIES = 1_000;
-const BRIEF_FAILURE = 5_000;
 
-export class Queue implements QueueState {
-  readonly id: string;
-  trees: number[] = [];
-  attempts = 0;
-  due: number | false = 0;
-  isRunning = false;
-  crashes = 0;
-  /** Its first record has been failing for a while. */
-  isStuck = false;
-  /** So many of its first records are not in memory. */
-  onDisk = 0;
-  /** The records behind those. */
-  items: Item[] = [];
-  /** Its place in the `Schedule`. */
-  turn = 0;
-
-  constructor(id: string) {
-    this.id = id;
-  }
-}
-
-export interface Item {
-  readonly queue: Queue;
-  readonly place: number;
-  readonly bytes: number;
-  /** The monotonic time at which it was read. */
-  readonly since: number;
-  /** Absent once it is finished, or if it was removed from the source. */
-  record: SourceRecord | undefined;
-  /** Once it is a waiting record. */
-  stored?: { readonly offset: number; readonly entry: Entry };
-  /** If it failed before that. */
-  letters?: readonly DeadLetter[] | undefined;
-}
-
-interface FailedAttempt {
-  readonly record: SourceRecord;
-  readonly attempt: number;
-  readonly error: unknown;
-  readonly time: number;
+/** What a save does. */
+interface Plan {
+  /** How many of the recent records the offset passes. */
+  readonly passed: number;
+  /** Their waiting records leave memory. */
+  readonly stalled: ReadonlySet<Queue>;
+  readonly progress: Pick<Summary, 'offset' | 'finished'>;
 }
 
 export class Backlog {
@@ -69,17 +36,19 @@ export class Backlog {
   next = 0;
   /** The last one, until it is saved. */
   failure: FailedAttempt | undefined;
+  /** The monotonic time at which the rule may give another answer than at the last save, if nothing happens. */
+  reviewAt: number = Infinity;
   readonly #loader: Loader;
+  readonly #copier: Copier;
   readonly #consumer: Consumer;
   readonly #journal: Journal;
-  /** The records after the stored offset, finished or not. */
-  readonly #recent: Item[] = [];
-  /** Of the waiting records in memory, by offset. */
-  readonly #entries = new Map<number, Entry>();
-  /** Their waiting records leave memory at the next save. */
-  #stalled = new Set<Queue>();
-  /** The next save takes the offset here. Records that were only read ahead need no entry. */
-  #reached = -1;
+  /** The records after the stored offset. Each save drops those that are handled. */
+  #recent: Item[] = [];
+  /** What earlier runs have finished, and this one has yet to read past. */
+  #inherited: Span[] = [];
+  #inheritedRecords = 0;
+  #read = 0;
+  #lacksRoom = false;
   /** The unfinished records in memory, oldest first. */
   readonly #held = new Set<Item>();
   #bytes = 0;
@@ -88,88 +57,81 @@ export class Backlog {
     this.#consumer = consumer;
     this.#journal = journal;
     this.#loader = new Loader(consumer);
+    this.#copier = new Copier(consumer, journal);
     this.queues = queues;
   }
+
+  /** Goes on after the stored offset, beyond which these places are finished. */
+  resume(finished: Span[]): void {
+    this.next = this.#journal.summary.offset + 1;
+    this.#inherited = finished;
+    this.#inheritedRecords = this.#journal.summary.finished?.records ?? 0;
+    Object.assign(this.#journal.summary, this.#progressAfter(0));
+  }
+
+  /** For the gaps that the reader finds. */
+  readonly skipped = (from: number, to: number): void => {
+    for (const gap of outside(this.#inherited, from, to)) this.#consumer.skipped(...gap);
+  };
 
   get isFull(): boolean {
     return this.#held.size >= this.#consumer.settings.readAhead || this.#bytes >= BYTES_IN_MEMORY;
   }
 
-  /** Whether a save would free memory. */
-  get hasStalled(): boolean {
-    return this.#stalled.size > 0 || isCopiedAtOnce(this.#recent[0], 0);
+  /** Whether the records in memory finish slowly, and would stay there. A few large ones get less time. */
+  get isSlow(): boolean {
+    const [[oldest], situation] = [this.#held, this.#situation];
+    if (oldest === undefined || copyReason(oldest.queue, false, situation) !== undefined) return false;
+    return situation.now - oldest.since >= (LONG_WAIT * this.#held.size) / this.#consumer.settings.readAhead;
   }
 
-  /** Whether any record lies beyond the stored offset. */
-  get hasRecent(): boolean {
-    return this.#recent.length > 0;
-  }
-
-  /** Whether the records in memory finish slowly. A few large ones get less time. */
-  isSlow(now: number): boolean {
-    const [oldest] = this.#held;
-    return now - (oldest?.since ?? now) >= (LONG_WAIT * this.#held.size) / this.#consumer.settings.readAhead;
-  }
-
-  /** Has all records copied whose key keeps failing, so that they outlast retention. */
-  findStuck(now: number): void {
-    for (const item of this.#recent) {
-      item.queue.isStuck ||= item.queue.attempts > 0 && now - item.since >= BRIEF_FAILURE;
-      if (item.queue.isStuck) this.#stall(item);
-    }
-  }
-
-  #stall({ queue, place }: Item): void {
-    this.#reached = Math.max(this.#reached, place);
-    this.#stalled.add(queue);
+  get #situation(): Situation {
+    const { source, suspected } = this.#consumer;
+    const seeksCulprit = this.#journal.summary.caution > 0 || suspected.size > 0;
+    return { now: source.clock.monotonic(), lacksRoom: this.#lacksRoom, seeksCulprit };
   }
 
   /** Returns the record's queue if nothing is ahead of it there. */
   add(record: SourceRecord, since: number): Queue | undefined {
+    const [place, index] = [placeOf(record), this.#read++];
+    this.next = place + 1;
+    while ((this.#inherited[0]?.[1] ?? Infinity) <= place) this.#inherited.shift();
+    if ((this.#inherited[0]?.[0] ?? Infinity) <= place) return void (this.#inheritedRecords -= 1);
     const id = queueIdOf(record);
     const known = this.queues.get(id);
     const queue = known ?? new Queue(id);
-    const item = { queue, place: placeOf(record), bytes: bytesOf(record), since, record };
+    const item = { queue, place, index, bytes: bytesOf(record), since, record, stored: undefined };
     this.queues.set(id, queue);
     queue.items.push(item);
     this.#recent.push(item);
     this.#held.add(item);
     this.#bytes += item.bytes;
-    this.next = item.place + 1;
-    if (queue.isStuck) this.#stall(item);
     return known === undefined ? queue : undefined;
   }
 
   /** At the next save, the records in memory go to disk, to make room for those of other keys. */
   spill(): void {
-    for (const item of this.#held) this.#stall(item);
+    this.#lacksRoom = true;
   }
 
   /** The record whose turn it is. */
   first(queue: Queue): Item | Promise<Item> {
-    if (queue.trees.length > 0) return this.#firstWaiting(queue);
-    const item = required(queue.items[0], 'a queue has a record');
-    this.#reached = Math.max(this.#reached, item.place);
-    return item;
+    return queue.trees.length > 0 ? this.#firstWaiting(queue) : required(queue.items[0], 'a queue has a record');
   }
 
   async #firstWaiting(queue: Queue): Promise<Item> {
     const stored = await this.#isolate(queue, () => 0);
     if (queue.onDisk === 0) return required(queue.items[0], 'a queue has a record');
-    return {
-      queue,
-      place: stored.entry.place,
-      bytes: 0,
-      since: 0,
-      stored,
-      record: await this.#loader.record(stored.entry, queue.due !== 0),
-    };
+    const { entry } = stored;
+    const isAlone = queue.due !== 0;
+    const record =
+      (isAlone ? undefined : this.#loader.keptRecord(entry)) ?? (await this.#loader.record(entry, isAlone));
+    return { queue, place: entry.place, index: 0, bytes: 0, since: 0, record, stored };
   }
 
   update(queue: Queue, change: Partial<QueueState>): void {
     if (queue.trees.length > 0) this.#begin(queue);
     Object.assign(queue, change);
-    if (change.attempts !== undefined) this.#stalled.add(queue);
   }
 
   /** Takes what `first` has returned out of its queue. Returns whether more records follow there. */
@@ -185,7 +147,8 @@ export class Backlog {
     else this.#release(required(queue.items.shift(), 'a queue has a record'));
     item.record = undefined;
     queue.attempts = queue.due = queue.crashes = 0;
-    queue.isRunning = queue.isStuck = false;
+    queue.isRunning = false;
+    queue.busySince = Infinity;
     return queue.onDisk + queue.items.length > 0 || !this.queues.delete(queue.id);
   }
 
@@ -207,21 +170,19 @@ export class Backlog {
   /** Makes all that has happened so far durable. One call at a time. */
   async save(): Promise<void> {
     const [consumer, journal] = [this.#consumer, this.#journal];
-    const begun = this.#recent.findLastIndex(({ place }) => place <= this.#reached) + 1;
-    let behind = 0;
-    while (isCopiedAtOnce(this.#recent[begun + behind], behind)) behind += 1;
-    const [passed, stalled, { failure }] = [this.#recent.splice(0, begun + behind), this.#stalled, this];
-    [this.#stalled, this.failure] = [new Set(), undefined];
-    const copied = await this.#streamsToCopy(failure === undefined ? passed : [...passed, failure]);
-    if (failure !== undefined) this.#storeFailure(failure, copied.get(failure.record.stream));
-    for (const item of passed) {
-      if (item.record !== undefined) this.#store(item, item.record, copied.get(item.record.stream));
-      else if (item.letters !== undefined) journal.begin(item.letters);
-      journal.summary.offset = item.place;
-      if (item.queue.attempts > 0) stalled.add(item.queue);
-    }
+    this.#recent = this.#recent.filter(({ record, letters }) => record !== undefined || letters !== undefined);
+    let plan = this.#plan(this.#situation);
+    if (!journal.holds(plan.progress.finished)) plan = this.#plan({ ...this.#situation, lacksRoom: true });
+    const [passed, { failure }] = [this.#recent.splice(0, plan.passed), this];
+    [this.#lacksRoom, this.failure] = [false, undefined];
+    const copied = await this.#copier.streamsToCopy(failure === undefined ? passed : [...passed, failure]);
+    if (failure !== undefined) this.#copier.storeFailure(failure, copied);
+    // The batches before the last keep the old spans, whose count does not fit their offsets.
+    journal.summary.finished &&= { ...journal.summary.finished, records: 0 };
+    this.#copier.pass(passed, copied);
+    Object.assign(journal.summary, plan.progress);
     await journal.flushAndTrim();
-    for (const queue of stalled) {
+    for (const queue of plan.stalled) {
       const leaving = queue.items.filter(({ stored }) => stored !== undefined);
       for (const item of leaving) this.#release(item);
       queue.onDisk += leaving.length;
@@ -233,43 +194,52 @@ export class Backlog {
       await consumer.patiently(() => consumer.source.eraseLateCopies(consumer.copies, [...copied.values()]));
   }
 
-  #storeFailure({ record, attempt, error, time }: FailedAttempt, streamId: number | undefined): void {
-    const journal = this.#journal;
-    const text = streamId === undefined ? undefined : journal.addErrorText(reasonOf(this.#consumer, error), streamId);
-    journal.summary.lastError = { offset: placeOf(record), attempt, time, text };
+  #plan(situation: Situation): Plan {
+    const stalled = new Set<Queue>();
+    let reached = -1;
+    this.reviewAt = Infinity;
+    for (const item of this.#held) {
+      const { queue } = item;
+      const reason = copyReason(queue, queue.onDisk === 0 && queue.items[0] === item, situation);
+      if (reason !== undefined) reached = item.place;
+      if (reason !== undefined && reason !== 'suspect') stalled.add(queue);
+      else this.reviewAt = Math.min(this.reviewAt, queue.busySince + SLOW_HANDLER);
+    }
+    const passed = this.#recent.findLastIndex(({ place, letters }) => place <= reached || letters !== undefined) + 1;
+    return { passed, stalled, progress: this.#progressAfter(passed) };
   }
 
-  /** Ids by `record.stream`. No copy may outlive a deletion deadline, so a stream that has one gets none. */
-  async #streamsToCopy(items: readonly Pick<Item, 'record'>[]): Promise<Map<string | undefined, number>> {
-    const { store, name: sourceName } = this.#consumer.source;
-    const names = new Set(items.filter(({ record }) => record !== undefined).map(({ record }) => record?.stream));
-    const ids = new Map<string | undefined, number>();
-    const lookUp = async (name: string | undefined): Promise<void> => {
-      const found = await this.#consumer.patiently(() => store.catalogue.describe(name ?? sourceName));
-      if (found !== undefined && found.config.deletionDeadline === undefined) ids.set(name, found.streamId);
+  /** The offset waits at the first of the other recent records, which are all unfinished. */
+  #progressAfter(passed: number): Plan['progress'] {
+    const [unfinished, spans] = [this.#recent.slice(passed), [] as Span[]];
+    let from = -1;
+    for (const { place } of unfinished) {
+      extend(spans, from, place);
+      from = place + 1;
+    }
+    extend(spans, from, this.next);
+    for (const span of within(this.#inherited, this.next, Infinity)) extend(spans, ...span);
+    const [, first] = required(spans.shift(), 'the first span begins before all records');
+    if (spans.length + unfinished.length === 0) return { offset: first - 1, finished: undefined };
+    // They are counted, because some places have no record.
+    const handled = this.#read - (unfinished[0]?.index ?? this.#read) - unfinished.length;
+    const unread = within(spans, this.next, Infinity).reduce((sum, [start, end]) => sum + end - start, 0);
+    const records = handled + Math.max(0, Math.min(unread, this.#inheritedRecords));
+    const { epoch } = this.#consumer;
+    return {
+      offset: first - 1,
+      finished: { spans: encodeSpans(spans), records, unfinished: unfinished.length, epoch },
     };
-    await sideBySide([...names], lookUp, 256);
-    return ids;
-  }
-
-  #store(item: Item, record: SourceRecord, streamId: number | undefined): void {
-    const bytes = encodeCopy({ streamId: streamId ?? 0, record });
-    // The record that was read keeps its whole batch in memory.
-    item.record = decodeCopy(bytes).record;
-    const pieces = streamId === undefined ? [] : this.#journal.addCopy(bytes, streamId);
-    this.#begin(item.queue);
-    const offset = this.#journal.end;
-    const entry = { place: item.place, pieces, subtrees: pushEntry(item.queue.trees, offset) };
-    this.#journal.addEntry(entry);
-    this.#entries.set(offset, entry);
-    item.stored = { offset, entry };
   }
 
   /** Splits the first or the last tree until it is a single entry. */
   async #isolate(queue: Queue, indexOf: () => number): Promise<NonNullable<Item['stored']>> {
     for (;;) {
       const [offset, size] = queue.trees.slice(indexOf()) as [number, number];
-      const entry = this.#entries.get(offset) ?? (await this.#loader.entry(offset, queue.due !== 0 && size === 1));
+      const entry =
+        this.#copier.entries.get(offset) ??
+        this.#loader.keptEntry(offset) ??
+        (await this.#loader.entry(offset, queue.due !== 0 && size === 1));
       if (size === 1) return { offset, entry };
       this.#begin(queue);
       splitTree(queue.trees, indexOf(), required(entry.subtrees, 'a root names its subtrees'));
@@ -285,11 +255,6 @@ export class Backlog {
     const { bytes, stored } = item;
     this.#held.delete(item);
     this.#bytes -= bytes;
-    if (stored !== undefined) this.#entries.delete(stored.offset);
+    if (stored !== undefined) this.#copier.entries.delete(stored.offset);
   }
-}
-
-/** Whether the offset passes a record that has not begun, after so many others. */
-function isCopiedAtOnce(item: Item | undefined, others: number): boolean {
-  return item !== undefined && item.queue.attempts > 0 && item.queue.onDisk + others < FIRST_COPIES;
 }

@@ -9,8 +9,19 @@ import type { SourceRecord } from './format.ts';
 import type { Settings } from './options.ts';
 
 type Range = Pick<FeedReadOptions, 'to' | 'limit' | 'skipped' | 'signal'> & { readonly from: number };
+
+/** A batch of a stream, which has `frameBytes`, or of a feed, which has `position`. */
+export interface Records extends Iterable<SourceRecord> {
+  readonly length: number;
+  readonly frameBytes?: number;
+  record(index: number): SourceRecord;
+  value(index: number): Buffer | null;
+  offset(index: number): number;
+  position?(index: number): number;
+}
+
 /** Passes over removed records. */
-export type Read = (range: Range) => AsyncIterable<Iterable<SourceRecord>>;
+export type Read = (range: Range) => AsyncIterable<Records>;
 
 export function readerOf(source: Stream | Feed): Read {
   return (range) => source.readBatches({ ...range, onTrimmed: 'skip' });
@@ -28,18 +39,21 @@ export class Consumer {
   readonly state: Stream;
   readonly copies: Stream;
   readonly read: Read;
+  /** The source's, at the start. */
+  readonly epoch: number;
   /** By stream, the offset behind its last note, and where that dead letter has been. */
   readonly noted: Map<string, { readonly offset: number; readonly trail: readonly string[] }> = new Map();
   /** Of the handlers that run and have not timed out. */
   readonly handlers: Set<AbortController> = new Set();
   readonly handlerEnded: Signal = new Signal();
+  /** A batch of a save has become durable. */
+  readonly progressed: Signal = new Signal();
   /** Those that ran at an uncaught error, and have had no outcome since. */
   readonly suspected: Set<AbortController> = new Set();
   isTakenOver = false;
   /** Since its last save. */
   hasMetOutage = false;
   readonly #ended = new AbortController();
-  readonly #epoch: number;
   readonly #stopping = new AbortController();
   readonly #warned = new Set<string>();
   #failure: { readonly error: unknown } | undefined;
@@ -49,7 +63,7 @@ export class Consumer {
     this.settings = settings;
     [this.feed, this.state, this.copies] = parts;
     this.read = readerOf(this.feed ?? source.stream);
-    this.#epoch = source.epoch;
+    this.epoch = source.epoch;
   }
 
   static async open(source: ConsumerSource, settings: Settings): Promise<Consumer> {
@@ -70,7 +84,7 @@ export class Consumer {
   }
 
   get isTruncated(): boolean {
-    return this.source.epoch !== this.#epoch;
+    return this.source.epoch !== this.epoch;
   }
 
   stop(reason: unknown): void {

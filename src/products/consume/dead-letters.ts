@@ -4,7 +4,7 @@ import { isError } from '../../base/any-error.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordHeader, Stream } from '../../index.ts';
-import { deadLetterNameOf, isInFeed } from '../../internal.ts';
+import { isInFeed } from '../../internal.ts';
 import { HEADERS_BYTES_MAX, HEADERS_MAX } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { bytesOf, type SourceRecord } from './format.ts';
@@ -20,11 +20,11 @@ const ERROR_CHARACTERS_MAX = 1_000;
 export async function openDeadLetters({ source, settings }: Consumer): Promise<Stream> {
   const { deletionDeadline } = source.stream.config;
   const ifNew = deletionDeadline === undefined ? {} : { deletionDeadline };
-  const stream = await source.store.stream(settings.deadLetter, { ifNew });
+  const stream = await source.openDeadLetters(settings.deadLetter, { ifNew });
   if (stream.config.cleanup !== 'delete')
     throw invalid(`option deadLetter must not name a stream with cleanup: 'compact', as ${stream.name} is`);
   const lacksDeadline = deletionDeadline !== undefined && stream.config.deletionDeadline === undefined;
-  if (lacksDeadline && stream.name === deadLetterNameOf(source.name, settings.reference)) await stream.configure(ifNew);
+  if (lacksDeadline && stream.name === source.deadLetterNameOf(settings.reference)) await stream.configure(ifNew);
   return stream;
 }
 

@@ -1,30 +1,22 @@
 /** Gives free slots to the queues that are ready and to new records, in turns. */
-import { AsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../base/abort-listeners.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { Signal } from '../../base/signal.ts';
 import { Turns } from '../../base/turns.ts';
 import { Attempts, type Parts } from './attempts.ts';
-import type { Queue } from './backlog.ts';
 import { isSuspect, timeAlone } from './caution.ts';
-import type { SourceRecord } from './format.ts';
+import type { Records } from './consumer.ts';
+import type { Queue } from './queue.ts';
 import { Schedule } from './schedule.ts';
 import { Scout } from './scout.ts';
 
 /** Keys with unfinished records. Each takes memory. */
 const QUEUES_MAX = 100_000;
-/** Milliseconds between two searches of the read-ahead for keys that keep failing. */
-const STUCK_INTERVAL = 1_000;
 /** Milliseconds after a look at the source that has changed nothing. */
 const REST = 250;
 /** Milliseconds after which handlers that never wait let the event loop turn. */
 const SLICE = 5;
-
-interface Records {
-  readonly length: number;
-  record(index: number): SourceRecord;
-}
 
 export class Dispatcher {
   readonly #parts: Parts;
@@ -41,7 +33,6 @@ export class Dispatcher {
   #sliceEnd: number | undefined;
   #isCaughtUp = false;
   #isLooking = false;
-  #cancelSearch: (() => void) | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -77,43 +68,34 @@ export class Dispatcher {
     } catch (error) {
       if (!consumer.stopping.aborted) consumer.fail(error);
     }
-    this.#cancelSearch?.();
     await this.#suspects.take(() => this.#fewerThan(1));
   }
 
   readonly #dispatch = (): void => {
-    const { consumer, backlog, saver } = this.#parts;
+    const { consumer, saver } = this.#parts;
     if (consumer.stopping.aborted) return;
     while (!this.#isPaused && this.#running.size < consumer.settings.concurrency) {
       if (saver.isBehind) return void saver.now();
       const [now, { firstTurn }] = [this.#schedule.now(), this.#schedule];
       const takesNew = this.#intakeTurn < firstTurn && this.#hasRoom();
       if ((!takesNew && firstTurn === Infinity) || !this.#isInSlice(now)) break;
+      if (saver.wakes()) continue;
+      saver.soon();
       const queue = takesNew ? this.#takeNew(now) : this.#schedule.take();
       if (queue !== undefined) this.#start(queue);
     }
-    if (backlog.hasStalled) saver.soon();
-    if (backlog.hasRecent)
-      this.#cancelSearch ??= consumer.source.timers.after(STUCK_INTERVAL, AsyncResource.bind(this.#findStuck));
     if (consumer.settings.untilIdle && this.#isIdle) this.#look(this.#stopAtEnd);
-  };
-
-  readonly #findStuck = (): void => {
-    this.#cancelSearch = undefined;
-    this.#parts.backlog.findStuck(this.#schedule.now());
-    this.#dispatch();
   };
 
   /** Whether there is a new record, and memory for it. */
   #hasRoom(): boolean {
-    const { consumer, backlog, saver, overdue } = this.#parts;
+    const { consumer, backlog, overdue } = this.#parts;
     if (this.#intake === undefined) return false;
     if (Math.max(backlog.queues.size, overdue.size) >= QUEUES_MAX) {
       consumer.warnOnce('MILLRACE_CONSUMER_FULL', `has ${QUEUES_MAX} waiting keys: new records wait until one is done`);
       // Nothing tells of the end of an overdue handler whose queue is gone.
       this.#look(() => Promise.resolve(false));
     } else if (!backlog.isFull) return true;
-    else if (backlog.hasStalled) void saver.now();
     else if (this.#schedule.first === undefined) this.#look(this.#makeRoom);
     return false;
   }
@@ -134,7 +116,7 @@ export class Dispatcher {
   readonly #makeRoom = async (): Promise<boolean> => {
     const { backlog, saver } = this.#parts;
     if (!this.#scout.knowsFreeKey()) {
-      if (!backlog.isSlow(this.#schedule.now())) return false;
+      if (!backlog.isSlow) return false;
       return (await this.#scout.look()) || this.#scout.knowsFreeKey();
     }
     backlog.spill();
@@ -172,6 +154,7 @@ export class Dispatcher {
     const { consumer, overdue } = this.#parts;
     const earlier = overdue.get(queue.id);
     if (earlier !== undefined) {
+      queue.busySince = consumer.source.clock.monotonic() - consumer.settings.timeout;
       void earlier.then(() => this.#enqueue(queue)).then(this.#dispatch);
     } else if (isSuspect(queue) && queue.due !== false) {
       this.#isPaused = this.#suspects.isIdle;
@@ -215,6 +198,7 @@ export class Dispatcher {
   }
 
   #enqueue(queue: Queue): void {
+    if (!queue.isRunning) queue.busySince = Infinity;
     if (queue.due) this.#parts.retries.add(queue);
     else this.#schedule.add(queue, 0);
   }

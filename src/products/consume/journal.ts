@@ -2,6 +2,7 @@
  * Writes a consumer's changes, in order, as atomic batches. Each batch ends with the summary, so whichever of them a
  * crash keeps, the state is consistent. Each expects the end of the state stream, which fences out other instances.
  */
+import { assert } from '../../base/assert.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordInput, Stream } from '../../index.ts';
 import { committedEndOf, ORIGIN_HEADER } from '../../internal.ts';
@@ -30,6 +31,8 @@ class Step {
   readonly start: Ends;
   bytes = 0;
   offset = -1;
+  /** The highest place among its entries. */
+  lastPlace = -1;
 
   constructor(start: Ends) {
     this.start = start;
@@ -44,20 +47,22 @@ export class Journal {
   readonly summary: Summary;
   /** False until the state agrees with the source's offset, which somebody may have moved. */
   storesOffset = false;
-  readonly #consumer: Consumer;
   /** Half of what a batch can hold for certain. */
-  readonly #stepBytes: number;
+  readonly stepBytes: number;
+  readonly #consumer: Consumer;
   readonly #sealed: Step[] = [];
   #step: Step;
   #writing: Promise<void> = Promise.resolve();
   #lastSummary = '';
+  /** Whether a change of `phase` or `caution` alone is not worth a write. */
+  #isDormant = false;
   #trimmedTo = 0;
 
   constructor(consumer: Consumer, summary: Summary, ends: Ends) {
     this.#consumer = consumer;
     this.summary = summary;
     this.#step = new Step(ends);
-    this.#stepBytes = Math.min(4 * MIB, Math.max(28 * KIB, Math.floor(consumer.source.maxRecordBytes / 2)));
+    this.stepBytes = Math.min(4 * MIB, Math.max(28 * KIB, Math.floor(consumer.source.maxRecordBytes / 2)));
   }
 
   /** The offset of the next entry. Only another instance makes the state stream longer than this. */
@@ -70,6 +75,44 @@ export class Journal {
     return this.#sealed.length > 0;
   }
 
+  /** Writes nothing until the progress changes, or until `wake`. */
+  sleep(): void {
+    this.#isDormant = true;
+    this.#lastSummary = this.#summaryText;
+  }
+
+  /** Returns whether it slept. */
+  wake(): boolean {
+    const wasDormant = this.#isDormant;
+    this.#isDormant = false;
+    return wasDormant;
+  }
+
+  get #summaryText(): string {
+    return JSON.stringify(this.#isDormant ? { ...this.summary, phase: undefined, caution: undefined } : this.summary);
+  }
+
+  /** Whether the summary has room for it, and for its other fields to grow by `spare` bytes. */
+  holds(finished: Summary['finished'], spare: number = RECORD_BYTES): boolean {
+    const most = Math.min(this.stepBytes / 4, this.#consumer.source.maxRecordBytes) - spare;
+    return finished === undefined || Buffer.byteLength(JSON.stringify({ ...this.summary, finished })) <= most;
+  }
+
+  /** What a copy and its entry add to a batch. `isKnown`: the batch has their queue already. */
+  waitingBytes(copyBytes: number, queue: QueueState, isKnown: boolean): number {
+    const pieces = Math.ceil(copyBytes / this.#pieceBytes);
+    return copyBytes + RECORD_BYTES + 2 * NUMBER_BYTES * pieces + queueBytes(queue, isKnown);
+  }
+
+  get #pieceBytes(): number {
+    return Math.min(this.stepBytes, this.#consumer.source.maxRecordBytes - NUMBER_BYTES);
+  }
+
+  /** The next changes of so many bytes, up to `stepBytes`, are stored together. */
+  makeRoom(bytes: number): void {
+    if (this.#step.bytes > 0 && this.#step.bytes + bytes > this.stepBytes) this.#seal();
+  }
+
   /** Begins a change. All that follows until the next call, or until `addCopy`, is stored together. */
   begin(letters: readonly DeadLetter[] = []): void {
     this.#reserve(letters.reduce((sum, letter) => sum + bytesOf(letter) + 8 * letter.headers.length + RECORD_BYTES, 0));
@@ -80,13 +123,14 @@ export class Journal {
   /** The queue is stored as it is at the end of the batch. */
   setQueue(id: string, queue: QueueState): void {
     const { queues } = this.#step;
-    this.#step.bytes += queues.has(id) ? 2 * NUMBER_BYTES : RECORD_BYTES + NUMBER_BYTES * queue.trees.length;
+    this.#step.bytes += queueBytes(queue, queues.has(id));
     queues.set(id, queue);
   }
 
   addEntry(entry: Entry): void {
     this.#step.bytes += RECORD_BYTES + NUMBER_BYTES * entry.pieces.length;
     this.#step.state.push({ key: `${KIND.entry}${this.end}`, value: JSON.stringify(entry) });
+    this.#step.lastPlace = Math.max(this.#step.lastPlace, entry.place);
     this.summary.waiting += 1;
   }
 
@@ -99,7 +143,7 @@ export class Journal {
 
   /** Returns the offsets of the pieces. The copy of a large record exceeds the limit of one record. */
   addCopy(bytes: Buffer, streamId: number): number[] {
-    const most = Math.min(this.#stepBytes, this.#consumer.source.maxRecordBytes - NUMBER_BYTES);
+    const most = this.#pieceBytes;
     return Array.from({ length: Math.ceil(bytes.length / most) }, (_, index) =>
       this.#addPiece(bytes.subarray(index * most, (index + 1) * most), streamId),
     );
@@ -119,7 +163,7 @@ export class Journal {
 
   /** Resolves when the changes so far are durable. After one failure, nothing more is written. */
   flush(): Promise<void> {
-    if (this.#step.bytes > 0 || JSON.stringify(this.summary) !== this.#lastSummary) this.#seal();
+    if (this.#step.bytes > 0 || this.#summaryText !== this.#lastSummary) this.#seal();
     return this.#writing;
   }
 
@@ -128,26 +172,31 @@ export class Journal {
     const flushed = this.flush();
     const [{ waiting, lastError }, { end }, { state, copies }] = [{ ...this.summary }, this.#step, this.#consumer];
     await flushed;
-    if (waiting > 0 || end.state - this.#trimmedTo < TRIM_RECORDS) return;
+    if (this.#isDormant || waiting > 0 || end.state - this.#trimmedTo < TRIM_RECORDS) return;
     this.#trimmedTo = end.state;
     const firstCopy = lastError?.text ?? end.copies;
     await this.#consumer.patiently(() => Promise.all([state.trim(end.state - 1), copies.trim(firstCopy)]));
   }
 
   #reserve(bytes: number): void {
-    if (this.#step.bytes > 0 && this.#step.bytes + bytes > this.#stepBytes) this.#seal();
+    this.makeRoom(bytes);
     this.#step.bytes += bytes;
   }
 
   #seal(): void {
-    const step = this.#step;
+    const [step, { summary }] = [this.#step, this];
+    assert(step.lastPlace <= summary.offset, 'an entry is stored with the offset that passes it');
     for (const [id, { trees, attempts, due, isRunning, crashes }] of step.queues) {
       const value = trees.length === 0 ? null : JSON.stringify({ trees, attempts, due, isRunning, crashes });
       step.state.push({ key: KIND.queue + id, value });
     }
-    this.#lastSummary = JSON.stringify(this.summary);
-    step.state.push({ key: KIND.summary, value: this.#lastSummary });
-    if (this.storesOffset) step.offset = this.summary.offset;
+    this.wake();
+    this.#lastSummary = this.#summaryText;
+    // The spans of an earlier run may exceed a lower `maxRecordBytes`. Without them, a crash only repeats records.
+    const kept = this.holds(summary.finished, NUMBER_BYTES) ? summary.finished : undefined;
+    const finished = kept && { ...kept, at: this.end };
+    step.state.push({ key: KIND.summary, value: JSON.stringify({ ...summary, finished }) });
+    if (this.storesOffset) step.offset = summary.offset;
     this.#step = new Step(step.end);
     // Without a delay if it can, because a store that is closing takes the batch only now.
     this.#writing = this.#sealed.push(step) === 1 ? this.#write(step) : this.#writing.then(() => this.#write(step));
@@ -158,7 +207,7 @@ export class Journal {
     const consumer = this.#consumer;
     const write = async (...dead: Stream[]): Promise<void> => {
       // A record of the largest size leaves no room for the rest. A crash in between repeats its dead letter.
-      if (step.bytes > 1.5 * this.#stepBytes && dead[0] !== undefined) {
+      if (step.bytes > 1.5 * this.stepBytes && dead[0] !== undefined) {
         await dead[0].appendMany(step.letters);
         step.letters.length = 0;
       }
@@ -171,6 +220,7 @@ export class Journal {
     consumer.hasMetOutage = false;
     await consumer.patiently(() => (step.letters.length > 0 ? withDeadLetters(consumer, write) : write()));
     this.#sealed.shift();
+    consumer.progressed.notify();
   }
 
   async #commit(step: Step, [dead]: readonly Stream[]): Promise<void> {
@@ -180,8 +230,12 @@ export class Journal {
     if (step.copies.length > 0) batch.append(copies, step.copies, { expectedOffset: step.start.copies });
     if (dead !== undefined) batch.append(dead, step.letters);
     if (step.offset >= 0) batch.storeGuardedOffset(source.stream, settings.reference, step.offset);
-    await batch.commit().catch((error: unknown) => {
+    await batch.commit({ signal: this.#consumer.ended }).catch((error: unknown) => {
       throw isMillraceError(error, 'ERR_MILLRACE_OFFSET_CONFLICT') ? this.#consumer.takenOver() : error;
     });
   }
+}
+
+function queueBytes({ trees }: QueueState, isKnown: boolean): number {
+  return isKnown ? 2 * NUMBER_BYTES : RECORD_BYTES + NUMBER_BYTES * trees.length;
 }

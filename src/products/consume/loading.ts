@@ -2,14 +2,17 @@
 import { onAbort } from '../../base/abort-listeners.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { rangeOf, unlessGone } from '../../internal.ts';
-import { type Consumer, readerOf } from './consumer.ts';
+import { type Consumer, readerOf, type Records } from './consumer.ts';
 import { type Copy, decodeCopy, type Entry, type SourceRecord } from './format.ts';
 import { type Found, Ranges } from './ranges.ts';
 
 /** Milliseconds for which an answer is used again. */
 const KEPT_FOR = 10_000;
+/** The root of a tree is read before the entries in front of it. */
+const EARLIER_ENTRIES = 32;
 
-interface Answers extends Readonly<Record<'entries' | 'copies' | 'originals', Ranges>> {
+interface Answers extends Readonly<Record<'entries' | 'copies', Ranges<Buffer | 'replaced'>>> {
+  readonly originals: Ranges<SourceRecord>;
   /** Of a feed's streams, by id. `undefined` if it was deleted. */
   readonly epochs: Map<number, number | undefined>;
 }
@@ -31,10 +34,25 @@ export class Loader {
     onAbort(consumer.ended, () => this.#cancelTimer?.());
   }
 
+  /** These two need no read and no promise, or else return `undefined`. */
+  keptEntry(offset: number): Entry | undefined {
+    const found = this.#recent?.entries.kept(offset);
+    return found && this.#entryOf(found);
+  }
+
+  keptRecord({ pieces }: Entry): SourceRecord | undefined {
+    const found = pieces.length === 1 ? this.#recent?.copies.kept(pieces[0] as number) : undefined;
+    const copy = typeof found === 'object' ? decodeCopy(found) : undefined;
+    return copy !== undefined && this.#isKnownCurrent(copy) ? copy.record : undefined;
+  }
+
   async entry(offset: number, isAlone: boolean): Promise<Entry> {
-    const found = await this.#consumer.patiently(() => this.#answers.entries.get(offset, isAlone));
+    return this.#entryOf(await this.#consumer.patiently(() => this.#answers.entries.get(offset, isAlone)));
+  }
+
+  #entryOf(found: Found<Buffer>): Entry {
     if (typeof found === 'string') throw incomplete(this.#consumer);
-    return JSON.parse(String(found.value)) as Entry;
+    return JSON.parse(found.toString()) as Entry;
   }
 
   /** `undefined` if it was removed, which is reported. */
@@ -48,10 +66,11 @@ export class Loader {
     if (this.#recent !== undefined) return this.#recent;
     const { source, state, copies, read } = this.#consumer;
     this.#cancelTimer = source.timers.after(KEPT_FOR, this.#forget);
+    const take = (records: Records, index: number): Buffer | 'replaced' => records.value(index) ?? 'replaced';
     return (this.#recent = {
-      entries: new Ranges(readerOf(state), true),
-      copies: new Ranges(readerOf(copies)),
-      originals: new Ranges(read),
+      entries: new Ranges(readerOf(state), { take, earlier: EARLIER_ENTRIES }),
+      copies: new Ranges(readerOf(copies), { take }),
+      originals: new Ranges(read, { take: (records, index) => records.record(index) }),
       epochs: new Map(),
     });
   }
@@ -64,16 +83,23 @@ export class Loader {
   };
 
   /** A copy outlasts retention and key compaction, unless its stream was truncated or deleted. */
-  async #find({ place, pieces }: Entry, isAlone: boolean): Promise<Found> {
+  async #find({ place, pieces }: Entry, isAlone: boolean): Promise<Found<SourceRecord>> {
     const values: Buffer[] = [];
     for (const offset of pieces) {
       const piece = await this.#answers.copies.get(offset, isAlone);
-      if (typeof piece !== 'string' && piece.value !== null) values.push(piece.value);
+      if (typeof piece !== 'string') values.push(piece);
     }
     const copy = values.length > 0 && values.length === pieces.length ? decodeCopy(Buffer.concat(values)) : undefined;
     if (copy !== undefined && (this.#consumer.feed === undefined || (await this.#isCurrent(copy, isAlone))))
       return copy.record;
     return this.#answers.originals.get(place, isAlone);
+  }
+
+  #isKnownCurrent({ streamId, record }: Copy): boolean {
+    const { feed, source } = this.#consumer;
+    if (feed === undefined) return true;
+    const epoch = source.isShared ? this.#recent?.epochs.get(streamId) : source.epochOf(record.stream ?? '', streamId);
+    return epoch === record.epoch;
   }
 
   async #isCurrent({ streamId, record }: Copy, isAlone: boolean): Promise<boolean> {

@@ -3,8 +3,9 @@ import { backoff as doubling } from '../../base/backoff.ts';
 import { systemRandom } from '../../base/random.ts';
 import { checkFunction, checkSignal, flag, invalid, shown, whole } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { checkReference, checkStreamName, type ConsumerSource, deadLetterNameOf } from '../../internal.ts';
+import { checkReference, checkStreamName, type ConsumerSource } from '../../internal.ts';
 import { KIB } from '../../limits/limits.ts';
+import { askBackoff, isDelay } from './backoff-call.ts';
 
 /** The second argument of a handler. */
 export interface Attempt {
@@ -108,7 +109,7 @@ export function settingsOf(
   checkReference(reference);
   if (typeof handler !== 'function') throw invalid(`the handler of consume must be a function, not ${shown(handler)}`);
   checkOptionNames(options, NAMES, 'consume');
-  const { backoff = defaultBackoff, deadLetter = deadLetterNameOf(source.name, reference), signal, skipped } = options;
+  const { backoff = defaultBackoff, deadLetter = source.deadLetterNameOf(reference), signal, skipped } = options;
   checkFunction('backoff', backoff);
   checkFunction('skipped', skipped);
   checkFunction('failed', options.failed);
@@ -137,8 +138,8 @@ export function settingsOf(
     untilIdle: flag('untilIdle', options.untilIdle),
     standby: flag('standby', options.standby),
     delayAfter(attempt, error, record) {
-      const delay = attempt < attempts && backoff(attempt, error, record);
-      if (delay === false || (Number.isFinite(delay) && delay >= 0)) return delay;
+      const delay = attempt < attempts && askBackoff(backoff, attempt, error, record);
+      if (isDelay(delay)) return delay;
       throw invalid(`option backoff must return a finite number of milliseconds from 0, or false, not ${shown(delay)}`);
     },
   };

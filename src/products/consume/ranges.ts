@@ -1,65 +1,112 @@
 /** Finds single records through reads of ranges, and keeps their neighbours for the next calls. */
 import { KIB, MIB } from '../../limits/limits.ts';
-import type { Read } from './consumer.ts';
-import { bytesOf, placeOf, type SourceRecord } from './format.ts';
+import type { Read, Records } from './consumer.ts';
+import type { Span } from './finished.ts';
+import { bytesOf } from './format.ts';
 
 /** `replaced`: by key compaction or a truncation, of which no reader is told. */
-export type Found = SourceRecord | 'missed' | 'replaced';
+export type Found<Item> = Item | 'missed' | 'replaced';
 
-/** A range ends at a multiple of this, or after so many bytes. */
+/** A range ends at a multiple of this, or with the batch that reaches so many bytes. */
 const PAGE = 512;
-const RANGE_BYTES: number = 256 * KIB;
+const RANGE_BYTES: number = 32 * KIB;
 const KEPT_BYTES: number = 16 * MIB;
-const BYTES_PER_PLACE = 256;
+/** What a record takes beside its content, as a row of a batch and as an object. */
+const ROW_BYTES = 64;
+const OBJECT_BYTES = 256;
 
-export class Ranges {
+/** It keeps the batches as they are, so that a record costs little unless it is asked for. */
+interface Range {
+  readonly from: number;
+  to: number;
+  readonly batches: Records[];
+  readonly missed: Span[];
+}
+
+interface RangeOptions<Item> {
+  readonly take: (records: Records, index: number) => Item;
+  /** For small records that are also asked for backwards: it begins up to so many earlier in its page. */
+  readonly earlier?: number;
+}
+
+export class Ranges<Item> {
   readonly #read: Read;
-  readonly #readsWholePages: boolean;
-  readonly #kept = new Map<number, Found>();
-  /** By page. */
+  readonly #options: RangeOptions<Item>;
+  /** Both by page. */
+  readonly #kept = new Map<number, Range[]>();
   readonly #reading = new Map<number, Promise<unknown>>();
   #bytes = 0;
 
-  /** `readsWholePages`: for small records that are also asked for backwards. */
-  constructor(read: Read, readsWholePages: boolean = false) {
+  constructor(read: Read, options: RangeOptions<Item>) {
     this.#read = read;
-    this.#readsWholePages = readsWholePages;
+    this.#options = options;
   }
 
   get isReading(): boolean {
     return this.#reading.size > 0;
   }
 
-  async get(place: number, isAlone: boolean): Promise<Found> {
-    if (isAlone) return this.#load(place, place, place + 1);
+  /** `undefined` if it has to be read. */
+  kept(place: number): Found<Item> | undefined {
+    const ranges = this.#kept.get(place - (place % PAGE));
+    const range = ranges?.findLast(({ from, to }) => from <= place && place < to);
+    return range && foundIn(range, place, this.#options.take);
+  }
+
+  async get(place: number, isAlone: boolean): Promise<Found<Item>> {
     const page = place - (place % PAGE);
-    for (let other; !this.#kept.has(place) && (other = this.#reading.get(page)) !== undefined;) await other;
-    const kept = this.#kept.get(place);
-    if (kept !== undefined) return kept;
-    const loading = this.#load(place, this.#readsWholePages ? page : place, page + PAGE);
+    if (isAlone) return this.#load(page, place, [place, place + 1]);
+    for (;;) {
+      const kept = this.kept(place);
+      if (kept !== undefined) return kept;
+      if (!this.#reading.has(page)) break;
+      await this.#reading.get(page);
+    }
+    const loading = this.#load(page, place, [Math.max(page, place - (this.#options.earlier ?? 0)), page + PAGE]);
     this.#reading.set(page, loading);
     return loading.finally(() => this.#reading.delete(page));
   }
 
-  async #load(place: number, from: number, to: number): Promise<Found> {
-    const range: (Found | undefined)[] = [];
+  async #load(page: number, place: number, [from, to]: Span): Promise<Found<Item>> {
+    const range: Range = { from, to: from, batches: [], missed: [] };
     const skipped = (start: number, end: number): void => {
-      for (let at = Math.max(start, from); at < Math.min(end, to); at += 1) range[at - from] = 'missed';
+      range.missed.push([start, end]);
+      range.to = end;
     };
-    let bytes = 0;
+    let bytes = OBJECT_BYTES;
     for await (const records of this.#read({ from, to, skipped })) {
-      for (const record of records) {
-        range[placeOf(record) - from] = record;
-        bytes += bytesOf(record);
-      }
-      if (bytes >= RANGE_BYTES && from + range.length > place) break;
+      if (records.length === 0) continue;
+      range.batches.push(records);
+      range.to = placeAt(records, records.length - 1) + 1;
+      bytes += memoryOf(records);
+      if (bytes >= RANGE_BYTES && range.to > place) break;
     }
     if (this.#bytes >= KEPT_BYTES) {
       this.#kept.clear();
       this.#bytes = 0;
     }
-    this.#bytes += bytes + BYTES_PER_PLACE * range.length;
-    for (const [index, found] of range.entries()) this.#kept.set(from + index, found ?? 'replaced');
-    return range[place - from] ?? 'replaced';
+    this.#bytes += bytes;
+    if (!this.#kept.has(page)) this.#kept.set(page, []);
+    this.#kept.get(page)?.push(range);
+    return foundIn(range, place, this.#options.take);
   }
+}
+
+function placeAt(records: Records, index: number): number {
+  return records.position?.(index) ?? records.offset(index);
+}
+
+function memoryOf(records: Records): number {
+  if (records.frameBytes !== undefined) return records.frameBytes + ROW_BYTES * records.length;
+  return [...records].reduce((sum, record) => sum + bytesOf(record) + OBJECT_BYTES, 0);
+}
+
+function foundIn<Item>({ batches, missed }: Range, place: number, take: RangeOptions<Item>['take']): Found<Item> {
+  for (const records of batches) {
+    let index = Math.min(place - placeAt(records, 0), records.length - 1);
+    // Only gaps make it look further.
+    for (let at = Infinity; index >= 0 && at > place; index -= 1)
+      if ((at = placeAt(records, index)) === place) return take(records, index);
+  }
+  return missed.some(([from, to]) => from <= place && place < to) ? 'missed' : 'replaced';
 }

@@ -2,14 +2,16 @@
 import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { parseSummary, rangeOf } from '../../internal.ts';
-import { Backlog, Queue } from './backlog.ts';
+import { Backlog } from './backlog.ts';
 import { isSuspect, levelAfterCrash, suspected } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { openDeadLetters } from './dead-letters.ts';
+import { decodeSpans, outside, type Span, within } from './finished.ts';
 import { KIND, type QueueState, type Summary } from './format.ts';
 import { alreadyRunning, askForOthers } from './instances.ts';
 import { Journal } from './journal.ts';
 import { incomplete } from './loading.ts';
+import { Queue } from './queue.ts';
 import { countEntries } from './trees.ts';
 
 export interface Claim {
@@ -19,11 +21,12 @@ export interface Claim {
 }
 
 /** Fences out every earlier instance. `undefined` if the consumer was stopped first. */
-export async function claim(consumer: Consumer): Promise<Claim | undefined> {
+export async function claim(consumer: Consumer, isResumed: boolean): Promise<Claim | undefined> {
   const { source, settings, state, copies } = consumer;
-  const ends = { state: (await rangeOf(state)).durableOffset, copies: (await rangeOf(copies)).durableOffset };
+  const { durableOffset, nextOffset } = await rangeOf(state);
+  const ends = { state: durableOffset, copies: (await rangeOf(copies)).durableOffset };
   const last = ends.state === 0 ? undefined : await state.get(ends.state - 1);
-  const before = last && (parseSummary(last.value) as Summary);
+  const before = last && (parseSummary(last) as Summary);
   if (source.isShared && before !== undefined) await askForOthers(consumer, before.phase === 'stopped');
   if (consumer.stopping.aborted) return undefined;
   const { name: deadLetter } = await openDeadLetters(consumer);
@@ -32,6 +35,9 @@ export async function claim(consumer: Consumer): Promise<Claim | undefined> {
   // Until the queues are recovered, a crash must not turn the records that a shutdown interrupted into suspects.
   const phase = before?.phase === 'running' ? 'running' : 'paused';
   const journal = new Journal(consumer, { ...fresh, caution: 0, ...before, offset, phase, deadLetter }, ends);
+  // In a local store, the lock fences out other processes. An earlier instance in this one may have left a save behind.
+  const needsNoFence = !source.isShared && !isResumed && nextOffset === durableOffset;
+  if (needsNoFence && before !== undefined && (before.deadLetter ?? deadLetter) === deadLetter) journal.sleep();
   await journal.flush().catch((error: unknown) => {
     throw isMillraceError(error, 'ERR_MILLRACE_LEASE_LOST') ? alreadyRunning(settings) : error;
   });
@@ -41,9 +47,9 @@ export async function claim(consumer: Consumer): Promise<Claim | undefined> {
 export async function recover(consumer: Consumer, { journal, before }: Claim, isResumed: boolean): Promise<Backlog> {
   const { summary } = journal;
   const backlog = new Backlog(consumer, journal, await readQueues(consumer, summary));
-  await followOffset(consumer, summary, backlog);
+  await followOffset(consumer, journal, backlog);
   journal.storesOffset = true;
-  backlog.next = summary.offset + 1;
+  backlog.resume(await finishedSpans(consumer, summary));
   if (consumer.settings.retryWaiting && !isResumed)
     for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: 0 });
   const hasCrashed = before?.phase === 'running' && !isResumed;
@@ -77,10 +83,15 @@ async function readQueues(consumer: Consumer, { waiting }: Summary): Promise<Map
 }
 
 /** The source's offset differs from the summary's if it was set, deleted, truncated or forgotten. */
-async function followOffset(consumer: Consumer, summary: Summary, backlog: Backlog): Promise<void> {
-  const [stored, first] = [await storedOffset(consumer), await firstPlace(consumer)];
-  if (stored === summary.offset) return;
-  if (stored === undefined && first > summary.offset + 1) consumer.missed(summary.offset + 1, first);
+async function followOffset(consumer: Consumer, journal: Journal, backlog: Backlog): Promise<void> {
+  const [{ summary }, stored, first] = [journal, await storedOffset(consumer), await firstPlace(consumer)];
+  if ((stored ?? (first === 0 ? -1 : undefined)) === summary.offset) return;
+  const isOvertaken = stored === undefined && first > summary.offset + 1;
+  journal.wake();
+  if (!isOvertaken) summary.finished = undefined;
+  if (isOvertaken)
+    for (const gap of outside(await finishedSpans(consumer, summary), summary.offset + 1, first))
+      consumer.missed(...gap);
   else if (stored === undefined || stored < summary.offset) await backlog.dropAfter(stored ?? -1);
   else if (summary.waiting > 0) {
     const text = `drops ${summary.waiting} waiting records, because its offset was moved forward to ${stored}`;
@@ -88,6 +99,17 @@ async function followOffset(consumer: Consumer, summary: Summary, backlog: Backl
     await backlog.dropAfter(-1);
   }
   summary.offset = stored ?? first - 1;
+}
+
+/** A truncation gives the places of finished records to new ones, which have a later epoch. */
+async function finishedSpans(consumer: Consumer, { offset, finished }: Summary): Promise<Span[]> {
+  if (finished === undefined) return [];
+  const spans = decodeSpans(finished.spans);
+  if (finished.epoch === consumer.epoch) return spans;
+  let end = 0;
+  for await (const records of consumer.read({ from: offset + 1, to: Math.max(offset + 1, spans.at(-1)?.[1] ?? 0) }))
+    for (const record of records) if (record.epoch <= finished.epoch) end = record.offset + 1;
+  return within(spans, 0, end);
 }
 
 function storedOffset({ source, settings }: Consumer): Promise<number | undefined> {

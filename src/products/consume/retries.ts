@@ -1,10 +1,10 @@
 /** Holds the queues whose first record waits for its next attempt, until that is due. */
 import { AsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../base/abort-listeners.ts';
-import type { Queue } from './backlog.ts';
 import type { Consumer } from './consumer.ts';
 import type { Summary } from './format.ts';
 import { TIMER_MAX } from './options.ts';
+import type { Queue } from './queue.ts';
 import { Schedule } from './schedule.ts';
 
 /** Milliseconds between two looks at the wall clock, which may be corrected at any time. */

@@ -2,6 +2,7 @@
 import { onAbort } from '../../base/abort-listeners.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { Store } from '../../index.ts';
 import { type ConsumerSource, rangeOf } from '../../internal.ts';
 import type { Overdue } from './attempts.ts';
@@ -15,7 +16,7 @@ import { Retries } from './retries.ts';
 import { Saver } from './saver.ts';
 import { onUncaught } from './uncaught.ts';
 
-/** Milliseconds that a stop waits for the store, once the handlers have ended. */
+/** Milliseconds that a stop waits for the store without progress, once the handlers have ended. */
 const STOP_PATIENCE = 15_000;
 /** Milliseconds between a standby's tries. They cost nothing while the consumer runs in the same store. */
 const STANDBY_INTERVAL = { here: 100, elsewhere: 2_000 } as const;
@@ -40,6 +41,10 @@ export async function runConsumer(source: ConsumerSource, settings: Settings): P
   const isStopped = (): boolean => signal.aborted;
   /** The one that a standby waits for, or its own last try. */
   let earlier: Instance | undefined;
+  if (settings.standby && source.isHandedOver) {
+    const advice = 'one on another disk runs beside it, so stop the old instance before you start the new one';
+    warn('MILLRACE_CONSUMER_STANDBY', `${settings.subject} stands by only for instances in its own store: ${advice}`);
+  }
   const release = source.timers.hold();
   try {
     do {
@@ -96,13 +101,19 @@ async function runOnce(source: ConsumerSource, settings: Settings, instance: Ins
 /** In an outage, a call of the store may wait for ever. A stop must not. */
 function untilPatienceEnds<T>(
   work: Promise<T>,
-  consumer: Pick<Consumer, 'source' | 'settings'> & Partial<Pick<Consumer, 'handlersEnded'>>,
+  consumer: Pick<Consumer, 'source' | 'settings'> & Partial<Pick<Consumer, 'handlersEnded' | 'progressed' | 'state'>>,
   stopping: AbortSignal | undefined,
 ): Promise<T> {
+  const { source, progressed, state } = consumer;
+  const ends = async (): Promise<boolean> => {
+    const next = Promise.race([work.then(() => true), ...(progressed === undefined ? [] : [progressed.wait()])]);
+    return (await finishesWithin(next, STOP_PATIENCE, source.timers)) && ((await next) ?? ends());
+  };
   const wait = async (): Promise<void> => {
     await consumer.handlersEnded?.();
-    if (await finishesWithin(work, STOP_PATIENCE, consumer.source.timers)) return;
-    const cause = `could not save its stop within ${STOP_PATIENCE / 1_000} s`;
+    if (await source.hurry(ends())) return;
+    if (state !== undefined) source.abandonSave(state);
+    const cause = `could not save its stop, because the store has not answered for ${STOP_PATIENCE / 1_000} s`;
     const message = `${consumer.settings.subject} ${cause}: the records since its last save may run again`;
     throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', message);
   };
@@ -125,7 +136,7 @@ async function checkExists(consumer: Consumer): Promise<void> {
 }
 
 async function runUntilStopped(consumer: Consumer, instance: Instance): Promise<void> {
-  const claimed = await claim(consumer);
+  const claimed = await claim(consumer, instance.isResumed);
   if (claimed !== undefined) {
     const [{ journal }, { closing }] = [claimed, consumer.source];
     const enter = (phase: 'paused' | 'stopped'): Promise<void> => {
@@ -146,18 +157,18 @@ async function runUntilStopped(consumer: Consumer, instance: Instance): Promise<
 }
 
 async function handleRecords(consumer: Consumer, claimed: Claim, { isResumed, overdue }: Instance): Promise<void> {
-  const [{ source, feed, skipped, stopping: signal }, { reference }] = [consumer, consumer.settings];
+  const [{ source, feed, stopping: signal }, { reference }] = [consumer, consumer.settings];
   const { summary } = claimed.journal;
   const backlog = await recover(consumer, claimed, isResumed);
   const [caution, retries] = [new Caution(summary), new Retries(consumer, summary)];
-  const saver = new Saver(consumer, backlog, caution);
+  const saver = new Saver(consumer, backlog, claimed.journal, caution);
   const dispatcher = new Dispatcher({ consumer, backlog, saver, caution, retries, overdue });
-  const { onCaughtUp } = dispatcher;
+  const [{ onCaughtUp }, { skipped }] = [dispatcher, backlog];
   const options = { from: { reference }, follow: true, onTrimmed: 'skip', skipped, signal, onCaughtUp } as const;
   // Without a position, a feed would take the consumer for a new one, which has missed nothing.
   const from = claimed.before !== undefined && summary.offset < 0 ? 0 : options.from;
   await dispatcher.run(feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options));
-  await saver.now();
+  await saver.last();
 }
 
 function whenAborted(signal: AbortSignal | undefined, action: (reason: unknown) => void): () => void {

@@ -7,6 +7,7 @@ import type { Caution } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import type { DeadLetter } from './dead-letters.ts';
 import { bytesOf } from './format.ts';
+import type { Journal } from './journal.ts';
 
 /** Milliseconds from a change to its save. */
 const INTERVAL = 50;
@@ -18,6 +19,7 @@ export class Saver {
   onSaved: () => void = () => undefined;
   readonly #consumer: Consumer;
   readonly #backlog: Backlog;
+  readonly #journal: Journal;
   readonly #caution: Caution;
   #attempts = 0;
   #letterBytes = 0;
@@ -27,10 +29,13 @@ export class Saver {
   /** Whether the last save has yet to begin. */
   #isAhead = false;
   #cancelTimer: (() => void) | undefined;
+  #hasEnded = false;
+  #cancelReview: (() => void) | undefined;
 
-  constructor(consumer: Consumer, backlog: Backlog, caution: Caution) {
+  constructor(consumer: Consumer, backlog: Backlog, journal: Journal, caution: Caution) {
     this.#consumer = consumer;
     this.#backlog = backlog;
+    this.#journal = journal;
     this.#caution = caution;
     if (consumer.source.isShared && !consumer.stopping.aborted)
       onAbort(consumer.stopping, consumer.source.timers.every(STALL / 2, this.#countStall));
@@ -48,9 +53,15 @@ export class Saver {
     return this.#stalls > 0 || this.#attempts >= this.#caution.allowance || this.#letterBytes >= UNSAVED_LETTER_BYTES;
   }
 
+  /** Whether this is the first work after a start that wrote nothing. It waits for a save, or no crash would show. */
+  wakes(): boolean {
+    if (!this.#journal.wake()) return false;
+    this.#stalls += 1;
+    return true;
+  }
+
   countAttempt(): void {
     this.#attempts += 1;
-    this.soon();
   }
 
   countLetters(letters: readonly DeadLetter[]): void {
@@ -58,8 +69,19 @@ export class Saver {
   }
 
   soon(): void {
-    this.#cancelTimer ??= this.#consumer.source.timers.after(
-      INTERVAL,
+    this.#cancelTimer ??= this.#after(INTERVAL);
+  }
+
+  /** No timer begins another save after this one. */
+  last(): Promise<void> {
+    this.#hasEnded = true;
+    return this.now();
+  }
+
+  #after(delay: number): (() => void) | undefined {
+    if (this.#hasEnded) return undefined;
+    return this.#consumer.source.timers.after(
+      delay,
       AsyncResource.bind(() => void this.now()),
     );
   }
@@ -76,12 +98,15 @@ export class Saver {
   async #save(): Promise<void> {
     this.#isAhead = false;
     this.#cancelTimer?.();
+    this.#cancelReview?.();
     this.#cancelTimer = undefined;
     const [attempts, letterBytes, stalls] = [this.#attempts, this.#letterBytes, this.#stalls];
     await this.#backlog.save();
     this.#attempts -= attempts;
     this.#letterBytes -= letterBytes;
     this.#stalls -= stalls;
+    const delay = Math.max(INTERVAL, this.#backlog.reviewAt - this.#consumer.source.clock.monotonic());
+    if (delay < Infinity) this.#cancelReview = this.#after(Math.ceil(delay));
     this.onSaved();
   }
 }

@@ -1,7 +1,7 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ConsumerOffset, Feed, Stream } from '../../index.ts';
-import { changeOffsets, isFeed, LAG_SERIES_MAX, trackingStreamOf } from '../../internal.ts';
+import { changeOffsets, isFeed, LAG_SERIES_MAX, ownedOffset, trackingStreamOf } from '../../internal.ts';
 import { objectOf } from './body.ts';
 import { feedOf, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -60,7 +60,11 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
   const reference = exchange.parameter('consumer');
   const stream = trackingStreamOf(await sourceOf(exchange));
   const exists = async (): Promise<boolean> => (await stream.queryOffset(reference)) !== undefined;
-  await conditionally(exchange, exists, () => exchange.patiently(stream.storeOffset(reference, offset, { durable })));
+  await conditionally(exchange, exists, async () => {
+    const refusal = ownedOffset(stream, reference, offset);
+    await exchange.patiently(stream.storeOffset(reference, offset, { durable }));
+    if (refusal !== undefined) throw refusal;
+  });
   exchange.json({ reference, offset });
 }
 

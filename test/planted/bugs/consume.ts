@@ -17,10 +17,27 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'consume stores the offset before the last entry',
     file: 'src/products/consume/backlog.ts',
-    source: 'journal.summary.offset = item.place;',
-    replacement: 'journal.summary.offset = passed.at(-1)?.place ?? item.place;',
+    source: 'this.#copier.pass(passed, copied);',
+    replacement:
+      'Object.assign(journal.summary, plan.progress); void journal.flush(); this.#copier.pass(passed, copied);',
     breaks: 'every record is handled or becomes a dead letter',
     caughtBy: test('consume/crashes', 'a power cut at any write'),
+  },
+  {
+    name: 'consume trusts its spans after a truncation',
+    file: 'src/products/consume/recovery.ts',
+    source: 'finished.epoch === consumer.epoch',
+    replacement: 'finished.epoch <= consumer.epoch',
+    breaks: 'every record is handled or becomes a dead letter',
+    caughtBy: test('consume/copying', 'were truncated'),
+  },
+  {
+    name: 'closing drops an append together with an abandoned save',
+    file: 'src/store/writer/diskless-writer.ts',
+    source: ' || this.#durability.hasAppends',
+    replacement: '',
+    breaks: 'closing waits for pending appends',
+    caughtBy: test('consume/instances', 'closing waits for an append'),
   },
   {
     name: 'consume does not save delays',

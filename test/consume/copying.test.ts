@@ -1,0 +1,180 @@
+/** When records are copied, and what is kept of those that finish beyond the stored offset, on a simulated machine. */
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import type { Store, StreamRecord } from '../../src/index.ts';
+import { ConsumerSource } from '../../src/internal.ts';
+import { type Attempt, type ConsumeOptions, settingsOf } from '../../src/products/consume/options.ts';
+import { runConsumer } from '../../src/products/consume/run.ts';
+import { SEED } from '../support/seed.ts';
+import { Machine, type Mode, MODES } from './machine.ts';
+import { copiesMade, countsOf, fail, hang, HOUR } from './running.ts';
+import { type Plan, sourceOf } from './workload.ts';
+
+type Handle = (value: string, attempt: Attempt) => unknown;
+
+const series = (key: string, length: number) => Array.from({ length }, (_, index) => `${key}${index}`);
+const inTurns = (keys: string, length: number) => series('', length).flatMap((n) => keys.split('').map((k) => k + n));
+
+/** A value's first letter is its key, or in a feed its stream. */
+async function sceneOf(store: Store, kind: Plan['kind'], { time }: Machine) {
+  const source = await sourceOf(store, kind);
+  const target = new ConsumerSource(source);
+  const streamOf = (key: string) => store.stream(kind === 'feed' ? `s${key}` : 's');
+  const append = async (values: string[]) => {
+    for (let at = 0; at < values.length; at += 100) {
+      const batch = store.batch();
+      for (const value of values.slice(at, at + 100))
+        batch.append(await streamOf(value[0]!), [{ key: value[0]!, value }]);
+      await batch.commit();
+    }
+  };
+  /** Until nothing is left, or for so long from the first attempt. Returns the values that were handled. */
+  const run = async (handle: Handle, lasts?: number, options: ConsumeOptions = {}, readAhead = 10_000) => {
+    const [stop, handled] = [new AbortController(), [] as string[]];
+    let timer: unknown;
+    const handler = async ({ value }: StreamRecord, attempt: Attempt) => {
+      if (lasts !== undefined) timer ??= time.after(lasts, () => stop.abort());
+      await handle(String(value), attempt);
+      handled.push(String(value));
+    };
+    const given = { concurrency: 16, untilIdle: true, retryWaiting: true, backoff: () => HOUR, failed: String };
+    const settings = settingsOf(target, 'c', handler, { ...given, ...options, signal: stop.signal });
+    await runConsumer(target, { ...settings, readAhead });
+    return handled;
+  };
+  /** Only the records of `b` finish. */
+  const overtake = async () => {
+    for (const value of ['b', ...inTurns('ab', 3)]) await append([value]);
+    await run((value, attempt) => value.startsWith('b') || hang(value, attempt), 500);
+  };
+  return { store, source, target, time, streamOf, append, run, overtake };
+}
+
+function scenario(mode: Mode, kind: Plan['kind'], name: string, play: (scene: Scene, t: TestContext) => Promise<void>) {
+  test(`${mode} ${kind}: ${name}`, async (t) => {
+    const machine = new Machine(t, mode, SEED);
+    await machine.finish(sceneOf((await machine.boot()).store, kind, machine).then((scene) => play(scene, t)));
+  });
+}
+
+type Scene = Awaited<ReturnType<typeof sceneOf>>;
+
+for (const mode of MODES) {
+  for (const kind of ['stream', 'feed'] as const) {
+    scenario(mode, kind, 'bursts and restarts copy and repeat nothing', async ({ source, time, append, run }) => {
+      const [values, handled] = [['a', 'b', 'c'].flatMap((key) => series(key, 60)), [] as string[]];
+      await append(values);
+      while (handled.length < values.length) {
+        handled.push(...(await run(() => time.sleep(30), 400)));
+        assert.equal((await source.offsets())[0]?.lag, values.length - handled.length);
+      }
+      assert.deepEqual([handled.sort(), await copiesMade(source)], [values.sort(), 0]);
+    });
+
+    for (const [what, handle, options] of [
+      ['a failure', fail, {}],
+      ['a slow handler', hang, {}],
+      ['a handler that has timed out', undefined, { attempts: 1, timeout: 10 }],
+    ] as const) {
+      scenario(mode, kind, `all records behind ${what} outlast a trim`, async ({ time, streamOf, append, run }) => {
+        await append(series('a', 200));
+        await run(handle ?? (() => time.sleep(4_000)), 3_000, options, 30);
+        await (await streamOf('a')).trim(200);
+        assert.deepEqual(await run(String), series('a', 200).slice(handle === undefined ? 1 : 0));
+      });
+    }
+
+    scenario(mode, kind, 'the copies of a key lie together', async ({ target, append, run }) => {
+      await append(inTurns('abcd', 50));
+      await run(fail, 500);
+      let keys = '';
+      for await (const { value } of (await target.openPart('c', 'copies')).read())
+        keys += /\n(.)/.exec(String(value))?.[1] ?? '';
+      assert.equal(keys.length, 200);
+      assert.ok(keys.match(/(.)\1*/g)!.length < 40, keys);
+      assert.deepEqual((await run(String)).sort(), inTurns('abcd', 50).sort());
+    });
+
+    scenario(mode, kind, 'an offset that was moved back repeats what had finished', async (scene) => {
+      await scene.append(['b']);
+      await scene.overtake();
+      assert.deepEqual(await countsOf(scene.source), [
+        { reference: 'c', offset: 1, lag: 3, waiting: 0, deadLetters: 0 },
+      ]);
+      await scene.source.storeOffset('c', 0, { durable: true });
+      assert.equal((await scene.run(String)).length, 7);
+    });
+  }
+
+  scenario(
+    mode,
+    'stream',
+    'a trim is reported for the unfinished records alone',
+    async ({ overtake, streamOf, run }) => {
+      const gaps: number[] = [];
+      await overtake();
+      await (await streamOf('a')).trim(5);
+      assert.deepEqual(await run(String, undefined, { skipped: (...gap) => gaps.push(...gap) }), ['a2']);
+      assert.deepEqual(gaps, [1, 2, 3, 4]);
+    },
+  );
+}
+
+scenario('local', 'stream', 'new records run where finished ones were truncated', async (scene) => {
+  await scene.overtake();
+  await (await scene.streamOf('a')).truncate({ after: 3 });
+  await scene.append(series('c', 3));
+  assert.deepEqual((await scene.run(String)).sort(), ['a0', 'a1', 'c0', 'c1', 'c2']);
+});
+
+scenario('local', 'stream', 'spans that an earlier release has carried over are not trusted', async (scene) => {
+  await scene.overtake();
+  const state = await scene.target.openPart('c', 'state');
+  const summary = await state.get((await state.info()).nextOffset - 1);
+  await state.append(summary!.value, { key: 's' });
+  assert.equal((await scene.run(String)).length, 6);
+});
+
+scenario('local', 'stream', 'records are copied if the summary cannot hold the spans', async (scene) => {
+  Object.assign(scene.target, { maxRecordBytes: 1_024 });
+  const values = series('', 6_000).map((n) => (Math.sin(Number(n) ** 2) < 0 ? 'a' : 'b') + n);
+  await scene.append(values);
+  const first = await scene.run((value, attempt) => value.startsWith('b') || hang(value, attempt), 800);
+  assert.ok((await copiesMade(scene.source)) > 0);
+  assert.deepEqual([...first, ...(await scene.run(String))].sort(), values.sort());
+});
+
+scenario(
+  'local',
+  'stream',
+  'a start without work writes nothing, and a first attempt follows a save',
+  async (scene) => {
+    const { target, append, run } = scene;
+    const written = async () => (await (await target.openPart('c', 'state')).info()).durableOffset;
+    await append(['a0']);
+    await run(String);
+    const ends = [await written()];
+    await run(fail);
+    ends.push(await written());
+    await append(['a1']);
+    await run(async () => ends.push(await written()));
+    assert.deepEqual(ends, [ends[0], ends[0], ends[0]! + 1]);
+  },
+);
+
+scenario(
+  'local',
+  'stream',
+  'deleteWhenEmpty spares a stream until its interrupted record is reported',
+  async (scene) => {
+    const [stream, gaps] = [await scene.streamOf('a'), [] as number[]];
+    await scene.append(series('a', 3));
+    await scene.run(hang, 500);
+    await stream.configure({ retention: { maxAge: 1, deleteWhenEmpty: true } });
+    await scene.store.flush();
+    await scene.store.compact();
+    await scene.run(fail, undefined, { skipped: (...gap) => gaps.push(...gap) });
+    await scene.store.compact();
+    assert.deepEqual([gaps, await scene.store.findStream('s')], [[0, 3], undefined]);
+  },
+);
