@@ -9,21 +9,23 @@ export interface BacklogJob {
   readonly dir: string;
   readonly concurrency: number;
   readonly keys: number;
-  readonly trouble: 'none' | 'failure' | 'long delay' | 'restart';
+  readonly trouble: 'none' | 'failure' | 'long delay' | 'restart' | 'bursts';
 }
 
 const RECORDS = 100_000;
+const BURST = 600;
 const { dir, concurrency, keys, trouble } = jobOf<BacklogJob>();
 const store = await open(dir);
 const stream = await store.stream('jobs');
+const keyOf = (index: number): string => `k${(trouble === 'bursts' ? Math.floor(index / BURST) : index) % keys}`;
 const values = poolOf('json', 256);
 await stream.appendMany(
-  Array.from({ length: RECORDS }, (_, index) => ({ key: `k${index % keys}`, value: values[index % values.length]! })),
+  Array.from({ length: RECORDS }, (_, index) => ({ key: keyOf(index), value: values[index % values.length]! })),
 );
 await store.flush();
 
 const [before, stop] = [process.cpuUsage(), new AbortController()];
-let [handled, isPast] = [0, trouble === 'none'];
+let [handled, isPast] = [0, trouble === 'none' || trouble === 'bursts'];
 
 async function handle(): Promise<void> {
   if (isPast) handled += 1;

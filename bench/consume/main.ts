@@ -19,12 +19,14 @@ import type { Job, Sample } from './child.ts';
 
 const RATIO_MIN = 5;
 const BACKLOG_RATIO_MAX = 1.5;
+const RECOVERY_RATIO_MAX = 3;
 const SIDES = ['millrace', 'bullmq', 'plainjob'] as const;
 const HELP = `usage: npm run bench:consume -- [options]
 
 Enqueues and runs empty jobs with millrace, BullMQ on Redis, and plainjob on SQLite, which all sync before they
 acknowledge. Needs redis-server, and starts it on 127.0.0.1. Exits with 1 below ${RATIO_MIN}x the rate of BullMQ.
-Then compares the CPU time of a backlog behind one failure, and after a restart, with that of one without.
+Then compares the CPU time of a backlog with that of an undisturbed one: behind one failure, after a restart, with keys
+in bursts, and with keys that recover in turn.
 
   --seconds <n>      how long each sample enqueues (default 10)
   --rounds <n>       samples of each side (default 3)
@@ -74,26 +76,48 @@ function report(samples: Samples): void {
   if (!isMet) process.exitCode = 1;
 }
 
+/** `recovery` is a program of its own. */
+type Trouble = BacklogJob['trouble'] | 'recovery';
+
+const TROUBLES: Readonly<Record<Trouble, string>> = {
+  none: 'undisturbed',
+  failure: 'behind one failure',
+  'long delay': 'with a delay of 10 s',
+  restart: 'after a restart',
+  bursts: 'keys in bursts',
+  recovery: 'keys recover in turn',
+};
+const BACKLOGS: readonly (readonly [keys: number, ...Trouble[]])[] = [
+  [1, 'none', 'failure', 'long delay', 'restart'],
+  [8, 'none', 'failure', 'long delay', 'restart', 'bursts'],
+  [400, 'none', 'recovery'],
+  [1_000, 'none', 'failure', 'long delay', 'restart'],
+];
+
 async function compareBacklogs(plan: Omit<Job, 'side'>, rounds: number): Promise<void> {
   const rows: string[][] = [];
-  for (const keys of [1, 8, 1_000]) {
-    const times: Record<BacklogJob['trouble'], number[]> = { none: [], failure: [], 'long delay': [], restart: [] };
+  for (const [keys, ...troubles] of BACKLOGS) {
+    const times = troubles.map((): number[] => []);
     for (let round = 0; round < rounds; round += 1) {
-      for (const trouble of ['none', 'failure', 'long delay', 'restart'] as const)
-        times[trouble].push(
-          (await sample<Pick<Sample, 'cpuMicroseconds'>>('consume/backlog.js', { ...plan, keys, trouble }))
-            .cpuMicroseconds,
-        );
+      for (let turn = 0; turn < troubles.length; turn += 1) {
+        const index = (round + turn) % troubles.length;
+        const given = troubles[index]!;
+        const [program, trouble] = given === 'recovery' ? ([given, 'none'] as const) : (['backlog', given] as const);
+        times[index]!.push((await sample<Sample>(`consume/${program}.js`, { ...plan, keys, trouble })).cpuMicroseconds);
+      }
     }
-    const verdicts = [times.failure, times['long delay'], times.restart].map((own) => {
-      const ratio = spreadOf(own.map((time, round) => time / times.none[round]!));
-      const text = formatSpread(ratio, (value) => `${value.toFixed(2)}x`);
-      return `${text}, ${ratio.median <= BACKLOG_RATIO_MAX ? 'met' : 'missed'}`;
-    });
-    rows.push([String(keys), formatValue(spreadOf(times.none).median, 'us'), ...verdicts]);
+    for (const [index, trouble] of troubles.entries()) {
+      const ratio = spreadOf(times[index]!.map((time, round) => time / times[0]![round]!));
+      const most = trouble === 'recovery' ? RECOVERY_RATIO_MAX : BACKLOG_RATIO_MAX;
+      const verdict = [
+        formatSpread(ratio, (value) => `${value.toFixed(2)}x`),
+        `${most}x ${ratio.median <= most ? 'met' : 'missed'}`,
+      ];
+      const time = formatValue(spreadOf(times[index]!).median, 'us');
+      rows.push([String(keys), TROUBLES[trouble], time, ...(index === 0 ? ['', ''] : verdict)]);
+    }
   }
-  print(`\nA backlog, with a target of at most ${BACKLOG_RATIO_MAX}x:`);
-  print(table(['keys', 'CPU time per job', 'behind one failure', 'with a delay of 10 s', 'after a restart'], rows));
+  print(`\n${table(['keys', 'backlog', 'CPU time per job', 'ratio', 'target'], rows)}`);
 }
 
 async function run(): Promise<void> {
