@@ -41,6 +41,8 @@ const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${
 /** A time without seconds, and a minus before what may be a later time. */
 const PERIOD = /([ t])(\d\d?):(\d\d) ?-(\d\d):(\d\d)$/i;
 const ZONE_WEST_MINUTES_MAX: number = 12 * 60;
+const ZONE_EAST_MINUTES_MAX: number = 14 * 60;
+const OFFSET = /(?::\d\d|[t ]\d{4,6})(?:[.,]\d+)? ?([+-])(\d\d):?(\d\d)?$/i;
 const PERIOD_ADVICE = 'of a period, give only the start';
 const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
 const LOCAL_FLAGS = ', although --since, --until, --from and --to read such a time as local';
@@ -53,7 +55,7 @@ const ASSUMPTIONS = {
 /** Gives milliseconds since 1970, rounded down. Warns once of each kind of doubt. */
 export function eventTimeReader(options: EventTimeOptions): ValueReader<number> {
   const { timestampUnit, dateOrder, names, warn } = options;
-  const warned = { ofUnit: false, ofPeriod: false, UTC: false, CST: false };
+  const warned = { ofUnit: false, ofPeriod: false, ofOffset: false, UTC: false, CST: false };
   const ofNumber = (parts: RegExpExecArray, line: number): number | string => {
     if (timestampUnit === undefined) return `is the number ${parts[0]}: set ${names.unit} to s, ms, us or ns`;
     const time = epochTime(parts, timestampUnit);
@@ -89,8 +91,17 @@ export function eventTimeReader(options: EventTimeOptions): ValueReader<number> 
       const instant = new Date(timestamp).toISOString();
       warn(`line ${line}: ${quote(text)} is read as a time with an offset (${instant}): ${PERIOD_ADVICE}`);
     }
+    if (!warned.ofOffset && hasOffsetOfNoZone(text)) {
+      warned.ofOffset = true;
+      warn(`line ${line}: ${quote(text)} is read as ${new Date(timestamp).toISOString()}, but no zone has that offset`);
+    }
     return timestamp;
   };
+}
+
+function hasOffsetOfNoZone(text: string): boolean {
+  const [, sign, hours = 0, minutes = 0] = OFFSET.exec(text) ?? [];
+  return 60 * Number(hours) + Number(minutes) > (sign === '+' ? ZONE_EAST_MINUTES_MAX : ZONE_WEST_MINUTES_MAX);
 }
 
 /** Whether the offset is rather the end of a period. Behind the T of ISO 8601, one that a zone has is not doubted. */

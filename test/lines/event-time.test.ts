@@ -146,7 +146,7 @@ test('a period whose end is the offset of no zone is refused', () => {
   }
 });
 
-test('any offset of a time that is no period is read as in 0.6.0', () => {
+test('any offset of a time that is no period is read as in 0.6.0, with a warning if no zone has it', () => {
   const texts = [
     '2026-01-31T00:00-12:00',
     '2026-02-01T03:00:00+15:00',
@@ -154,7 +154,14 @@ test('any offset of a time that is no period is read as in 0.6.0', () => {
     '1 Feb 2026 03:00 +1500',
     '2026-01-30 23:00-13:00',
   ];
-  assert.deepEqual(timesOf(texts.map((text) => `"${text}"`)), Array(texts.length).fill(NOON));
+  for (const [index, text] of texts.entries()) {
+    const warnings: string[] = [];
+    assert.deepEqual(
+      timesOf([`"${text}"`], undefined, (warning) => warnings.push(warning)),
+      [NOON],
+    );
+    assert.equal(/no zone has that offset/.test(warnings.join()), index > 0, text);
+  }
 });
 
 test('a period whose end could be an offset gets one warning', () => {
