@@ -23,6 +23,8 @@ export interface FinishedRecords {
   /** The encoded places of those that are handled, and their number. */
   readonly spans: string;
   readonly records: number;
+  /** The place behind the last of them, or 0. */
+  readonly end: number;
   readonly unfinished: number;
   /** The source's. */
   readonly epoch: number;

@@ -2,9 +2,11 @@
 import { crypto } from '../base/built-ins.ts';
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
+import { ONE_RUN } from '../coordinator/coordinator.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import type { StoredRange } from '../read/stream-info.ts';
 import {
   CONSUMER_NAME_PREFIX,
   type ConsumerPart,
@@ -91,6 +93,7 @@ export class ConsumerStates implements ConsumerTies {
     sourceId: number,
     stored: ConsumerOffset[],
     wholeLag: () => Promise<number>,
+    feedEnd?: number,
   ): Promise<ConsumerOffset[]> {
     const states = await this.#list(consumerPrefixOf(sourceId), 'state');
     if (states.length === 0) return stored;
@@ -102,10 +105,12 @@ export class ConsumerStates implements ConsumerTies {
       const { reference, deadLetters, deadLetter, nextRetryAt, lastError } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // The next start drops the waiting records after an offset that was moved back, and all if it was moved forward.
-      const waiting = offset > summary.offset ? 0 : Math.min(summary.waiting, offset + 1);
-      const { records = 0, unfinished = 0 } = (offset === summary.offset ? summary.finished : undefined) ?? {};
-      // Some of the finished records may have been removed since.
-      const ahead = Math.min(lag, Math.max(lag - records, unfinished, 1));
+      const isForward = offset > summary.offset && offset >= (summary.finished?.end ?? 0);
+      const waiting = isForward ? 0 : Math.min(summary.waiting, offset + 1);
+      const ahead =
+        isForward || offset < summary.offset
+          ? lag
+          : await this.#unfinished(sourceId, summary, { offset, lag }, feedEnd);
       all.set(reference, {
         reference,
         offset,
@@ -118,6 +123,28 @@ export class ConsumerStates implements ConsumerTies {
       });
     }
     return [...all.values()].sort((left, right) => (left.reference < right.reference ? -1 : 1));
+  }
+
+  /** The records beyond the summary's offset that have yet to run. `lag` counts all beyond the stored `offset`. */
+  async #unfinished(
+    sourceId: number,
+    summary: ConsumerSummary,
+    { offset, lag }: Pick<ConsumerOffset, 'offset' | 'lag'>,
+    feedEnd: number | undefined,
+  ): Promise<number> {
+    const { records = 0, end = 0, unfinished = 0, epoch } = summary.finished ?? {};
+    if (offset > summary.offset) return lag + unfinished;
+    if (records === 0) return lag;
+    const range =
+      feedEnd === undefined ? await unlessGone(this.#rangeOf(sourceId), undefined) : { nextOffset: feedEnd, epoch };
+    if (range === undefined || range.epoch !== epoch) return lag;
+    // Some of the finished records may have been removed since.
+    return Math.min(lag, Math.max(lag - records, unfinished, 1 + Math.max(0, range.nextOffset - end)));
+  }
+
+  #rangeOf(streamId: number): Promise<StoredRange> {
+    const open = this.#streams().stateOf(streamId)?.handle;
+    return open === undefined ? this.#parts.coordinator.findRuns(streamId, 0, ONE_RUN) : rangeOf(open);
   }
 
   async #withText(

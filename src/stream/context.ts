@@ -23,7 +23,12 @@ export interface ConsumerTies {
   readonly guards: OffsetGuards;
   findSources(): Promise<void>;
   /** Adds waiting records to the lags of `stored`. The consumers that it lacks are added, with `wholeLag`. */
-  withWaiting(sourceId: number, stored: ConsumerOffset[], wholeLag: () => Promise<number>): Promise<ConsumerOffset[]>;
+  withWaiting(
+    sourceId: number,
+    stored: ConsumerOffset[],
+    wholeLag: () => Promise<number>,
+    feedEnd?: number,
+  ): Promise<ConsumerOffset[]>;
   has(sourceId: number, reference: string): Promise<boolean>;
   /** Deletes a consumer's state, and says whether it had one. `deleteOffset` must be durable. */
   forget(sourceId: number, reference: string, deleteOffset: () => Promise<unknown>): Promise<boolean>;

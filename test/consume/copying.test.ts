@@ -95,6 +95,20 @@ for (const mode of MODES) {
       assert.deepEqual((await run(String)).sort(), inTurns('abcd', 50).sort());
     });
 
+    scenario(mode, kind, 'a move into the finished records passes over no unfinished one', async (scene) => {
+      await scene.overtake();
+      await scene.source.storeOffset('c', 4, { durable: true });
+      assert.deepEqual((await scene.run(String)).sort(), ['a0', 'a1', 'a2', 'b2']);
+    });
+
+    scenario(mode, kind, 'finished records that were trimmed do not lower the lag', async (scene) => {
+      await scene.overtake();
+      for (const stream of await Promise.all(['a', 'b'].map(scene.streamOf)))
+        await stream.trim((await stream.info()).nextOffset);
+      await scene.append(series('c', 5));
+      assert.equal((await scene.source.offsets())[0]?.lag, 5);
+    });
+
     scenario(mode, kind, 'an offset that was moved back repeats what had finished', async (scene) => {
       await scene.append(['b']);
       await scene.overtake();
@@ -124,6 +138,7 @@ scenario('local', 'stream', 'new records run where finished ones were truncated'
   await scene.overtake();
   await (await scene.streamOf('a')).truncate({ after: 3 });
   await scene.append(series('c', 3));
+  assert.ok((await scene.source.offsets())[0]!.lag >= 5);
   assert.deepEqual((await scene.run(String)).sort(), ['a0', 'a1', 'c0', 'c1', 'c2']);
 });
 

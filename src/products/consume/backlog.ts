@@ -228,7 +228,13 @@ export class Backlog {
     const { epoch } = this.#consumer;
     return {
       offset: first - 1,
-      finished: { spans: encodeSpans(spans), records, unfinished: unfinished.length, epoch },
+      finished: {
+        spans: encodeSpans(spans),
+        records,
+        end: spans.at(-1)?.[1] ?? 0,
+        unfinished: unfinished.length,
+        epoch,
+      },
     };
   }
 

@@ -1,9 +1,7 @@
 /** 0.5.0 passed no record to `backoff`, so the third parameter of that function may mean something else. */
+import { isError } from '../../base/any-error.ts';
 
 type Backoff = (attempt: number, error: unknown, record?: unknown) => number | false;
-
-/** What code that expects a record may look for in vain. */
-const OPTIONAL: ReadonlySet<string> = new Set(['stream', 'position', 'toJSON', 'then']);
 
 export function isDelay(delay: number | false): boolean {
   return delay === false || (Number.isFinite(delay) && delay >= 0);
@@ -11,12 +9,12 @@ export function isDelay(delay: number | false): boolean {
 
 /** Asks again without the record if that does not fit. */
 export function askBackoff(backoff: Backoff, attempt: number, error: unknown, record: unknown): number | false {
-  const strangeNames: PropertyKey[] = [];
-  const get = (target: object, name: string | symbol): unknown => {
-    const isStrange = typeof name === 'string' ? !(name in target || OPTIONAL.has(name)) : name === Symbol.toPrimitive;
-    if (isStrange) strangeNames.push(name);
+  const names: PropertyKey[] = [];
+  const get = (target: object, name: PropertyKey): unknown => {
+    names.push(name);
     return Reflect.get(target, name);
   };
+  const isMistaken = (): boolean => names.length > 0 && !names.some((name) => Object.hasOwn(record as object, name));
   // The length of a function ends before its first default. That of a mock or a wrapper is 0.
   const mayHaveDefault = backoff.length === 1 || backoff.length === 2;
   const without = (): number | false | undefined => {
@@ -28,9 +26,10 @@ export function askBackoff(backoff: Backoff, attempt: number, error: unknown, re
   };
   try {
     const delay = backoff(attempt, error, mayHaveDefault ? new Proxy(record as object, { get }) : record);
-    return isDelay(delay) && strangeNames.length === 0 ? delay : (without() ?? delay);
+    return isDelay(delay) && !isMistaken() ? delay : (without() ?? delay);
   } catch (thrown) {
-    const delay = mayHaveDefault && thrown !== error ? without() : undefined;
+    const isMisfit = isMistaken() || (names.length === 0 && isError(thrown) && thrown.name === 'TypeError');
+    const delay = isMisfit && thrown !== error ? without() : undefined;
     if (delay === undefined) throw thrown;
     return delay;
   }

@@ -88,6 +88,11 @@ export class Journal {
     return wasDormant;
   }
 
+  /** The next flush stores the summary and the offset, even if they are unchanged. */
+  touch(): void {
+    this.#lastSummary = '';
+  }
+
   get #summaryText(): string {
     return JSON.stringify(this.#isDormant ? { ...this.summary, phase: undefined, caution: undefined } : this.summary);
   }

@@ -47,9 +47,8 @@ export async function claim(consumer: Consumer, isResumed: boolean): Promise<Cla
 export async function recover(consumer: Consumer, { journal, before }: Claim, isResumed: boolean): Promise<Backlog> {
   const { summary } = journal;
   const backlog = new Backlog(consumer, journal, await readQueues(consumer, summary));
-  await followOffset(consumer, journal, backlog);
+  backlog.resume(await followOffset(consumer, journal, backlog));
   journal.storesOffset = true;
-  backlog.resume(await finishedSpans(consumer, summary));
   if (consumer.settings.retryWaiting && !isResumed)
     for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: 0 });
   const hasCrashed = before?.phase === 'running' && !isResumed;
@@ -82,16 +81,20 @@ async function readQueues(consumer: Consumer, { waiting }: Summary): Promise<Map
   return queues;
 }
 
-/** The source's offset differs from the summary's if it was set, deleted, truncated or forgotten. */
-async function followOffset(consumer: Consumer, journal: Journal, backlog: Backlog): Promise<void> {
+/**
+ * The source's offset differs from the summary's if it was set, deleted, truncated or forgotten. Returns what stays
+ * finished beyond it.
+ */
+async function followOffset(consumer: Consumer, journal: Journal, backlog: Backlog): Promise<Span[]> {
   const [{ summary }, stored, first] = [journal, await storedOffset(consumer), await firstPlace(consumer)];
-  if ((stored ?? (first === 0 ? -1 : undefined)) === summary.offset) return;
+  const spans = await finishedSpans(consumer, summary);
+  if ((stored ?? (first === 0 ? -1 : undefined)) === summary.offset) return spans;
+  journal.touch();
+  // That is a move back from the last finished record, so it passes over no unfinished one.
+  if (stored !== undefined && stored > summary.offset && stored < (spans.at(-1)?.[1] ?? 0))
+    return within(spans, 0, stored + 1);
   const isOvertaken = stored === undefined && first > summary.offset + 1;
-  journal.wake();
-  if (!isOvertaken) summary.finished = undefined;
-  if (isOvertaken)
-    for (const gap of outside(await finishedSpans(consumer, summary), summary.offset + 1, first))
-      consumer.missed(...gap);
+  if (isOvertaken) for (const gap of outside(spans, summary.offset + 1, first)) consumer.missed(...gap);
   else if (stored === undefined || stored < summary.offset) await backlog.dropAfter(stored ?? -1);
   else if (summary.waiting > 0) {
     const text = `drops ${summary.waiting} waiting records, because its offset was moved forward to ${stored}`;
@@ -99,6 +102,7 @@ async function followOffset(consumer: Consumer, journal: Journal, backlog: Backl
     await backlog.dropAfter(-1);
   }
   summary.offset = stored ?? first - 1;
+  return isOvertaken ? spans : [];
 }
 
 /** A truncation gives the places of finished records to new ones, which have a later epoch. */
@@ -107,7 +111,7 @@ async function finishedSpans(consumer: Consumer, { offset, finished }: Summary):
   const spans = decodeSpans(finished.spans);
   if (finished.epoch === consumer.epoch) return spans;
   let end = 0;
-  for await (const records of consumer.read({ from: offset + 1, to: Math.max(offset + 1, spans.at(-1)?.[1] ?? 0) }))
+  for await (const records of consumer.read({ from: offset + 1, to: Math.max(offset + 1, finished.end) }))
     for (const record of records) if (record.epoch <= finished.epoch) end = record.offset + 1;
   return within(spans, 0, end);
 }

@@ -124,7 +124,12 @@ export class Feed {
       lags.set(position, end - next);
     }
     const stored = consumers.map(({ reference, offset }) => ({ reference, offset, lag: lags.get(offset) as number }));
-    return context.consumers.withWaiting(state.streamId, stored, async () => end - (await this.#firstRecord(0, end)));
+    return context.consumers.withWaiting(
+      state.streamId,
+      stored,
+      async () => end - (await this.#firstRecord(0, end)),
+      end,
+    );
   }
 
   /** Its definition, its end and the size of its index. */
