@@ -15,6 +15,7 @@ import {
   type WalCompression,
   type WalCompressionStats,
 } from '../../src/index.ts';
+import { WalWorker } from '../../src/store/threads/wal-workers.ts';
 import { workerFiles } from '../../src/thread/worker-files.ts';
 import { until } from '../support/child-processes.ts';
 import { coded, flushesSettled, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
@@ -160,6 +161,8 @@ for (const [name, source, count] of FAILURES) {
 }
 
 test('closing writes the appends under way, and leaves no thread', async (t) => {
+  // The store would take the spare worker of an earlier test.
+  WalWorker.closeIdle();
   const workers: Worker[] = [];
   const note = (worker: Worker): number => workers.push(worker);
   process.on('worker', note);
