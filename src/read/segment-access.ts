@@ -329,7 +329,12 @@ export class SegmentAccess {
     const whole = wholeSpan(run);
     const isSmall = run.byteLength <= WHOLE_RUN_BYTES && (this.isRemote || run.chunks <= WHOLE_RUN_CHUNKS);
     if (from <= run.firstOffset || isSmall) return whole;
-    const { reader, entry } = await this.locate(run);
+    // A damaged footer must not cost the records of a run that can be read whole.
+    const located = await this.locate(run).catch((error: unknown) => {
+      if (run.byteLength > WHOLE_RUN_BYTES || !isMillraceError(error)) throw error;
+    });
+    if (located === undefined) return whole;
+    const { reader, entry } = located;
     const index = reader.footer.chunkForOffset(entry, entry.relative ? from - run.firstOffset : from);
     if (index === undefined) return whole;
     const position = reader.footer.chunkPosition(index);
