@@ -14,6 +14,7 @@ import { JsonStream } from '../stream/json-stream.ts';
 import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import { Stream } from '../stream/stream.ts';
 import type { StreamState } from '../stream/tail.ts';
+import type { OffsetGuard } from '../tracking/offset-guards.ts';
 import { definitionOf } from '../record/feed-definition.ts';
 import { required } from '../base/assert.ts';
 import { eraseAll } from './consumer-copies.ts';
@@ -127,8 +128,8 @@ export class ConsumerSource {
     if (deadline < Infinity) await eraseAll(copies, deadline);
   }
 
-  guardOffset(reference: string, only: number | undefined, ignored: () => void): () => void {
-    return this.#states.guards.add(this.stream.streamId, reference, only, ignored);
+  guardOffset(reference: string, only: number | undefined, guard: OffsetGuard): () => void {
+    return this.#states.guards.add(this.stream.streamId, reference, only, guard);
   }
 
   tellFailure(reference: string, error: unknown): void {

@@ -33,19 +33,22 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
       `${subject} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,
     );
   }
-  for (const [reference, offset] of set) {
-    const refusal = ownedOffset(source, reference, offset);
-    if (refusal !== undefined) throw refusal;
-  }
+  // Beside a change that takes effect, an offset of a running consumer is only ignored.
+  const refusals = [...set].flatMap(([reference, offset]) => ownedOffset(source, reference, offset) ?? []);
+  if (refusals[0] !== undefined && refusals.length === set.size + deleted.size) throw refusals[0];
   // Deletions go first to make room in a stream that is at its limit of consumers.
   for (const reference of deleted) await stream.deleteOffset(reference, { durable: true });
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
 }
 
-/** For a remote caller, who gets no warning: the error that says so if `storeOffset` would ignore this offset. */
+/**
+ * For a remote caller, who gets no warning: the error that says so if `storeOffset` would ignore this offset. There is
+ * none for a record that is being handled, whose progress the consumer is about to store itself.
+ */
 export function ownedOffset(source: Stream | Feed, reference: string, offset: number): MillraceError | undefined {
   const stream = trackingStreamOf(source);
-  if (!stream.readParts().context.consumers.guards.ignores(stream.streamId, reference, offset)) return undefined;
+  const [{ guards }, { streamId }] = [stream.readParts().context.consumers, stream];
+  if (!guards.ignores(streamId, reference, offset) || guards.isHandling(streamId, reference, offset)) return undefined;
   const { subject, place } = termsOf(stream.name);
   const cause = `consumer ${JSON.stringify(reference)} of ${subject} is running and stores its own ${place}`;
   const message = `${cause}, so ${offset} was not stored: stop it first`;

@@ -208,6 +208,7 @@ test('a backoff gets the record, unless its third parameter means something else
     (attempt: number, _: unknown, delays = [HOUR]) => delays[attempt - 1] ?? false,
     (_attempt: number, _: unknown, delay?: () => number) => delay?.() ?? HOUR,
     (_attempt: number, _: unknown, { urgent = false, offset = 5 } = {}) => (urgent || offset === 0) && HOUR,
+    (_attempt: number, _: unknown, givesUp = false) => !givesUp && HOUR,
     (...given: unknown[]) => (given.length - 2) * HOUR,
   ] as ((attempt: number, error: unknown) => number | false)[];
   for (const backoff of backoffs) {

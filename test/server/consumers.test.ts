@@ -68,10 +68,16 @@ for (const kind of ['stream', 'feed'] as const) {
       `/v1/${kind}s/s/consumers`,
     ];
     await stream.appendMany(['a', 'b']);
-    const consumer = start(t, source, String);
-    await consumer.shows(source, { offset: 1 });
+    const statuses: number[] = [];
+    const store = async ({ offset }: { offset: number }) =>
+      statuses.push((await client.ask('PUT', `${path}/c`, { json: { offset } })).status);
+    const consumer = start(t, source, store);
+    await consumer.shows(source, { offset: 1, lag: 0 });
+    await store({ offset: 1 });
+    statuses.push((await client.ask('PATCH', path, { json: { set: { other: 0, c: 0 } } })).status);
+    assert.deepEqual(statuses, [200, 200, 200, 200]);
     const put = () => client.ask('PUT', `${path}/c`, { json: { offset: 0 } });
-    for (const answer of [await put(), await client.ask('PATCH', path, { json: { set: { other: 0, c: 0 } } })])
+    for (const answer of [await put(), await client.ask('PATCH', path, { json: { set: { c: 0 } } })])
       assert.deepEqual([answer.status, answer.json<{ code: string }>().code], [409, 'ERR_MILLRACE_CONFLICT']);
     const batch = await client.ask('POST', '/v1/batch', {
       json: { offsets: [{ [kind]: 's', consumer: 'c', offset: 0 }] },
@@ -79,7 +85,7 @@ for (const kind of ['stream', 'feed'] as const) {
     assert.match(JSON.stringify([batch.status, batch.json()]), /^.200,.*"warnings".*0 was not stored/);
     assert.deepEqual(
       (await source.offsets()).map(({ offset }) => offset),
-      [1],
+      [1, 0],
     );
     await consumer.stop();
     assert.equal((await put()).status, 200);

@@ -56,7 +56,7 @@ export class Attempts {
     if (consumer.stopping.aborted || consumer.isTruncated) return true;
     const controller = new AbortController();
     let failure: { readonly error: unknown } | undefined;
-    consumer.handlers.add(controller);
+    consumer.handlers.set(controller, item.place);
     queue.busySince = consumer.source.clock.monotonic();
     saver.soon();
     try {

@@ -3,12 +3,16 @@ import { isError } from '../../base/any-error.ts';
 
 type Backoff = (attempt: number, error: unknown, record?: unknown) => number | false;
 
+/** A third parameter whose default is a boolean, also minified. No proxy sees a test of it. */
+const TAKES_FLAG = /^[^()=]*\([^(),]+,[^(),]+,\s*[\w$]+\s*=\s*(?:true|false|![01])\s*[,)]/;
+
 export function isDelay(delay: number | false): boolean {
   return delay === false || (Number.isFinite(delay) && delay >= 0);
 }
 
 /** Asks again without the record if that does not fit. */
 export function askBackoff(backoff: Backoff, attempt: number, error: unknown, record: unknown): number | false {
+  if (TAKES_FLAG.test(String(backoff))) return backoff(attempt, error);
   const names: PropertyKey[] = [];
   const get = (target: object, name: PropertyKey): unknown => {
     names.push(name);

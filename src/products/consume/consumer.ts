@@ -43,8 +43,8 @@ export class Consumer {
   readonly epoch: number;
   /** By stream, the offset behind its last note, and where that dead letter has been. */
   readonly noted: Map<string, { readonly offset: number; readonly trail: readonly string[] }> = new Map();
-  /** Of the handlers that run and have not timed out. */
-  readonly handlers: Set<AbortController> = new Set();
+  /** Of the handlers that run and have not timed out, with the places of their records. */
+  readonly handlers: Map<AbortController, number> = new Map();
   readonly handlerEnded: Signal = new Signal();
   /** A batch of a save has become durable. */
   readonly progressed: Signal = new Signal();
@@ -90,7 +90,7 @@ export class Consumer {
   stop(reason: unknown): void {
     if (this.stopping.aborted) return;
     this.#stopping.abort(reason);
-    for (const handler of this.handlers) handler.abort(this.stopping.reason);
+    for (const handler of this.handlers.keys()) handler.abort(this.stopping.reason);
   }
 
   /** No save begins after this. */
@@ -103,14 +103,16 @@ export class Consumer {
   }
 
   suspectHandlers(): void {
-    if (!this.stopping.aborted) for (const handler of this.handlers) this.suspected.add(handler);
+    if (!this.stopping.aborted) for (const handler of this.handlers.keys()) this.suspected.add(handler);
   }
 
   /** Until the result is called, the store ignores the offsets, or the one, that others store under this name. */
   guardOffset(only?: number): () => void {
-    return this.source.guardOffset(this.settings.reference, only, () =>
-      this.warnOnce('MILLRACE_CONSUMER_OFFSET', 'stores its own offset, so storeOffset under its name is ignored'),
-    );
+    return this.source.guardOffset(this.settings.reference, only, {
+      ignored: () =>
+        this.warnOnce('MILLRACE_CONSUMER_OFFSET', 'stores its own offset, so storeOffset under its name is ignored'),
+      isHandling: (offset) => offset === only || [...this.handlers.values()].includes(offset),
+    });
   }
 
   readonly fail = (error: unknown): void => {

@@ -84,7 +84,7 @@ export async function commitBatchBody(
   for (const { name, isFeed, consumer, offset } of offsets) {
     const source = isFeed ? required(feeds.get(name), 'the feeds of a batch were found') : streamOf(name);
     batch.storeOffset(source, consumer, offset);
-    // Not refused, because a handler may commit its output with its own offset.
+    // Not refused, because the rest of the batch takes effect.
     const ignored = ownedOffset(source, consumer, offset);
     if (ignored !== undefined) warnings.push(ignored.message);
   }

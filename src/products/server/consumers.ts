@@ -63,7 +63,7 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
   await conditionally(exchange, exists, async () => {
     const refusal = ownedOffset(stream, reference, offset);
     await exchange.patiently(stream.storeOffset(reference, offset, { durable }));
-    if (refusal !== undefined) throw refusal;
+    if (refusal !== undefined && (await stream.queryOffset(reference)) !== offset) throw refusal;
   });
   exchange.json({ reference, offset });
 }

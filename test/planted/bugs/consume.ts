@@ -50,7 +50,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'a handler moves the offset of its consumer',
     file: 'src/tracking/offset-guards.ts',
-    source: 'return ignored !== undefined;',
+    source: 'return guard !== undefined;',
     replacement: 'return false;',
     breaks: 'every record is handled or becomes a dead letter',
     caughtBy: MODEL,
