@@ -43,7 +43,7 @@ export function fencedFileSystem(
     open: async (path, mode) => (reads(mode) ? inner.open(path, mode) : openToWrite(path, mode)),
     statSync: (path) => inner.statSync(path),
     listSync: (path) => inner.listSync(path),
-    makeDirectorySync: (path) => checked().makeDirectorySync(path),
+    makeDirectorySync: (...args) => checked().makeDirectorySync(...args),
     renameSync: (from, to) => removing(from, to).renameSync(from, to),
     removeSync: (path) => removing(path).removeSync(path),
     remove: async (path) => removing(path).remove(path),

@@ -78,8 +78,11 @@ export interface FileSystem {
   statSync(path: string): FileStat | undefined;
   /** Names in the directory, in no order. */
   listSync(path: string): string[];
-  /** Creates the directory; an existing one is not an error. Parents must exist. */
-  makeDirectorySync(path: string): void;
+  /**
+   * Creates the directory; an existing one is not an error. Parents must exist. Unless it `isOwn`, one that root
+   * creates gets the owner of its parent, as a file does.
+   */
+  makeDirectorySync(path: string, isOwn?: boolean): void;
   /** Replaces the target in one step. Durable only after `syncDirectorySync` of the parent. */
   renameSync(from: string, to: string): void;
   /** Removes a file; a missing one is not an error. */

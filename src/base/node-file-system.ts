@@ -30,6 +30,7 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Facts } from './facts.ts';
 import type { FileHandle, FileStat, FileSystem, OpenMode } from './file-system.ts';
+import { inheritOwner } from './inherit-owner.ts';
 import { askJournal, askJournalSync } from './journal.ts';
 import { isSystemError } from './system-error.ts';
 import { withDescriptor, withDescriptorSync } from './descriptors.ts';
@@ -144,7 +145,7 @@ export class NodeFileSystem implements FileSystem {
     const flags = flagsOf(mode, this.#platform);
     try {
       const descriptor = withDescriptorSync(() => openSync(path, flags, permissionsOf(mode)));
-      return new NodeFileHandle(path, descriptor, mode, this.#platform);
+      return this.#opened(path, descriptor, mode);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }
@@ -154,10 +155,15 @@ export class NodeFileSystem implements FileSystem {
     const flags = flagsOf(mode, this.#platform);
     try {
       const descriptor = await withDescriptor(() => openPromise(path, flags, permissionsOf(mode)));
-      return new NodeFileHandle(path, descriptor, mode, this.#platform);
+      return this.#opened(path, descriptor, mode);
     } catch (error) {
       throw this.#openFailure(path, mode, error);
     }
+  }
+
+  #opened(path: string, descriptor: number, mode: OpenMode): NodeFileHandle {
+    if (mode.access === 'create' && mode.ownerOnly !== true) inheritOwner(path, descriptor);
+    return new NodeFileHandle(path, descriptor, mode, this.#platform);
   }
 
   statSync(path: string): FileStat | undefined {
@@ -171,9 +177,10 @@ export class NodeFileSystem implements FileSystem {
     return withDescriptorSync(() => readdirSync(path));
   }
 
-  makeDirectorySync(path: string): void {
+  makeDirectorySync(path: string, isOwn: boolean = false): void {
     try {
       mkdirSync(path);
+      if (!isOwn) inheritOwner(path);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST') || this.statSync(path)?.kind !== 'directory') throw error;
     }

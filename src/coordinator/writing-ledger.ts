@@ -79,6 +79,8 @@ export class WritingLedger implements Ledger {
   revision: number = 0;
   /** As `LogReplay.revised`, of what is durable. */
   revised: bigint;
+  /** Whether the WAL has taken blocks since the opening. Their flushes are only bookkeeping. */
+  hasLogged: boolean = false;
   /** Of a store with a replica. */
   editGate: ChangeGate | undefined;
   /** The edits that wait at that gate, in their order. Upkeep goes on meanwhile. */
@@ -213,6 +215,7 @@ export class WritingLedger implements Ledger {
   #isSlowToReplay(): boolean {
     // A crash behind the snapshot would leave a replica's mark at the old files, as if there were unsent edits.
     if (this.editGate !== undefined) return false;
+    if (this.revision === 0 && !this.hasLogged) return false;
     const { log, snapshotBytes } = this.#generation;
     return log.durableBytes > CLOSED_LOG_SHARE * Math.max(LOG_BYTES_MIN_DEFAULT, snapshotBytes);
   }

@@ -86,6 +86,8 @@ type WarningCode =
   | 'MILLRACE_REPLICA_MOUNT'
   /** A [replica](replica.md) keeps deleted records for longer than a stream's `deletionDeadline`. */
   | 'MILLRACE_REPLICA_RETAINS'
+  /** A store takes changes although its [replica](replica.md#the-first-change) may be ahead of it. */
+  | 'MILLRACE_REPLICA_UNCLAIMED'
   /** `open` waits for the last writer of a [replica](replica.md#waiting-for-the-last-writer). */
   | 'MILLRACE_REPLICA_WAITING'
   /** The [reserve](../guides/operating.md) grew on a disk with less than 1 GiB free. */

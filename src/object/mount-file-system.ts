@@ -33,9 +33,9 @@ export class MountFileSystem extends NodeFileSystem {
     this.removeSync(path);
   }
 
-  override makeDirectorySync(path: string): void {
+  override makeDirectorySync(path: string, isOwn?: boolean): void {
     if (path === this.#root) throw unmounted(path);
-    super.makeDirectorySync(path);
+    super.makeDirectorySync(path, isOwn);
   }
 }
 

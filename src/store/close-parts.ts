@@ -25,7 +25,7 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep)
     async () => parts.fileThread?.stop(),
     () => coordinator.close(),
     // After all upkeep: a successor that waits for this may use the same objects.
-    async () => parts.replica?.departure.close(),
+    async () => (parts.replica?.departure ?? parts.bystander)?.close(),
     () => objects.close(),
     async () => lock?.release(),
     () => parts.memory.close(writer?.unusedRings()),

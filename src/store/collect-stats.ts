@@ -45,7 +45,10 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     housekeeping: housekeeping && { ...housekeeping },
     background: parts.background.stats(),
     ...(parts.replica && { replica: parts.replica.stats() }),
-    ownership: writer && parts.collector.ownership,
+    ownership: writer && {
+      ...parts.collector.ownership,
+      ...(parts.replica?.isReplaced === true && { isOwner: false }),
+    },
     orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
     recovery,
   };

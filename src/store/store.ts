@@ -298,10 +298,10 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     await unlessAborted(options.signal, () => this.#flush(writer));
   }
 
-  async #flush(writer: StoreWriter): Promise<void> {
+  async #flush(writer: StoreWriter, inTurn: boolean = false): Promise<void> {
     const { order } = this.#context;
     if (!order.isIdle) await order.settled();
-    await writer.flushAll();
+    await writer.flushAll(inTurn);
     await this.#gauge.refresh();
   }
 
@@ -401,7 +401,8 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
     // Before the code is loaded: a `close()` that follows the call must find the flush under way.
     const facts = await backupSource?.coordinator.catalogueFacts();
     const subject = backupSource && facts && { ...backupSource, facts, rings: wal?.rings, isFollower: !writer };
-    if (subject !== undefined && writer !== undefined) await this.#flush(writer);
+    if (subject !== undefined && writer !== undefined)
+      await unlessAborted((options as BackupOptions | null)?.signal, () => this.#flush(writer, true));
     const release = writer && (await collector.hold());
     try {
       return await (await loading).backUp(subject, target, options);
@@ -551,7 +552,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** For work that needs the claim on a replica's target, and does not ask for it by itself. */
   #asEdit<T>(work: () => Promise<T>): Promise<T> {
-    const gate = this.#parts.replica?.gate;
+    const gate = (this.#parts.replica ?? this.#parts.bystander)?.gate;
     return gate === undefined || gate.isOpen ? work() : gate.pass().then(work);
   }
 

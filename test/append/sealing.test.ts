@@ -100,6 +100,25 @@ for (const [reason, count, config] of [
   });
 }
 
+for (const call of ['backup', 'compact'] as const) {
+  test(`in an outage, ${call} waits for the pending flush, and uses up no slot`, async (t) => {
+    const { host, store, reasons, resume } = await stalled(t);
+    const stream = await store.stream('a', { deletionDeadline: 86_400_000 });
+    const [calls, ending] = [[] as Promise<unknown>[], new AbortController()];
+    for (let round = 0; round < 6; round += 1) {
+      await stream.append('x');
+      if (call === 'backup') calls.push(store.backup('/backups', { signal: ending.signal }));
+      else calls.push(store.compact());
+      await host.pass(6_000, 3);
+      assert.equal(store.stats().ring?.slotsInUse, Math.min(2, round + 1));
+    }
+    ending.abort();
+    await Promise.allSettled(calls);
+    await resume();
+    assert.deepEqual([reasons.length, reasons[0], store.stats().flush?.records], [2, 'requested', 6]);
+  });
+}
+
 for (const end of ['its time has passed', 'the flush commits', 'the flush fails', 'a flush is requested'] as const) {
   test(`an append beyond the budget enters the ring at once, and is acknowledged when ${end}`, async (t) => {
     const { host, store, reasons, resume } = await stalled(t, 16 * MIB);

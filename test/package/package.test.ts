@@ -144,6 +144,19 @@ suite('installed into an empty project', () => {
        }
        export const opened: Promise<Store> = open('./data');
        void opened.then((store) => store.on('failed', ({ code }) => code.length).emit('failed', new Error('mine')));
+       import { type AppendOptions, isMillraceError, MillraceError, type Stream } from 'millrace';
+       export const listen = (store: Store, typed: (error: MillraceError) => void) => store
+         .on('failed', typed)
+         .on('failed', (e) => (isMillraceError(e) ? e.code : e instanceof Error ? e.message : String(e)))
+         .on('failed', (e) => (e instanceof MillraceError ? e.code : e instanceof Error ? e.message : String(e)));
+       export const narrowed = (e: any) => isMillraceError(e) && e.code.split('_').map((word) => word.length);
+       export const ofPairs = (stream: Stream): Stream['append'] => (value, options?: AppendOptions) =>
+         stream.append(value, { ...options, headers: [...(options?.headers ?? []), ['trace', 'a']] });
+       export const ofBoth = (stream: Stream): Stream['append'] => (value, options) => {
+         const given = options?.headers ?? [];
+         const pairs = Symbol.iterator in given ? [...given] : Object.entries(given).filter(([, text]) => text?.length);
+         return stream.append(value, { ...options, headers: pairs });
+       };
        // @ts-expect-error: an option that there is none of
        void open({ dir: './data', wall: false });
        import { load, type LoadMetric, type Percentiles } from 'millrace/load';

@@ -155,3 +155,10 @@ export async function ticks(scene: Scene, store: Store): Promise<void> {
     return false;
   });
 }
+
+/** A whole life of a store on `disk`, with one append. */
+export async function write(scene: Scene, disk: string, value: string, options: OpenOptions = {}): Promise<void> {
+  const store = await scene.open(disk, {}, options);
+  await append(store, value);
+  await store.close();
+}

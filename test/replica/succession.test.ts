@@ -7,15 +7,8 @@ import { ChangeGate } from '../../src/base/change-gate.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { type OpenOptions, restore, type Store } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
-import { stateOf } from '../support/state-of.ts';
 import { coded } from '../support/test-store.ts';
-import { append, fenced, HOUR, outage, Scene, ticks, valuesOf } from './scene.ts';
-
-async function write(scene: Scene, disk: string, value: string, options: OpenOptions = {}): Promise<void> {
-  const store = await scene.open(disk, {}, options);
-  await append(store, value);
-  await store.close();
-}
+import { append, fenced, HOUR, outage, Scene, ticks, valuesOf, write } from './scene.ts';
 
 async function closedWithObjects(t: TestContext): Promise<[Scene, OpenOptions]> {
   const scene = new Scene(t);
@@ -132,6 +125,15 @@ test('an idle successor notices another writer at its next tick', async (t) => {
   await assert.rejects(append(idle, 'x'), fenced('outdated'));
 });
 
+test('an outdated successor is no owner', async (t) => {
+  const [scene, options] = await closedWithObjects(t);
+  const idle = await scene.open('idle', {}, options);
+  assert.equal(isOwner(idle), true);
+  await write(scene, 'next', 'b', options);
+  await assert.rejects(append(idle, 'x'), fenced('outdated'));
+  assert.equal(isOwner(idle), false);
+});
+
 test('a target that answers slowly never counts as down', async (t) => {
   const scene = new Scene(t);
   await write(scene, 'old', 'a');
@@ -182,21 +184,18 @@ test('a disk that was told it is behind takes no edit in an outage, and waits fo
   assert.deepEqual(await valuesOf(await opening), ['a', 'b']);
 });
 
-test('a store that has opened without an answer takes edits once the target counts as down', async (t) => {
+test('a store that has opened without an answer takes edits after 5 s more', async (t) => {
   const [scene, answers] = [new Scene(t), new Signal()];
   await write(scene, 'old', 'a');
   const back = await (await openUnanswered(scene, 'old', answers)).opening;
   const { mock } = t.mock.method(ChangeGate.prototype, 'ask');
   const appended = append(back, 'b');
   await until('the wait of the edit', async () => mock.callCount() > 0);
-  await scene.pass(10_000);
-  assert.equal((mock.calls[0]!.this as ChangeGate).isAsked, true);
-  const before = await stateOf(appended);
-  scene.skew += 61_000;
-  scene.fire(10_000);
+  await scene.pass(5_000);
+  assert.equal((mock.calls[0]!.this as ChangeGate).isOpen, true);
   await appended;
   scene.steer = undefined;
   answers.notify();
   await back.replicated();
-  assert.deepEqual([before, await valuesOf(await scene.restored())], ['pending', ['a', 'b']]);
+  assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
 });

@@ -6,6 +6,7 @@ import { type TlsFailure, tlsFailureOf } from '../../base/tls-failure.ts';
 import { ADVICE } from '../../errors/advice.ts';
 import { isMillraceError, MillraceError, type ErrorDetails } from '../../errors/millrace-error.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
+import { printable } from '../../errors/quote.ts';
 import { codeOfPage, isOutage, type Past } from './outage-rules.ts';
 
 /** The parts of an SDK or network error that are read; any may be absent. */
@@ -60,6 +61,10 @@ const EXPIRY_NAMES: ReadonlySet<string> = new Set(['ExpiredToken', 'ExpiredToken
 const VAGUE_NAMES: ReadonlySet<string> = new Set(['InvalidToken', 'InvalidTokenId', 'InvalidAccessKeyId', 'Unknown']);
 /** The requests that `conditionalWrites` changes. */
 const CONDITIONAL: ReadonlySet<string> = new Set(['PutObject', 'CompleteMultipartUpload']);
+
+/** Of JavaScript's own errors, whose names say nothing. */
+const PLAIN_NAME = /^(?:Type|Range|Syntax)?Error$/;
+const CAUSE_LENGTH_MAX = 200;
 
 const PAGE_REMEDY = '; check the endpoint, and any gateway in front of it';
 const PROXY_REMEDY = "; check the proxy's user, password and access rules";
@@ -149,8 +154,11 @@ function coded(code: ErrorCode, error: unknown, request: FailedRequest, advice: 
   // The answer to HEAD has no body that would say more than its status.
   const answer = status === undefined ? name : `${name === 'Unknown' ? '' : `${name}, `}HTTP ${status}`;
   const what = key === undefined ? operation : `${operation} of ${key}`;
-  const message = `${what} at ${place}${through(request.proxy)} failed: ${answer}${advice}`;
-  return new MillraceError(code, message, { details, cause: redactedCause(remote, name, request.secrets) });
+  const cause = redactedCause(remote, name, request.secrets);
+  const line = printable(cause.message.replace(/\n.*/s, '').slice(0, CAUSE_LENGTH_MAX));
+  const why = PLAIN_NAME.test(name) && (status ?? 0) < 300 ? ` (${line})` : '';
+  const message = `${what} at ${place}${through(request.proxy)} failed: ${answer}${why}${advice}`;
+  return new MillraceError(code, message, { details, cause });
 }
 
 /** The HTTP status behind an error; `undefined` when no answer came. */

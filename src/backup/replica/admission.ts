@@ -4,7 +4,9 @@
  */
 import { nameOf } from '../target/catalogue.ts';
 import { messageOf } from '../../base/any-error.ts';
+import { noteProgress } from '../../base/stall-watch.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
 import { rescueAdvice } from './own-changes.ts';
 import type { Progress } from './progress.ts';
 import { editsOf, NO_EDITS, type ReplicaSource } from './source.ts';
@@ -23,7 +25,9 @@ export interface AdmissionParts {
   readonly progress: Progress;
   /** It has come in the place of another writer, which may be alive, so its edits wait for the claim. */
   readonly isNewcomer: boolean;
-  readonly standby: Pick<Standby, 'hasSeenTarget' | 'isSuccessor'>;
+  readonly standby: Pick<Standby, 'isSuccessor'>;
+  /** As the option. */
+  readonly claimTimeout: number | undefined;
   /** Starts an attempt, which opens the gate or calls `failed`. */
   readonly claim: () => void;
   readonly report: (error: unknown) => void;
@@ -32,12 +36,15 @@ export interface AdmissionParts {
 export class Admission {
   /** Why the store has stopped. */
   cause: unknown;
-  /** Whether the last attempt has failed. Only a newcomer's edits wait for the next. */
+  /** Whether the last attempt has failed. */
   isDown: boolean = false;
   readonly #parts: AdmissionParts;
   #checking: Promise<void> | undefined;
   /** Edits wait for this, whatever their patience. */
   #verdict: Promise<unknown> = Promise.resolve();
+  #cancelPatience: (() => void) | undefined;
+  /** Since the last call of `giveUp`. */
+  #isAnswering = false;
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
@@ -49,11 +56,21 @@ export class Admission {
     };
   }
 
-  get #needsClaim(): boolean {
-    const { isNewcomer, standby, source } = this.#parts;
-    if (source.gate.hasOpened) return false;
-    // A target that is only slow may yet say that this directory is behind.
-    return this.isDown ? isNewcomer && !standby.isSuccessor : isNewcomer || !standby.hasSeenTarget;
+  /** How long the waiting edits still wait if no answer comes. */
+  get #patience(): number {
+    const { isNewcomer, standby, source, claimTimeout } = this.#parts;
+    if (source.gate.hasOpened) return this.isDown ? 0 : CHECK_PATIENCE;
+    if (isNewcomer && !standby.isSuccessor) return Infinity;
+    return claimTimeout ?? (this.isDown ? 0 : CLAIM_PATIENCE);
+  }
+
+  /** A slow target may yet say that this directory is behind. Attempts that keep failing get answers for ever. */
+  answered(): void {
+    const { gate } = this.#parts.source;
+    if (!gate.isAsked || gate.hasOpened || this.isDown) return;
+    this.#isAnswering = true;
+    noteProgress();
+    this.#startPatience();
   }
 
   /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
@@ -78,29 +95,52 @@ export class Admission {
     // Another new store was first.
     const isOvertaken = !hasUnsentEdits && point === undefined && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
     if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
-    else if (!this.#needsClaim || !isMillraceError(error) || !error.retryable) this.giveUp(error);
+    else if (this.#patience === 0) this.#goOn();
+    else if (this.#patience === Infinity && !(isMillraceError(error) && error.retryable)) this.#refuse(error);
   }
 
-  /** Ends the wait of the edits at the gate, if there are any. */
+  /** While the store closes: refuses the edits that would wait long for a target that is not answering. */
   giveUp(cause: unknown): void {
-    const { source, target } = this.#parts;
-    if (!source.gate.isAsked) return;
-    const what = `${nameOf(target.descriptor)} could not be claimed (${messageOf(cause)})`;
-    if (this.#needsClaim)
-      this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
-    else source.gate.open();
+    if (this.#parts.source.gate.hasOpened) this.#goOn();
+    else if ((this.isDown || !this.#isAnswering) && this.#patience > CLAIM_PATIENCE) this.#refuse(cause);
+    this.#isAnswering = false;
   }
 
   async #admit(): Promise<void> {
     const { gate, environment } = this.#parts.source;
-    const patience = gate.hasOpened ? CHECK_PATIENCE : CLAIM_PATIENCE;
-    const open = (): void => void this.#verdict.then(() => gate.open());
-    const ends = [environment.timers.hold()];
-    if (!this.#needsClaim) ends.push(environment.timers.after(this.isDown ? 0 : patience, open));
-    if (gate.hasOpened) void this.check().then(open);
+    const release = environment.timers.hold();
+    this.#startPatience();
+    if (gate.hasOpened) void this.check().then(() => this.#verdict.then(() => gate.open()));
     else this.#parts.claim();
     await gate.ask();
-    for (const end of ends) end();
+    this.#cancelPatience?.();
+    release();
+  }
+
+  #startPatience(): void {
+    const { timers } = this.#parts.source.environment;
+    this.#cancelPatience?.();
+    if (this.#patience < Infinity)
+      this.#cancelPatience = timers.after(this.#patience, () => void this.#verdict.then(() => this.#goOn()));
+  }
+
+  /** Lets the waiting edits pass without the target's word. */
+  #goOn(): void {
+    const [{ gate, paths }, { descriptor }] = [this.#parts.source, this.#parts.target];
+    if (!gate.isAsked || this.#patience === Infinity) return;
+    if (!gate.hasOpened)
+      warn(
+        'MILLRACE_REPLICA_UNCLAIMED',
+        `${paths.root} takes changes although ${nameOf(descriptor)} could not be claimed. If another writer has gone ` +
+          'on there, they stay in this directory: set replica.claimTimeout (--replica-claim-timeout) to wait longer',
+      );
+    gate.open();
+  }
+
+  #refuse(cause: unknown): void {
+    const what = `${nameOf(this.#parts.target.descriptor)} could not be claimed (${messageOf(cause)})`;
+    if (this.#parts.source.gate.isAsked)
+      this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
   }
 
   #replaced(cause: unknown): void {

@@ -1,14 +1,20 @@
 /** How a writer leaves its replica, at `close()` or as its program ends: with a last point, and a closed term. */
 import type { Background, Task } from '../../base/background.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { backoff } from '../../base/backoff.ts';
+import { detached } from '../../base/detached.ts';
+import { noteProgress } from '../../base/stall-watch.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import { retryIf } from '../../object/retry.ts';
 import type { Progress } from './progress.ts';
 import { editsOf, type ReplicaSource } from './source.ts';
 import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
-/** Closing gives up on the last point once nothing has arrived for so long. */
+/** Closing gives up on the last point once nothing has arrived for so long, or attempts have failed for so long. */
 const CLOSE_PATIENCE = 10_000;
+const RETRY_FIRST = 250;
+const RETRY_MAX = 1_000;
 /** For the note that a term is closed, and for a thread that hangs in a mount, which cannot be ended. */
 export const LEAVE_PATIENCE = 2_000;
 
@@ -23,7 +29,7 @@ export interface DepartureParts {
   readonly steps: Int32Array;
   /** Sends a point if one is due. */
   readonly pass: () => Promise<void>;
-  /** Ends the wait of the edits at the gate. */
+  /** Ends the wait of the edits at the gate, unless the target is answering. */
   readonly giveUp: () => void;
   /** Ends all uploads, timers and waits for the replica. */
   readonly end: () => void;
@@ -92,14 +98,28 @@ export class Departure {
 
   /** Returns whether it has succeeded before it stalled. */
   async #lastPass(): Promise<boolean> {
-    const { task, pass, steps, background } = this.#parts;
+    const { steps, background } = this.#parts;
     let hasWorked = false;
-    const last = task.attempt(() => pass().then(() => (hasWorked = true)));
+    const last = Promise.allSettled([detached(() => this.#passPatiently()).then(() => (hasWorked = true))]);
     for (let seen = NaN; seen !== Atomics.load(steps, 0);) {
       seen = Atomics.load(steps, 0);
+      // This wait has its own limit, so a command that was told to stop allows for it.
+      noteProgress();
       await background.finish(() => last, CLOSE_PATIENCE);
     }
     return hasWorked;
+  }
+
+  #passPatiently(): Promise<void> {
+    const { task, pass, progress, background } = this.#parts;
+    const { clock, timers } = background;
+    let until: number | undefined;
+    const mayPass = (error: unknown): boolean => {
+      until ??= clock.monotonic() + CLOSE_PATIENCE;
+      return progress.hasUnsentEdits && isMillraceError(error) && error.retryable && clock.monotonic() < until;
+    };
+    const pause = (failures: number): Promise<void> => timers.sleep(backoff(failures - 1, RETRY_FIRST, RETRY_MAX));
+    return retryIf(mayPass, Infinity, () => task.run(pass), pause);
   }
 
   /** Warns if the target lacks edits. What it lacks of upkeep, the next writer does again. */

@@ -3,6 +3,9 @@ import { isAt, markBehind, readSentMark, type SentMark, writeSentMark } from '..
 import { editsOf, identityOf, type ReplicaSource, revisionOf, type Standing, standingOf } from './source.ts';
 import type { PointHead } from './tenure.ts';
 
+/** How often a store looks, in memory, for upkeep to record and for the first edit after a quiet interval. */
+export const LOOK_INTERVAL = 100;
+
 export class Progress {
   readonly #source: ReplicaSource;
   /** The store as it was when the target last had all of it. */

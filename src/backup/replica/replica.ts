@@ -18,7 +18,7 @@ import { openFailure } from '../../store/directory/birth.ts';
 import type { ReplicaStats } from '../../store/stats/stats.ts';
 import { Admission } from './admission.ts';
 import { Departure } from './departure.ts';
-import { Progress } from './progress.ts';
+import { LOOK_INTERVAL, Progress } from './progress.ts';
 import { originOf, type Revived } from './revive.ts';
 import { Shipper } from './shipper.ts';
 import { isVacant } from './sight.ts';
@@ -33,9 +33,7 @@ const STALL_TIME = 60_000;
 const RETRY_FIRST = 250;
 const RETRY_MAX = 10_000;
 const RACES_MAX = 3;
-/** How often a store with `restoreIfMissing` looks, in memory, for the first edit after a quiet interval. */
-const LOOK_INTERVAL = 100;
-/** Such a store with unsent edits asks at least this often whether it was replaced, however long its interval is. */
+/** With `restoreIfMissing` and unsent edits, a store asks at least this often whether it was replaced. */
 const CHECK_INTERVAL = 10_000;
 
 /** `needed`: after `open` or for the first edit. `any`: at a tick or for a caller. `last`: at `close()` or exit. */
@@ -109,6 +107,7 @@ export class Replica {
     this.#currentAt = background.clock.monotonic();
     // A slow target is no stalled one, but `close()` does not wait for pruning alone.
     target.onAnswer = () => {
+      this.#admission?.answered();
       if (!this.#task.signal.aborted || this.#progress.hasUnsentEdits) Atomics.add(this.#steps, 0, 1);
     };
     const common = { source, target, tenure, progress: this.#progress };
@@ -130,6 +129,7 @@ export class Replica {
       ...common,
       isNewcomer: wasMissing || restored !== undefined || hasRival || isBehind === true,
       standby: this.#standby,
+      claimTimeout: settings.claimTimeout,
       claim: () => void this.#task.attempt(() => this.#pass('needed')),
       report: this.#task.failed,
     });
@@ -164,6 +164,12 @@ export class Replica {
   /** Whether an edit would claim the target. Work that nobody has asked for should wait. */
   get isStandby(): boolean {
     return !this.gate.hasOpened;
+  }
+
+  /** Whether the store has stopped for another writer. */
+  get isReplaced(): boolean {
+    const { refusal } = this.gate;
+    return isMillraceError(refusal, 'ERR_MILLRACE_WRITE_FAILED') && refusal.details['replica'] !== 'unclaimed';
   }
 
   stats(): ReplicaStats {

@@ -60,7 +60,10 @@ export async function revive(revival: Revival): Promise<Revived | undefined> {
   const mayLack = sight ? sight.latest !== undefined && !lineage.has(sight.latest.point) : lineage.isOfTarget;
   if (mark?.isRewound && mayLack) {
     const what = `${root} was restored to the earlier point ${mark.number}, and is not replicated`;
-    warn('MILLRACE_REPLICA_BEHIND', `${what}: give it a new, empty target in place of ${nameOf(target.descriptor)}`);
+    const message = `${what}: give it a new, empty target in place of ${nameOf(target.descriptor)}`;
+    if (replica.claimTimeout === Infinity)
+      throw new MillraceError('ERR_MILLRACE_NOT_OWNER', message, { details: { directory: root } });
+    warn('MILLRACE_REPLICA_BEHIND', message);
     return undefined;
   }
   if (sight === undefined) return { wasMissing, isBehind: mark?.isBehind };

@@ -17,6 +17,7 @@ export interface ReplicaFlags {
   readonly replicaInterval?: number;
   readonly replicaRetain?: number;
   readonly replicaWait?: number;
+  readonly replicaClaimTimeout?: number;
   readonly readOnly?: true;
 }
 
@@ -25,6 +26,7 @@ export function withReplicaFlags(command: Command): Command {
     'replica-interval': bareDurationWarning,
     'replica-retain': bareDurationWarning,
     'replica-wait': bareDurationWarning,
+    'replica-claim-timeout': bareDurationWarning,
   })
     .option(
       '--replica <target>',
@@ -33,7 +35,12 @@ export function withReplicaFlags(command: Command): Command {
     )
     .option('--replica-interval <duration>', 'time between two points of the replica (default: 10s)', parseDuration)
     .option('--replica-retain <duration>', 'how far back a restore can reach (default: 24h)', parseDuration)
-    .option('--replica-wait <duration>', 'how long to wait for another writer to stop (default: 1m)', parseDuration);
+    .option('--replica-wait <duration>', 'how long to wait for another writer to stop (default: 1m)', parseDuration)
+    .option(
+      '--replica-claim-timeout <duration>',
+      'how long the first change waits for a silent target, or "infinity" (default: 5s)',
+      (text) => (text.toLowerCase() === 'infinity' ? Infinity : parseDuration(text)),
+    );
 }
 
 export async function replicaOptionsOf(
@@ -46,10 +53,13 @@ export async function replicaOptionsOf(
     ...(interval !== undefined && { interval }),
     ...(retain !== undefined && { retain }),
     ...(wait !== undefined && { wait }),
+    ...(flags.replicaClaimTimeout !== undefined && { claimTimeout: flags.replicaClaimTimeout }),
   };
   if (replica === undefined) {
     if (Object.keys(times).length > 0)
-      throw usageError('--replica-interval, --replica-retain and --replica-wait require --replica');
+      throw usageError(
+        '--replica-claim-timeout, --replica-interval, --replica-retain and --replica-wait require --replica',
+      );
     return undefined;
   }
   if (dir === undefined || flags.readOnly === true)
@@ -69,7 +79,7 @@ export async function openReplicated(
   made: () => void,
   json: boolean,
 ): Promise<Store> {
-  for (const kind of ['BEHIND', 'CAUGHT_UP', 'EMPTY', 'MOUNT', 'RETAINS', 'WAITING'] as const)
+  for (const kind of ['BEHIND', 'CAUGHT_UP', 'EMPTY', 'MOUNT', 'RETAINS', 'UNCLAIMED', 'WAITING'] as const)
     silence(`MILLRACE_REPLICA_${kind}`, (message) => note(message, json));
   const report = (store: Store): void => {
     const restored = store.stats().replica?.restored;

@@ -24,20 +24,29 @@ export interface ReplicaOptions {
   readonly wait?: number;
   /** Ends that wait, with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
+  /**
+   * With `restoreIfMissing`: the first change waits while the target is answering, and goes on with a warning after so
+   * many milliseconds without an answer. With `Infinity`, it waits until the target confirms that the store is not
+   * behind. By default, it goes on after 5,000, or as soon as an attempt has failed.
+   */
+  readonly claimTimeout?: number;
 }
 
-export type ReplicaSettings = Required<Omit<ReplicaOptions, 'signal'>> & Pick<ReplicaOptions, 'signal'>;
+export type ReplicaSettings = Required<Omit<ReplicaOptions, 'signal' | 'claimTimeout'>> & ReplicaOptions;
 
-const OPTION_NAMES = new Set(['target', 'interval', 'retain', 'restoreIfMissing', 'wait', 'signal']);
+const OPTION_NAMES = new Set(['target', 'interval', 'retain', 'restoreIfMissing', 'wait', 'signal', 'claimTimeout']);
 const INTERVAL_DEFAULT = 10_000;
 const RETAIN_DEFAULT = 86_400_000;
 const WAIT_DEFAULT = 60_000;
+const TIMER_MAX: number = 2 ** 31 - 1;
 
 export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
   if (typeof given !== 'object' || given === null || 'open' in given)
     throw invalid('option replica must be an object with a target');
   checkOptionNames(given, OPTION_NAMES, 'open', 'replica.');
-  const { target, signal } = given;
+  const { target, signal, claimTimeout } = given;
+  if (claimTimeout !== undefined && given.restoreIfMissing !== true)
+    throw invalid('option replica.claimTimeout requires replica.restoreIfMissing');
   if (signal !== undefined && typeof (signal as Partial<AbortSignal> | null)?.aborted !== 'boolean')
     throw invalid('option replica.signal must be an AbortSignal');
   if (!isDirectoryPath(target))
@@ -47,14 +56,20 @@ export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
     );
   return {
     target,
-    interval: whole('replica.interval', given.interval, INTERVAL_DEFAULT, 1, 2 ** 31 - 1),
+    interval: whole('replica.interval', given.interval, INTERVAL_DEFAULT, 1, TIMER_MAX),
     retain: duration('replica.retain', given.retain, RETAIN_DEFAULT),
     restoreIfMissing: flag('replica.restoreIfMissing', given.restoreIfMissing),
     wait: duration('replica.wait', given.wait, WAIT_DEFAULT),
     ...(signal && { signal }),
+    ...(claimTimeout !== undefined && { claimTimeout: duration('replica.claimTimeout', claimTimeout, 0, TIMER_MAX) }),
   };
 }
 
-function duration(name: string, given: number | undefined, usual: number): number {
-  return given === Infinity ? Infinity : whole(name, given, usual, 0, Number.MAX_SAFE_INTEGER);
+function duration(
+  name: string,
+  given: number | undefined,
+  usual: number,
+  max: number = Number.MAX_SAFE_INTEGER,
+): number {
+  return given === Infinity ? Infinity : whole(name, given, usual, 0, max);
 }

@@ -40,7 +40,7 @@ export function makeParents(fileSystem: FileSystem, path: string, made: string[]
     makeParents(fileSystem, dirname(path), made);
     made.push(path);
   }
-  fileSystem.makeDirectorySync(path);
+  fileSystem.makeDirectorySync(path, true);
   fileSystem.syncDirectorySync(dirname(path));
 }
 

@@ -4,6 +4,7 @@ import { basename, dirname, join, sep } from 'node:path';
 import { net } from '../../base/built-ins.ts';
 import { atExit } from '../../base/at-exit.ts';
 import { identityAt } from '../../base/fence.ts';
+import { inheritOwner } from '../../base/inherit-owner.ts';
 import type { Platform } from '../../base/platform.ts';
 import { removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
@@ -79,6 +80,7 @@ export async function withGuard<Result>(path: string, work: () => Promise<Result
   for (let attempt = 0; attempt < GUARD_ATTEMPTS; attempt += 1) {
     try {
       mkdirSync(guard);
+      inheritOwner(guard);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST')) throw error;
       await systemTimers.sleep(GUARD_PAUSE);

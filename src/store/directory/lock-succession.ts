@@ -16,6 +16,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { identityAt, REVOKED_SECONDS, TOKEN, TOKEN_PREFIX, tokenAt } from '../../base/fence.ts';
+import { inheritOwner } from '../../base/inherit-owner.ts';
 import { whenUnpinnedSync } from '../../base/pinned-files.ts';
 import { systemRandom } from '../../base/random.ts';
 import { removeFileSync } from '../../base/remove.ts';
@@ -30,11 +31,18 @@ export interface Succession {
   readonly previous?: string | undefined;
 }
 
+/** Opens a new file of the lock. */
+export function createFile(path: string, mode?: number): number {
+  const descriptor = openSync(path, 'wx+', mode);
+  inheritOwner(path, descriptor);
+  return descriptor;
+}
+
 /** Creates the token before it lists the others, so of two callers at once, at most one keeps its token. */
 export function takeToken(marker: string): Succession {
   let own: string | undefined = join(marker, TOKEN_PREFIX + Buffer.from(systemRandom.bytes(8)).toString('hex'));
   try {
-    closeSync(openSync(own, 'wx'));
+    closeSync(createFile(own));
   } catch (error) {
     // The marker of another user, whose next writer will remove this token.
     if (isSystemError(error, 'EACCES')) {

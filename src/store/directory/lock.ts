@@ -19,12 +19,12 @@ import {
   readdirSync,
   realpathSync,
   statSync,
-  writeFileSync,
 } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { childProcess } from '../../base/built-ins.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { Fence, FENCE_INTERVAL, FENCE_LEASE, HOLDER_FILE, identityAt, TOKEN } from '../../base/fence.ts';
+import { inheritOwner } from '../../base/inherit-owner.ts';
 import { type Platform, systemPlatform } from '../../base/platform.ts';
 import { removeFileSync, removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
@@ -44,8 +44,16 @@ import {
   takeSocket,
   withGuard,
 } from './lock-socket.ts';
-import { mayEscapeToken, replaceLockFile, returnToken, type Succession, takeToken } from './lock-succession.ts';
+import {
+  createFile,
+  mayEscapeToken,
+  replaceLockFile,
+  returnToken,
+  type Succession,
+  takeToken,
+} from './lock-succession.ts';
 import { isOwnLock, registerLock } from './own-locks.ts';
+import { attempt } from './reserve-file.ts';
 
 export const LOCK_FILE = 'LOCK';
 /** Of the socket or marker, in the store's directory, and of the directory that guards it. */
@@ -137,8 +145,10 @@ export async function lockBySocket(directory: string, platform: Platform = syste
 
 /** A link is not followed: whoever can plant one would have a file made, or kept locked, elsewhere. */
 function openLockFile(path: string): number {
+  // Only a file that is certainly new may be given to another owner.
+  const created = existsSync(path) ? undefined : attempt(() => createFile(path, 0o644));
   try {
-    return openSync(path, constants.O_RDWR | constants.O_CREAT | (constants.O_NOFOLLOW ?? 0), 0o644);
+    return created ?? openSync(path, constants.O_RDWR | constants.O_CREAT | (constants.O_NOFOLLOW ?? 0), 0o644);
   } catch (error) {
     if (isSystemError(error, 'ELOOP')) throw notPlain(path, 'file');
     throw error;
@@ -233,7 +243,8 @@ async function claimMarker(directory: string, platform: Platform): Promise<void>
 function makeMarker(path: string): boolean {
   try {
     mkdirSync(path);
-    writeFileSync(join(path, HOLDER_FILE), '');
+    inheritOwner(path);
+    closeSync(createFile(join(path, HOLDER_FILE)));
   } catch (error) {
     if (isSystemError(error, 'EEXIST')) return isMarker(path);
     // A full disk must open, to be trimmed. The fence stops this writer if another one takes the name.

@@ -36,7 +36,10 @@ export interface Restriction {
 
 /** Whether a store may delete every object that it no longer needs, and what it keeps otherwise. */
 export interface OwnershipStats {
-  /** False while it cannot prove that it owns their location: it then deletes only what it has written itself. */
+  /**
+   * False while it cannot prove that it owns their location: it then deletes only what it has written itself. Also
+   * false once it has stopped for another writer of its replica.
+   */
   readonly isOwner: boolean;
   /** Bytes of obsolete objects that stay for that reason, as of the latest round of housekeeping. */
   readonly keptBytes: number;

@@ -1,4 +1,4 @@
-/** What the option `replica` adds to opening. */
+/** What a replica adds to opening. */
 import { resolve } from 'node:path';
 import { required } from '../../base/assert.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -9,24 +9,29 @@ import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { StoreParts } from '../parts.ts';
+import { type Bystander, bystanderOf } from '../../backup/replica/bystander.ts';
 import { LEAVE_PATIENCE } from '../../backup/replica/departure.ts';
 import { Replica } from '../../backup/replica/replica.ts';
 import { originOf, revive } from '../../backup/replica/revive.ts';
+import type { ReplicaSource } from '../../backup/replica/source.ts';
 import { checkTarget, Target } from '../../backup/replica/target.ts';
 import { Tenure } from '../../backup/replica/tenure.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedManifest } from './open-manifest.ts';
 import type { OpenedObjects } from './open-objects.ts';
 
+type LocalStore = StoreDirectory & OpenedManifest;
+type WorkingParts = Pick<StoreParts, 'writer' | 'wal' | 'collector'>;
+
 export interface PreparedReplica {
   /** The directory was restored from the replica, and has not taken it over yet. */
   readonly isHeir: boolean;
   attach(
     jobs: JobContext,
-    local: StoreDirectory & OpenedManifest,
+    local: LocalStore,
     location: OpenedObjects,
-    parts: Pick<StoreParts, 'writer' | 'wal' | 'collector'>,
-  ): Promise<Replica>;
+    parts: WorkingParts,
+  ): Promise<{ readonly replica?: Replica; readonly bystander?: Bystander | undefined }>;
 }
 
 /** Before the directory is opened, which would create a store in it. `opened` is for an opening that fails. */
@@ -35,9 +40,9 @@ export async function prepareReplica(
   dir: string,
   settings: Settings,
   opened: Closer[],
-): Promise<PreparedReplica | undefined> {
+): Promise<PreparedReplica> {
   const [{ replica }, root] = [settings, resolve(dir)];
-  if (replica === undefined) return undefined;
+  if (replica === undefined) return withoutOption(opened);
   checkTarget(replica.target, dir, settings.objects);
   const target = new Target(environment, replica, settings.objects?.descriptor);
   const tenure = new Tenure(environment, replica);
@@ -47,21 +52,40 @@ export async function prepareReplica(
     const revival = { environment, settings, replica, root, target, tenure };
     const revived = replica.restoreIfMissing ? await revive(revival) : undefined;
     const isHeir = revived !== undefined && originOf(environment, root) === 'restored';
-    const attach: PreparedReplica['attach'] = (jobs, { paths, ledger }, { guard, objects }, parts) => {
-      const source = {
-        ...jobs,
-        paths,
-        wal: parts.wal,
-        collector: parts.collector,
-        writer: required(parts.writer, 'a store with a replica is writable'),
-        ledger: required(ledger, 'a store with a replica is writable'),
-        gate: new ChangeGate(),
-        inheritance: isHeir && guard !== undefined ? { guard, objects } : undefined,
-      };
-      return Replica.attach({ settings: replica, source, target, tenure, background: jobs.background, revived });
+    const attach: PreparedReplica['attach'] = async (jobs, local, { guard, objects }, parts) => {
+      const source = sourceOf(jobs, local, parts, isHeir && guard !== undefined ? { guard, objects } : undefined);
+      const { background } = jobs;
+      return { replica: await Replica.attach({ settings: replica, source, target, tenure, background, revived }) };
     };
     return { isHeir, attach };
   } catch (error) {
     throw openFailure(root, error);
   }
+}
+
+function withoutOption(opened: Closer[]): PreparedReplica {
+  const attach: PreparedReplica['attach'] = async (jobs, local, _location, parts) => {
+    const bystander = await bystanderOf(sourceOf(jobs, local, parts));
+    opened.push(async () => bystander?.gate.open());
+    return { bystander };
+  };
+  return { isHeir: false, attach };
+}
+
+function sourceOf(
+  jobs: JobContext,
+  { paths, ledger }: LocalStore,
+  { wal, collector, writer }: WorkingParts,
+  inheritance?: ReplicaSource['inheritance'],
+): ReplicaSource {
+  return {
+    ...jobs,
+    paths,
+    wal,
+    collector,
+    writer: required(writer, 'a store with a replica is writable'),
+    ledger: required(ledger, 'a store with a replica is writable'),
+    gate: new ChangeGate(),
+    inheritance,
+  };
 }

@@ -94,11 +94,11 @@ async function openLocalWriter(
   const found = { blocks: blocksOf(others) + recovered.start.blockSequence, hasRecovered: recovery.blocks > 0 };
   // The blocks of stranded lanes are not among those counted.
   const end = endFirst ?? beginSession(place, stranded ? undefined : sessions, found);
-  const endSession = (): Promise<void> =>
-    coordinator.flushedSlots().then(
-      (slots) => end(blocksOf(slots)),
-      () => undefined,
-    );
+  const endSession = async (): Promise<void> => {
+    const reached = await coordinator.flushedSlots().then(blocksOf, () => 0);
+    if (local.ledger !== undefined) local.ledger.hasLogged = reached > found.blocks;
+    end(reached);
+  };
   const compression = await codecsOf(coordinator, recovered);
   const streams = await inSlices(recoveredStreams(ring, recovered.frames));
   await inSlices(visit(stranded?.streams ?? [], 0.5, ([streamId, stream]) => streams.set(streamId, stream.recovered)));

@@ -23,7 +23,8 @@ import type { JobContext } from '../config/job-context.ts';
 import type { OpenOptions, Settings } from '../config/options.ts';
 import { StoreMemory } from '../config/store-memory.ts';
 import { prepareDirectory } from '../directory/birth.ts';
-import type { StorePaths } from '../directory/paths.ts';
+import { SENT_FILE, type StorePaths } from '../directory/paths.ts';
+import { attempt as unlessFailed } from '../directory/reserve-file.ts';
 import { ClockTrust } from '../maintenance/clock-trust.ts';
 import { JournalMoves } from '../maintenance/journal-moves.ts';
 import type { StoreParts } from '../parts.ts';
@@ -157,7 +158,10 @@ async function openStore(environment: StoreEnvironment, given: Settings): Promis
   if (coordinator !== undefined) return assemble(environment, await withStoredOptions(fileSystem, given), undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');
   return closingOnFailure(async (opened) => {
-    const replica = given.replica && (await (await loadReplica()).prepareReplica(environment, dir, given, opened));
+    const hasReplica = given.replica ?? (!readOnly && unlessFailed(() => fileSystem.statSync(resolve(dir, SENT_FILE))));
+    const replica = hasReplica
+      ? await (await loadReplica()).prepareReplica(environment, dir, given, opened)
+      : undefined;
     // The replica may just have restored the options.
     const settings = await withStoredOptions(fileSystem, given);
     const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
@@ -208,10 +212,10 @@ function assemble(
     await guard?.opened();
     if (writing.writer !== undefined) await garbage.follow(writing.writer);
     const working = { ...writing, collector: garbage.collector };
-    const replica = local && jobs && prepared && (await prepared.attach(jobs, local, location, working));
+    const attached = local && jobs && prepared && (await prepared.attach(jobs, local, location, working));
     const store = new Store({
       ...working,
-      replica,
+      ...attached,
       log,
       followed: log && !jobs ? await follow(log, followers, { segments, timers }) : undefined,
       room: garbage,
@@ -232,7 +236,7 @@ function assemble(
     });
     await store.ready();
     await keepOptions(fileSystem, settings, coordinator);
-    if (replica !== undefined) await replica.start();
+    if (attached?.replica !== undefined) await attached.replica.start();
     guard?.announceTo(announcer);
     return store;
   });

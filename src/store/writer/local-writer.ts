@@ -252,11 +252,13 @@ export class LocalWriter implements WalStoreWriter {
   }
 
   /** Moves everything appended so far into segments. */
-  async flushAll(): Promise<void> {
+  async flushAll(inTurn: boolean = false): Promise<void> {
     // What a producer that is gone had closed is waited for in shared memory, which keeps no process alive.
     const release = this.#options.environment.timers.hold();
     try {
       await this.trackers.flush();
+      // In an outage, each call would otherwise use up a slot.
+      if (inTurn) await this.flush.drain();
       await this.producers.seal(false);
       await this.#flushOwn();
     } finally {
@@ -266,7 +268,8 @@ export class LocalWriter implements WalStoreWriter {
 
   /** The flush of a producer's filling may come first, and is waited for in shared memory too. */
   flushOwn(reason?: FlushReason): Promise<void> {
-    return this.#flushOwn(reason).finally(this.#options.environment.timers.hold());
+    const flushed = this.flush.drain().then(() => this.#flushOwn(reason));
+    return flushed.finally(this.#options.environment.timers.hold());
   }
 
   async #flushOwn(reason: FlushReason = 'requested'): Promise<void> {
@@ -408,7 +411,7 @@ export class LocalWriter implements WalStoreWriter {
         });
         return served;
       },
-      flushOwn: () => this.#flushOwn(),
+      flushOwn: () => this.flushOwn(),
       publishers: {
         published: (...record) => {
           this.trackers.published(...record);
@@ -432,7 +435,7 @@ export class LocalWriter implements WalStoreWriter {
       seal: () => {
         if (this.lane.failure === undefined) for (const lane of this.#waitingLanes()) lane.seal('deadline');
       },
-      flushAll: () => this.flushAll(),
+      flushAll: () => this.flushAll(true),
       drain: () => this.flush.drain(),
     };
   }
@@ -445,7 +448,7 @@ export class LocalWriter implements WalStoreWriter {
       flushInterval: settings.wal.flushInterval,
       compaction: settings.compaction,
       lanes: () => this.#waitingLanes(),
-      flushAll: () => this.flushAll(),
+      flushAll: () => this.flushAll(true),
     };
   }
 

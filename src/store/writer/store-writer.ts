@@ -36,8 +36,8 @@ export interface StoreWriter {
   hurry?(appends: Promise<unknown>): void;
   /** Without a WAL: nobody waits for the stream's uncommitted batches any more, so `close` need not. */
   abandonBatches?(streamId: number): void;
-  /** Moves everything appended so far into segments. */
-  flushAll(): Promise<void>;
+  /** Moves everything appended so far into segments. `inTurn`: a WAL's pending flushes commit first. */
+  flushAll(inTurn?: boolean): Promise<void>;
   /** Appends are refused from now on. */
   fail(error: MillraceError): void;
   /** Flushes, then stops. */
@@ -72,6 +72,6 @@ export interface WalStoreWriter extends StoreWriter {
   readonly compression: CompressionState;
   /** The store's own lane writes nothing to the WAL while the gate is shut. */
   holdBehind(gate: ChangeGate): void;
-  /** As `flushAll` for the store's own lane: it waits for no other thread. */
+  /** As `flushAll` in turn, for the store's own lane: it waits for no other thread. */
   flushOwn(reason?: FlushReason): Promise<void>;
 }

@@ -99,3 +99,8 @@ test('secrets are cut out of the cause, and unknown fields are left behind', () 
   assert.equal(cause.message, 'the secret [redacted] is wrong');
   assert.equal('StringToSign' in cause, false);
 });
+
+test('an answer that cannot be read shows its cause, without secrets', () => {
+  const error = Object.assign(remote('Error', 200), { message: 'no closing tag after hunter2\n  a hint of the SDK' });
+  assert.match(s3Error(error, REQUEST).message, /failed: Error, HTTP 200 \(no closing tag after \[redacted\]\)$/);
+});

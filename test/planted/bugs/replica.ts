@@ -9,6 +9,22 @@ const breaks = 'a second writer or an older copy cannot damage the history of a 
 
 export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
+    name: 'a failed attempt ends a claimTimeout',
+    file: 'src/backup/replica/admission.ts',
+    source: `claimTimeout ?? (this.isDown ? 0 : CLAIM_PATIENCE)`,
+    replacement: `this.isDown ? 0 : (claimTimeout ?? CLAIM_PATIENCE)`,
+    breaks: deploys,
+    caughtBy: test('replica/restarts', 'a claimTimeout outlasts failed attempts'),
+  },
+  {
+    name: 'the edits of a writer without the option pass for upkeep',
+    file: 'src/backup/replica/bystander.ts',
+    source: `ledger.editGate = gate;`,
+    replacement: `void ledger;`,
+    breaks: deploys,
+    caughtBy: test(DEPLOYS, 'is refused and left as it is with a change of its own'),
+  },
+  {
     name: 'an older copy may continue a replica',
     file: TENURE,
     source: `lineage.has(latest.point)`,

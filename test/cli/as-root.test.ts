@@ -1,0 +1,84 @@
+/** Commands that root runs on the store of a service. */
+import assert from 'node:assert/strict';
+import { mkdirSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, suite, test } from 'node:test';
+import { atEnd } from '../support/at-end.ts';
+import { run, runSync } from '../support/child-processes.ts';
+import { StoreFolder } from '../support/test-store.ts';
+import { CliHost, finished, MAIN, nextLines, startCli } from './cli-process.ts';
+
+const host = new CliHost();
+after(() => host.end());
+
+const BATCH = JSON.stringify({ appends: [{ stream: 's', records: [{ value: 'b' }] }] });
+const COMMANDS = [
+  'ingest DIR other',
+  'batch DIR',
+  'offsets DIR s --set reader=0',
+  'feeds DIR all --prefix s',
+  'configure DIR s --max-age 1d',
+  'trim DIR s 1',
+  'delete DIR s',
+  'recover DIR',
+  'compact DIR --force',
+  'compact DIR --pause',
+  'gc DIR',
+  'take-over DIR --objects DIR/objects',
+  'backup DIR DIR-backups',
+  'load DIR --seconds 1 --warmup 0 --rate 100',
+];
+
+function giveAway(path: string): string {
+  runSync('chown', '-R', '65534:65533', path);
+  return path;
+}
+
+function foreignFiles(path: string): Promise<string> {
+  return run('find', [path, '!', '-uid', '65534', '-o', '!', '-gid', '65533']);
+}
+
+/** It has no segment yet, and no file of the lock. */
+async function killedStore(folder: StoreFolder): Promise<string> {
+  await (await (await folder.open()).stream('s')).append('a');
+  const dir = folder.kill();
+  for (const name of ['LOCK', 'LOCK.socket']) rmSync(join(dir, name), { recursive: true, force: true });
+  return giveAway(dir);
+}
+
+suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files away' }, () => {
+  for (const command of COMMANDS) {
+    test(`${command} leaves every file with the owner of the directory`, async (t) => {
+      const dir = await killedStore(new StoreFolder(t));
+      const args = command.split(' ').map((word) => word.replace('DIR', dir));
+      const { code, stderr } = await host.run(args, BATCH);
+      assert.equal(code, 0, stderr);
+      assert.equal(await foreignFiles(dir), '');
+    });
+  }
+
+  test('so do a server that is killed, its replica, and a restore', async (t) => {
+    const folder = new StoreFolder(t);
+    const [dir, target, copy] = [await killedStore(folder), join(folder.parent, 't'), join(folder.parent, 'c')];
+    for (const path of [target, copy]) giveAway(mkdirSync(path, { recursive: true })!);
+    await (await folder.open({ dir, replica: { target } })).close();
+    const server = startCli('serve', dir, '--port', '0', '--json');
+    atEnd(t, () => server.kill('SIGKILL'));
+    await nextLines(server, 1);
+    server.kill('SIGKILL');
+    await finished(server);
+    await host.succeed(['restore', target, copy]);
+    for (const path of [dir, target, copy]) assert.equal(await foreignFiles(path), '');
+  });
+
+  test('a new store stays with root, and so do files that it could not use otherwise', async (t) => {
+    const folder = new StoreFolder(t);
+    giveAway(folder.parent);
+    await (await folder.open()).close();
+    assert.equal(await run('find', [folder.dir, '!', '-uid', '0']), '');
+    const dir = giveAway(mkdirSync(join(folder.parent, 'open'), { recursive: true })!);
+    runSync('chmod', '777', folder.parent, dir);
+    await run('setpriv', ['--bounding-set=-dac_override', process.execPath, MAIN, 'ingest', dir, 's', '/dev/null']);
+    assert.equal(statSync(join(dir, 'manifest')).uid, 0);
+  });
+});
