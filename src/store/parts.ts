@@ -24,6 +24,7 @@ import type { JournalMoves } from './maintenance/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { StoreMemory } from './config/store-memory.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';
+import type { ChangeGate } from '../base/change-gate.ts';
 import type { Bystander } from '../backup/replica/bystander.ts';
 import type { Replica } from '../backup/replica/replica.ts';
 import type { FollowedLog } from './tail/followed-log.ts';
@@ -54,6 +55,8 @@ export interface StoreParts {
   readonly backupSource: BackupSubject | undefined;
   readonly replica?: Replica | undefined;
   readonly bystander?: Bystander | undefined;
+  /** Of either. Every edit passes it. */
+  readonly gate?: ChangeGate | undefined;
   /** Notes how far the writer has come, once it is closed. Absent without a WAL. */
   readonly endSession?: () => Promise<void>;
   readonly clock: Clock;

@@ -552,7 +552,7 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
 
   /** For work that needs the claim on a replica's target, and does not ask for it by itself. */
   #asEdit<T>(work: () => Promise<T>): Promise<T> {
-    const gate = (this.#parts.replica ?? this.#parts.bystander)?.gate;
+    const { gate } = this.#parts;
     return gate === undefined || gate.isOpen ? work() : gate.pass().then(work);
   }
 

@@ -45,7 +45,7 @@ type Parts = Pick<
   | 'compaction'
   | 'objects'
   | 'spillPlace'
-  | 'replica'
+  | 'gate'
 >;
 
 export function streamContext(
@@ -109,7 +109,7 @@ export function streamContext(
 function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
   const { coordinator, writer, wal, followers, recovered } = parts;
   if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
-  const committed = committedTail({ coordinator, writer, trimming, gate: parts.replica?.gate });
+  const committed = committedTail({ coordinator, writer, trimming, gate: parts.gate });
   return parts.followed === undefined ? committed : followedTail(committed, parts.followed.streams);
 }
 

@@ -26,7 +26,6 @@ const COMMANDS = [
   'gc DIR',
   'take-over DIR --objects DIR/objects',
   'backup DIR DIR-backups',
-  'load DIR --seconds 1 --warmup 0 --rate 100',
 ];
 
 function giveAway(path: string): string {
@@ -57,10 +56,11 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     });
   }
 
-  test('so do a server that is killed, its replica, and a restore', async (t) => {
+  test('so do a server that is killed, its replica, a restore and a load test', async (t) => {
     const folder = new StoreFolder(t);
     const [dir, target, copy] = [await killedStore(folder), join(folder.parent, 't'), join(folder.parent, 'c')];
-    for (const path of [target, copy]) giveAway(mkdirSync(path, { recursive: true })!);
+    const loaded = join(folder.parent, 'l');
+    for (const path of [target, copy, loaded]) giveAway(mkdirSync(path, { recursive: true })!);
     await (await folder.open({ dir, replica: { target } })).close();
     const server = startCli('serve', dir, '--port', '0', '--json');
     atEnd(t, () => server.kill('SIGKILL'));
@@ -68,7 +68,8 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     server.kill('SIGKILL');
     await finished(server);
     await host.succeed(['restore', target, copy]);
-    for (const path of [dir, target, copy]) assert.equal(await foreignFiles(path), '');
+    await host.succeed(['load', loaded, '--seconds', '1', '--warm-up', '0', '--rate', '100']);
+    for (const path of [dir, target, copy, loaded]) assert.equal(await foreignFiles(path), '');
   });
 
   test('a new store stays with root, and so do files that it could not use otherwise', async (t) => {

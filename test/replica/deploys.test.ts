@@ -18,7 +18,7 @@ import { useThreads } from '../support/single-thread.ts';
 import { stateOf } from '../support/state-of.ts';
 import { steered } from '../support/steered-object-store.ts';
 import { coded, listing, texts } from '../support/test-store.ts';
-import { append, fenced, HOUR, outage, Scene, ticks, valuesOf } from './scene.ts';
+import { append, fenced, HOUR, outage, Scene, ticks, valuesOf, write } from './scene.ts';
 
 const DISKLESS = { wal: false as const, diskless: { interval: 1 } };
 const REFUSED = coded('ERR_MILLRACE_NOT_OWNER', 'keep ', 'millrace read');
@@ -409,21 +409,26 @@ suite('an earlier disk', () => {
     assert.deepEqual(await valuesOf(await scene.open('old')), ['a', 'b']);
   });
 
-  test('is refused and left as it is with a change of its own, whoever has made that', async (t) => {
-    const [scene, old] = await withWriter(t);
-    await old.close();
-    await goOn(scene);
-    for (const name of ['append', 'offset', 'trim', 'settings']) {
-      scene.copy('old', name);
-      const plain = await scene.folder.open({ dir: scene.path(name) });
-      await EDITS[name]!(plain, await plain.stream('s'));
-      scene.copy(name, `${name}-killed`);
-      await plain.close();
-      const before = listing(scene.folder.parent);
-      for (const disk of [name, `${name}-killed`]) await assert.rejects(scene.open(disk), REFUSED, disk);
-      assert.deepEqual(listing(scene.folder.parent), before);
-    }
-  });
+  for (const options of [{}, DISKLESS]) {
+    test(`is refused and left as it is with a change of its own, ${options === DISKLESS ? 'diskless' : 'with a WAL'}`, async (t) => {
+      const [scene, old] = await withWriter(t, options);
+      await old.close();
+      await write(scene, 'next', 'b', options);
+      for (const [name, edit] of Object.entries(options === DISKLESS ? EDITS : { ...EDITS, ...WAL_EDITS })) {
+        // They pass the gate, but change nothing here.
+        if (name === 'compaction' || name === 'producer') continue;
+        scene.copy('old', name);
+        const plain = await scene.folder.open({ dir: scene.path(name), ...options });
+        await edit(plain, await plain.stream('s'));
+        scene.fire(100);
+        scene.copy(name, `${name}-killed`);
+        await plain.close();
+        const before = listing(scene.folder.parent);
+        for (const disk of [name, `${name}-killed`]) await assert.rejects(scene.open(disk, {}, options), REFUSED, disk);
+        assert.deepEqual(listing(scene.folder.parent), before);
+      }
+    });
+  }
 
   test('is refused if its last point came too late to be continued', async (t) => {
     const [scene, old] = await withWriter(t);

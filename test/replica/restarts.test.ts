@@ -1,6 +1,6 @@
 /** The first change after a restart, a disk that others have opened meanwhile, and the last point. */
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import { ChangeGate } from '../../src/base/change-gate.ts';
 import { Signal } from '../../src/base/signal.ts';
@@ -64,6 +64,25 @@ test('the first change waits while the target is answering, also during close()'
   await write(scene, 'next', 'b');
   scene.steer = () => scene.pass(3_000).then(() => scene.fire(10_000));
   await Promise.all([assert.rejects(stream.append('x'), fenced('outdated')), Promise.allSettled([back.close()])]);
+});
+
+test('an outage that ends before the first change does not let it pass', async (t) => {
+  const scene = new Scene(t);
+  await write(scene, 'old', 'a');
+  await write(scene, 'next', 'b');
+  scene.steer = refusal;
+  const back = await scene.open('old');
+  await until('the attempt', async () => scene.failures.length > 0);
+  scene.steer = () => scene.pass(100);
+  await assert.rejects(append(back, 'x'), fenced('outdated'));
+});
+
+test('a store that goes on without its replica replaces a long manifest log as it closes', async (t) => {
+  const scene = new Scene(t);
+  await write(scene, 'old', 'a');
+  const plain = await scene.folder.open({ dir: scene.path('old') });
+  await createMany(plain).then(() => plain.close());
+  assert.ok(readdirSync(scene.path('old/manifest')).includes('0000000000000002.snapshot'));
 });
 
 test('a claimTimeout outlasts failed attempts, whose answers do not extend it', async (t) => {
@@ -132,9 +151,9 @@ test('only a program that has changed something replaces a long manifest log as 
   const folder = new StoreFolder(t);
   const first = await folder.open();
   await Promise.all([append(first, 'a'), createMany(first)]);
-  let kills = 0;
   const snapshotAfter = async (work: (store: Store) => Promise<unknown>): Promise<number> => {
-    const dir = folder.kill(`killed-${(kills += 1)}`);
+    rmSync(`${folder.parent}/killed`, { recursive: true, force: true });
+    const dir = folder.kill();
     const store = await folder.open({ dir });
     await work(store).then(() => store.close());
     return parseInt(
@@ -162,6 +181,17 @@ for (const [duration, kept] of [
     assert.deepEqual([await valuesOf(await scene.restored()), warnings().length], [kept, 2 - kept.length]);
   });
 }
+
+test('close() sends its last point to a target that takes 10 s for each upload', async (t) => {
+  const [scene, warnings] = [new Scene(t), warningsOf(t, 'MILLRACE_REPLICA_BEHIND')];
+  const store = await scene.open('old');
+  await append(store, 'a').then(() => store.replicated());
+  await append(store, 'b');
+  // The worst case: each period of patience ends with one answer in it.
+  scene.steer = (call) => (call === 'committed' ? scene.pass(10_000) : undefined);
+  await store.close();
+  assert.deepEqual([await valuesOf(await scene.restored()), warnings()], [['a', 'b'], []]);
+});
 
 test('the answers to a claim and to a last point are progress for a command that was told to stop', async (t) => {
   const [scene, watch] = [new Scene(t), new StallWatch()];

@@ -109,6 +109,8 @@ export class Admission {
   async #admit(): Promise<void> {
     const { gate, environment } = this.#parts.source;
     const release = environment.timers.hold();
+    // The target may be back since the last attempt.
+    this.isDown &&= gate.hasOpened;
     this.#startPatience();
     if (gate.hasOpened) void this.check().then(() => this.#verdict.then(() => gate.open()));
     else this.#parts.claim();

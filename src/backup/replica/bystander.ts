@@ -16,13 +16,15 @@ export interface Bystander {
 /** After recovery, and before anything else changes the store. */
 export async function bystanderOf(source: ReplicaSource): Promise<Bystander | undefined> {
   const [{ gate, ledger, wal }, { timers }, progress] = [source, source.environment, new Progress(source)];
-  await progress.resume(false);
+  // A mark that cannot be read says as much as a stale one.
+  await Promise.allSettled([progress.resume(false)]);
   if (progress.hasUnsentEdits) return undefined;
   const look = (): void => void progress.record();
   const cancels = [timers.every(LOOK_INTERVAL, look), timers.beforeExit?.(look, true)];
   const stop = (): void => cancels.splice(0).forEach((cancel) => cancel?.());
   gate.onAsked = () => void Promise.resolve().then(() => gate.open());
   gate.whenOpened(stop);
+  gate.whenOpened(() => (ledger.editGate = undefined));
   ledger.editGate = gate;
   wal?.holdBehind(gate);
   const close = async (): Promise<void> => {

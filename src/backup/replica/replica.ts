@@ -117,7 +117,7 @@ export class Replica {
       task: this.#task,
       steps: this.#steps,
       pass: () => this.#pass('last'),
-      giveUp: () => this.#admission?.giveUp(closed()),
+      giveUp: () => this.#admission?.giveUp(closed('had answered')),
       end: () => this.#end(),
     });
     if (revived === undefined) return;
@@ -388,6 +388,6 @@ function isRace(error: unknown): boolean {
   );
 }
 
-function closed(): MillraceError {
-  return new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed before its replica had caught up');
+function closed(awaited: string = 'had caught up'): MillraceError {
+  return new MillraceError('ERR_MILLRACE_CLOSED', `the store was closed before its replica ${awaited}`);
 }

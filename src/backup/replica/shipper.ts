@@ -92,8 +92,10 @@ export class Shipper {
     await this.#checkTarget();
     this.isUsable = false;
     // They change only as the store opens.
-    if (this.#needed.size === 0)
+    if (this.#needed.size === 0) {
       await noteOptions(place.objects, optionsFile(source.environment.fileSystem, source.paths));
+      place.onAnswer?.();
+    }
     const { pinned } = source.collector;
     try {
       const instant = await takeInstant(source, this.#fillings, ({ segments }) => {
@@ -197,6 +199,7 @@ export class Shipper {
       .filter(({ key }) => this.#lacks(key))
       .map((segment): CopyJob => ({ type: 'copy', from, to: place.descriptor, storeId, steps, ...segment }));
     await copyAll(jobs, { copy: this.#copy }, { signal }, ({ key, bytes }) => {
+      Atomics.add(steps, 0, 1);
       collector.pinned.delete(key);
       counters.sentBytes += bytes;
     });

@@ -38,7 +38,7 @@ export function withReplicaFlags(command: Command): Command {
     .option('--replica-wait <duration>', 'how long to wait for another writer to stop (default: 1m)', parseDuration)
     .option(
       '--replica-claim-timeout <duration>',
-      'how long the first change waits for a silent target, or "infinity" (default: 5s)',
+      'how long the first change waits for a silent target, or "infinity" (default: 5s, or until an attempt fails)',
       (text) => (text.toLowerCase() === 'infinity' ? Infinity : parseDuration(text)),
     );
 }

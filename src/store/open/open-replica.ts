@@ -9,7 +9,7 @@ import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { StoreParts } from '../parts.ts';
-import { type Bystander, bystanderOf } from '../../backup/replica/bystander.ts';
+import { bystanderOf } from '../../backup/replica/bystander.ts';
 import { LEAVE_PATIENCE } from '../../backup/replica/departure.ts';
 import { Replica } from '../../backup/replica/replica.ts';
 import { originOf, revive } from '../../backup/replica/revive.ts';
@@ -31,7 +31,7 @@ export interface PreparedReplica {
     local: LocalStore,
     location: OpenedObjects,
     parts: WorkingParts,
-  ): Promise<{ readonly replica?: Replica; readonly bystander?: Bystander | undefined }>;
+  ): Promise<Pick<StoreParts, 'replica' | 'bystander' | 'gate'>>;
 }
 
 /** Before the directory is opened, which would create a store in it. `opened` is for an opening that fails. */
@@ -54,8 +54,8 @@ export async function prepareReplica(
     const isHeir = revived !== undefined && originOf(environment, root) === 'restored';
     const attach: PreparedReplica['attach'] = async (jobs, local, { guard, objects }, parts) => {
       const source = sourceOf(jobs, local, parts, isHeir && guard !== undefined ? { guard, objects } : undefined);
-      const { background } = jobs;
-      return { replica: await Replica.attach({ settings: replica, source, target, tenure, background, revived }) };
+      const given = { settings: replica, source, target, tenure, background: jobs.background, revived };
+      return { replica: await Replica.attach(given), gate: source.gate };
     };
     return { isHeir, attach };
   } catch (error) {
@@ -67,7 +67,7 @@ function withoutOption(opened: Closer[]): PreparedReplica {
   const attach: PreparedReplica['attach'] = async (jobs, local, _location, parts) => {
     const bystander = await bystanderOf(sourceOf(jobs, local, parts));
     opened.push(async () => bystander?.gate.open());
-    return { bystander };
+    return { bystander, gate: bystander?.gate };
   };
   return { isHeir: false, attach };
 }
