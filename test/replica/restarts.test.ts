@@ -6,6 +6,7 @@ import { ChangeGate } from '../../src/base/change-gate.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { QUIET_LOOKS_MAX, StallWatch } from '../../src/base/stall-watch.ts';
 import { MillraceError, type ReplicaOptions, restore, type Store } from '../../src/index.ts';
+import { consume } from '../../src/products/consume/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
@@ -147,6 +148,25 @@ test('an old disk catches up after a program without the option has read it, bac
   assert.deepEqual(await valuesOf(await scene.open('old')), ['a', 'b']);
 });
 
+test('an old disk catches up after retention has deleted a stream with its consumer', async (t) => {
+  const scene = new Scene(t);
+  const old = await scene.open('old');
+  const brief = await old.stream('brief', { retention: { maxAge: HOUR, deleteWhenEmpty: true } });
+  await brief.append('gone');
+  await consume(brief, 'reader', () => undefined, { untilIdle: true });
+  await old.close();
+  await write(scene, 'next', 'b');
+  scene.skew += 3 * HOUR;
+  const plain = await scene.folder.open({ dir: scene.path('old') });
+  await until('the deletion', async () => {
+    scene.skew += 2 * HOUR;
+    scene.fire(10_000);
+    return (await plain.streams()).length === 0;
+  });
+  await plain.close();
+  assert.deepEqual(await valuesOf(await scene.open('old')), ['b']);
+});
+
 test('only a program that has changed something replaces a long manifest log as it closes', async (t) => {
   const folder = new StoreFolder(t);
   const first = await folder.open();
@@ -179,6 +199,34 @@ for (const [duration, kept] of [
     await store.close();
     assert.ok(scene.skew <= 11_000);
     assert.deepEqual([await valuesOf(await scene.restored()), warnings().length], [kept, 2 - kept.length]);
+  });
+}
+
+/** What the first uploads take, and whether they then fail. */
+for (const [how, uploads] of [
+  [
+    'throttles early and late',
+    [
+      [0, true],
+      [6_000, false],
+      [6_000, true],
+    ],
+  ],
+  ['takes long to refuse an upload', [[19_000, true]]],
+] as const) {
+  test(`close() sends its last point to a target that ${how}`, async (t) => {
+    const [scene, rest] = [new Scene(t), [...uploads]];
+    const store = await scene.open('old');
+    await append(store, 'a').then(() => store.replicated());
+    await append(store, 'b');
+    scene.steer = async (call) => {
+      if (call !== 'create') return scene.pass(0);
+      const [milliseconds, fails] = rest.shift() ?? [0, false];
+      for (let passed = 0; passed < milliseconds; passed += 1_000) await scene.pass(1_000);
+      if (fails) outage();
+    };
+    await store.close();
+    assert.deepEqual([await valuesOf(await scene.restored()), rest], [['a', 'b'], []]);
   });
 }
 

@@ -95,7 +95,7 @@ export class Admission {
     // Another new store was first.
     const isOvertaken = !hasUnsentEdits && point === undefined && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
     if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
-    else if (this.#patience === 0) this.#goOn();
+    else if (this.#patience === 0) this.#goOn(messageOf(error));
     else if (this.#patience === Infinity && !(isMillraceError(error) && error.retryable)) this.#refuse(error);
   }
 
@@ -127,14 +127,14 @@ export class Admission {
   }
 
   /** Lets the waiting edits pass without the target's word. */
-  #goOn(): void {
+  #goOn(why: string = 'no attempt has succeeded in time'): void {
     const [{ gate, paths }, { descriptor }] = [this.#parts.source, this.#parts.target];
     if (!gate.isAsked || this.#patience === Infinity) return;
     if (!gate.hasOpened)
       warn(
         'MILLRACE_REPLICA_UNCLAIMED',
-        `${paths.root} takes changes although ${nameOf(descriptor)} could not be claimed. If another writer has gone ` +
-          'on there, they stay in this directory: set replica.claimTimeout (--replica-claim-timeout) to wait longer',
+        `${paths.root} takes changes although ${nameOf(descriptor)} could not be claimed (${why}). If another writer ` +
+          'has gone on there, they stay on this disk. replica.claimTimeout (--replica-claim-timeout) sets the wait',
       );
     gate.open();
   }

@@ -1,20 +1,20 @@
 /** How a writer leaves its replica, at `close()` or as its program ends: with a last point, and a closed term. */
 import type { Background, Task } from '../../base/background.ts';
-import { backoff } from '../../base/backoff.ts';
 import { detached } from '../../base/detached.ts';
 import { noteProgress } from '../../base/stall-watch.ts';
-import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
-import { retryIf } from '../../object/retry.ts';
+import { isRetryable, retryIf } from '../../object/retry.ts';
 import type { Progress } from './progress.ts';
 import { editsOf, type ReplicaSource } from './source.ts';
 import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
 
-/** Closing gives up on the last point once nothing has arrived for so long, or attempts have failed for so long. */
+/** Closing gives up on the last point once nothing has arrived for so long. */
 const CLOSE_PATIENCE = 10_000;
-const RETRY_FIRST = 250;
-const RETRY_MAX = 1_000;
+/** A target may answer reads and refuse writes for ever, so attempts are counted too. */
+const ATTEMPTS_MAX = 11;
+const RETRY_PAUSE = 1_000;
 /** For the note that a term is closed, and for a thread that hangs in a mount, which cannot be ended. */
 export const LEAVE_PATIENCE = 2_000;
 
@@ -111,15 +111,15 @@ export class Departure {
   }
 
   #passPatiently(): Promise<void> {
-    const { task, pass, progress, background } = this.#parts;
-    const { clock, timers } = background;
-    let until: number | undefined;
-    const mayPass = (error: unknown): boolean => {
-      until ??= clock.monotonic() + CLOSE_PATIENCE;
-      return progress.hasUnsentEdits && isMillraceError(error) && error.retryable && clock.monotonic() < until;
+    const { task, pass, progress, background, steps } = this.#parts;
+    let seen = Atomics.load(steps, 0);
+    const pause = (): Promise<void> => {
+      // A slow target takes long to refuse a request, too.
+      if (seen !== Atomics.load(steps, 0)) seen = Atomics.add(steps, 0, 1) + 1;
+      return background.timers.sleep(RETRY_PAUSE);
     };
-    const pause = (failures: number): Promise<void> => timers.sleep(backoff(failures - 1, RETRY_FIRST, RETRY_MAX));
-    return retryIf(mayPass, Infinity, () => task.run(pass), pause);
+    const mayPass = (error: unknown): boolean => progress.hasUnsentEdits && isRetryable(error);
+    return retryIf(mayPass, ATTEMPTS_MAX, () => task.run(pass), pause);
   }
 
   /** Warns if the target lacks edits. What it lacks of upkeep, the next writer does again. */

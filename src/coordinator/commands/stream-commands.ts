@@ -1,4 +1,5 @@
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { isConsumerName, sourceIdOf } from '../../record/consumer-state.ts';
 import {
   haveSameSettings,
   metadataTextOf,
@@ -38,8 +39,12 @@ export function configureStream(
   return decide({ streamId, name: stream.name, config: withMetadata(config, metadata) }, ...events);
 }
 
-/** Programs declare the same settings at each start. */
+/** Programs declare the same settings at each start, and a consumer's streams only follow their deleted source. */
 export function changesNothing(state: State, event: StateEvent): boolean {
+  if (event.type === 'streamDeleted') {
+    const { name } = state.stream(event.streamId);
+    return isConsumerName(name) && !state.streams.has(sourceIdOf(name));
+  }
   return event.type === 'streamConfigured' && haveSameSettings(event.config, state.stream(event.streamId).config);
 }
 
