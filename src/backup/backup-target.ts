@@ -20,14 +20,15 @@ export type BackupTarget = string | ObjectStoreComponent;
 
 const TARGET = 'backup target must be a directory path or an object store';
 
-/** Runs `work` on the target; `write` makes a directory that is missing, and keeps other writers out of it. */
+/** Runs `work` on the target. A write makes a directory that is missing, and keeps other writers out of it. */
 export async function withTarget<T>(
   target: BackupTarget,
-  access: 'read' | 'write',
+  access: 'read' | { readonly writtenBy: string },
   work: (place: BackupPlace) => Promise<T>,
 ): Promise<T> {
   const component = componentOf(target);
-  const lock = typeof target === 'string' && access === 'write' ? await claim(resolve(target)) : undefined;
+  const lock =
+    typeof target === 'string' && access !== 'read' ? await claim(resolve(target), access.writtenBy) : undefined;
   try {
     const objects = await openTarget(target, component, lock);
     try {
@@ -66,11 +67,11 @@ function openTarget(
   return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem, syncDirectory }));
 }
 
-async function claim(root: string): Promise<FencedLock> {
+async function claim(root: string, store: string): Promise<FencedLock> {
   try {
     refuseInside(root);
     const made: string[] = [];
-    makeParents(new NodeFileSystem(unsyncedPlatform), root, made);
+    makeParents(new NodeFileSystem(unsyncedPlatform), root, made, store);
     // Side by side: a later backup must not get the lock first, and whoever gets it needs the directory synced.
     const syncs = Promise.all(made.map((path) => syncDirectory(dirname(path))));
     const [lock, synced] = await Promise.allSettled([lockStore(root), syncs]);

@@ -65,6 +65,11 @@ export interface BackupSubject {
   readonly paths: StorePaths;
   /** Absent without a WAL. */
   readonly log: LogPlace | undefined;
+  /** Opens the store again, read-only, for a backup that `close()` has overtaken. */
+  readonly reopen?: () => Promise<{
+    backup(target: BackupTarget, options: BackupOptions): Promise<BackupReport>;
+    close(): Promise<void>;
+  }>;
 }
 
 /** A store whose writer, if it is this process, has just flushed. */
@@ -145,7 +150,7 @@ export async function backUp(
   checkProgress(options);
   if (subject === undefined) throw unsupported();
   refuseSamePlace(subject.objects, descriptorOf(target));
-  return withTarget(target, 'write', async (place) => {
+  return withTarget(target, { writtenBy: subject.paths.root }, async (place) => {
     const pool = copyPoolOf(subject.environment);
     try {
       const report = await takeBackup(sourceOf(subject), place, pool, options);

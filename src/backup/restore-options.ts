@@ -90,6 +90,6 @@ function homeOf(options: Partial<RestoreOptions & SharedRestoreOptions>): Restor
   return { coordinator, objects: componentOf(objects) };
 }
 
-export function componentOf(given: ObjectStoreComponent | string): ObjectStoreComponent {
-  return typeof given === 'string' ? describeDirectory(resolve(given)) : given;
+export function componentOf(given: ObjectStoreComponent | string, store?: string): ObjectStoreComponent {
+  return typeof given === 'string' ? describeDirectory(resolve(given), false, store) : given;
 }

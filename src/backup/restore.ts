@@ -214,7 +214,7 @@ async function fill(filling: Filling): Promise<void> {
 }
 
 function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
-  return componentOf(options.objects ?? paths.objects);
+  return componentOf(options.objects ?? paths.objects, paths.root);
 }
 
 /** Returns the checksums of the new objects by key. */

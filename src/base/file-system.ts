@@ -79,10 +79,10 @@ export interface FileSystem {
   /** Names in the directory, in no order. */
   listSync(path: string): string[];
   /**
-   * Creates the directory; an existing one is not an error. Parents must exist. Unless it `isOwn`, one that root
-   * creates gets the owner of its parent, as a file does.
+   * Creates the directory; an existing one is not an error. Parents must exist. One that root creates gets the owner
+   * of `like`, or else of its parent, as a file does.
    */
-  makeDirectorySync(path: string, isOwn?: boolean): void;
+  makeDirectorySync(path: string, like?: string): void;
   /** Replaces the target in one step. Durable only after `syncDirectorySync` of the parent. */
   renameSync(from: string, to: string): void;
   /** Removes a file; a missing one is not an error. */

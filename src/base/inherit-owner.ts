@@ -3,12 +3,12 @@ import { accessSync, closeSync, constants, fchownSync, fstatSync, openSync, stat
 import { dirname } from 'node:path';
 import { withDescriptorSync } from './descriptors.ts';
 
-/** Call it for a new file, which is open as `file`, or for a new folder. Never throws. */
-export function inheritOwner(path: string, file?: number): void {
+/** For a new file, which is open as `file`, or a new folder. It gets the owner of `like`. Never throws. */
+export function inheritOwner(path: string, file?: number, like: string = dirname(path)): void {
   if (process.geteuid?.() !== 0) return;
   let descriptor = file;
   try {
-    const { uid, gid } = statSync(dirname(path));
+    const { uid, gid } = statSync(like);
     if (uid === 0) return;
     // Not by its name, which that owner may have given to a link by now.
     descriptor ??= withDescriptorSync(() => openSync(path, constants.O_DIRECTORY | constants.O_NOFOLLOW));

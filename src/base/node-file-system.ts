@@ -177,10 +177,10 @@ export class NodeFileSystem implements FileSystem {
     return withDescriptorSync(() => readdirSync(path));
   }
 
-  makeDirectorySync(path: string, isOwn: boolean = false): void {
+  makeDirectorySync(path: string, like?: string): void {
     try {
       mkdirSync(path);
-      if (!isOwn) inheritOwner(path);
+      inheritOwner(path, undefined, like);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST') || this.statSync(path)?.kind !== 'directory') throw error;
     }

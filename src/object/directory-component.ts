@@ -4,8 +4,8 @@ import { NodeFileSystem, syncDirectory } from '../base/node-file-system.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from './directory-object-store.ts';
 import type { ObjectStoreComponent } from './object-store.ts';
 
-/** The directory is made when the store is opened, unless it is only looked at. */
-export function describeDirectory(path: string, readOnly = false): ObjectStoreComponent {
+/** The directory is made when the store is opened, unless it is only looked at. Root gives it to `store`'s owner. */
+export function describeDirectory(path: string, readOnly = false, store?: string): ObjectStoreComponent {
   const root = resolve(path);
   return {
     descriptor: describeDirectoryStore({ root }),
@@ -14,7 +14,7 @@ export function describeDirectory(path: string, readOnly = false): ObjectStoreCo
       // The dot makes a link tell of what it leads to.
       const isLinked = (): boolean =>
         fileSystem.statSync(root)?.kind === 'other' && fileSystem.statSync(root + sep + '.') !== undefined;
-      if (!readOnly && !isLinked()) fileSystem.makeDirectorySync(root);
+      if (!readOnly && !isLinked()) fileSystem.makeDirectorySync(root, store);
       return Promise.resolve(new DirectoryObjectStore({ root, fileSystem, syncDirectory }));
     },
   };

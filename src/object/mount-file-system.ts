@@ -33,9 +33,9 @@ export class MountFileSystem extends NodeFileSystem {
     this.removeSync(path);
   }
 
-  override makeDirectorySync(path: string, isOwn?: boolean): void {
+  override makeDirectorySync(path: string, like?: string): void {
     if (path === this.#root) throw unmounted(path);
-    super.makeDirectorySync(path, isOwn);
+    super.makeDirectorySync(path, like);
   }
 }
 

@@ -11,7 +11,7 @@ import type { ObjectDescription, ObjectFilter } from '../coordinator/coordinator
 import { selectStreams, sortedByName } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { FeedDescription } from '../record/feed-definition.ts';
@@ -391,7 +391,15 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();
-    return this.#parts.memory.lend(() => this.#backUp(target, options));
+    const reopen = this.#parts.backupSource?.reopen;
+    try {
+      return await this.#parts.memory.lend(() => this.#backUp(target, options));
+    } catch (error) {
+      if (reopen === undefined || !isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
+      await Promise.allSettled([this.#closing]);
+      const reader = await reopen();
+      return reader.backup(target, options).finally(() => reader.close());
+    }
   }
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { backups, open, restore, type Store, verifyBackup } from '../../src/index.ts';
 import { describeDirectory } from '../../src/object/directory-component.ts';
+import { steered } from '../support/steered-object-store.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
 
 class Workplace extends StoreFolder {
@@ -119,6 +120,16 @@ suite('backup', () => {
     }
     stop.abort();
     await writing;
+  });
+
+  test('close() neither stops a backup nor waits for it', async (t) => {
+    const work = new Workplace(t);
+    const store = await work.open();
+    await (await store.stream('s')).appendMany(numbered(20));
+    const report = await store.backup(steered(work.target, () => store.close()));
+    assert.equal(report.records, 20);
+    assert.deepEqual(await recordsOf(await work.restored('copy'), 's'), numbered(20));
+    await assert.rejects(store.backup(work.target), coded('ERR_MILLRACE_CLOSED'));
   });
 
   test('objects that compaction replaces stay until the copy is done', async (t) => {

@@ -72,6 +72,17 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     for (const path of [dir, target, copy, loaded]) assert.equal(await foreignFiles(path), '');
   });
 
+  test('new directories of objects, backups and replicas belong to the owner of the store', async (t) => {
+    const folder = new StoreFolder(t);
+    const [dir, at] = [await killedStore(folder), (name: string): string => join(folder.parent, name)];
+    for (const name of ['copy', 'fresh']) giveAway(mkdirSync(at(name), { recursive: true })!);
+    await (await folder.open({ dir, replica: { target: at('replicas/a') } })).close();
+    await host.succeed(['backup', dir, at('backups/a')]);
+    await host.succeed(['restore', at('backups/a'), at('copy'), '--objects', at('copied')]);
+    await host.succeed(['ingest', at('fresh'), 's', '--objects', at('objects')], 'a');
+    for (const name of ['replicas', 'backups', 'copied', 'objects']) assert.equal(await foreignFiles(at(name)), '');
+  });
+
   test('a new store stays with root, and so do files that it could not use otherwise', async (t) => {
     const folder = new StoreFolder(t);
     giveAway(folder.parent);

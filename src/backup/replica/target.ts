@@ -40,14 +40,16 @@ export class Target implements BackupPlace {
   /** Called when a request on this thread has been answered. */
   onAnswer: (() => void) | undefined;
   readonly #settings: ReplicaSettings;
+  readonly #root: string;
   #place: BackupPlace | undefined;
   #observed: ObjectStore | undefined;
   #opening: Promise<void> | undefined;
   #isClosed = false;
 
-  /** `source`: where the store's objects are, unless that is its directory. */
-  constructor(environment: StoreEnvironment, settings: ReplicaSettings, source: ObjectStoreDescriptor | undefined) {
+  /** `source`: where the store's objects are, unless that is its directory, `root`. */
+  constructor(environment: StoreEnvironment, settings: ReplicaSettings, root: string, source?: ObjectStoreDescriptor) {
     this.#settings = settings;
+    this.#root = root;
     this.pool = copyPoolOf(environment, source === undefined ? {} : { source });
   }
 
@@ -68,7 +70,7 @@ export class Target implements BackupPlace {
   async open(mayCreate: boolean): Promise<this> {
     const { target, restoreIfMissing: warnsOfMount } = this.#settings;
     if (this.#place !== undefined) return this;
-    await (this.#opening ??= openTarget(target, this.pool, { mayCreate, warnsOfMount })
+    await (this.#opening ??= openTarget(target, this.pool, this.#root, { mayCreate, warnsOfMount })
       .then((place) => this.#use(place))
       .finally(() => (this.#opening = undefined)));
     return this;
@@ -115,6 +117,7 @@ export class Target implements BackupPlace {
 async function openTarget(
   target: BackupTarget,
   pool: Copiers,
+  store: string,
   { mayCreate, warnsOfMount }: { readonly mayCreate: boolean; readonly warnsOfMount?: boolean },
 ): Promise<BackupPlace> {
   if (typeof target !== 'string') return { objects: await target.open(), descriptor: target.descriptor };
@@ -122,7 +125,7 @@ async function openTarget(
   const descriptor = { module, options: { ...options, onMount: true } };
   const call: Call = (name, ...args) =>
     pool.call({ type: 'call', objects: descriptor, name, args }) as Promise<DirectoryResult<typeof name>>;
-  const { isMountPoint } = await call('prepare', mayCreate);
+  const { isMountPoint } = await call('prepare', mayCreate, store);
   if (isMountPoint && warnsOfMount === true)
     warn(
       'MILLRACE_REPLICA_MOUNT',

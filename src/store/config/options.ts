@@ -259,7 +259,7 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>, memory: M
     },
     geometry: geometryGiven(given),
     diskless: disklessGiven(options),
-    objects: objectsGiven(options.objects, readOnly),
+    objects: objectsGiven(options, readOnly),
     coordinator: coordinatorGiven(options.coordinator),
     maxRecordBytes: optional('maxRecordBytes', options.maxRecordBytes, 1, SLOT_BYTES_MAX),
     cacheBytes: whole('cacheBytes', options.cacheBytes, cacheBytes, 0, Number.MAX_SAFE_INTEGER),
@@ -334,8 +334,11 @@ function directoryGiven({ dir, objects, coordinator }: OpenOptions<FlushInterval
   return dir;
 }
 
-function objectsGiven(objects: OpenOptions['objects'], readOnly: boolean): ObjectStoreComponent | undefined {
-  if (isDirectoryPath(objects)) return describeDirectory(objects, readOnly);
+function objectsGiven(
+  { objects, dir }: OpenOptions<FlushInterval>,
+  readOnly: boolean,
+): ObjectStoreComponent | undefined {
+  if (isDirectoryPath(objects)) return describeDirectory(objects, readOnly, dir);
   if (objects === undefined) return undefined;
   checkComponent(OBJECTS_EXPECTED, objects);
   warnOfModule(objects);

@@ -30,17 +30,20 @@ export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedD
   return { paths: storePaths(root), made };
 }
 
-/** Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. */
-export function makeParents(fileSystem: FileSystem, path: string, made: string[]): void {
+/**
+ * Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. Root keeps them,
+ * unless they serve a `store` of another owner.
+ */
+export function makeParents(fileSystem: FileSystem, path: string, made: string[], store?: string): void {
   const stat = fileSystem.statSync(path);
   if (stat?.kind === 'file') throw unusable(path, 'it is a file: choose a directory');
   // The dot makes a link tell of what it leads to.
   if (stat?.kind === 'directory' || (stat && fileSystem.statSync(path + sep + '.'))) return;
   if (stat === undefined) {
-    makeParents(fileSystem, dirname(path), made);
+    makeParents(fileSystem, dirname(path), made, store);
     made.push(path);
   }
-  fileSystem.makeDirectorySync(path, true);
+  fileSystem.makeDirectorySync(path, store ?? path);
   fileSystem.syncDirectorySync(dirname(path));
 }
 

@@ -44,7 +44,7 @@ export async function prepareReplica(
   const [{ replica }, root] = [settings, resolve(dir)];
   if (replica === undefined) return withoutOption(opened);
   checkTarget(replica.target, dir, settings.objects);
-  const target = new Target(environment, replica, settings.objects?.descriptor);
+  const target = new Target(environment, replica, root, settings.objects?.descriptor);
   const tenure = new Tenure(environment, replica);
   for (const end of [(): Promise<void> => target.close(), (): Promise<void> => tenure.leave(target)])
     opened.push(() => finishesWithin(end(), LEAVE_PATIENCE, environment.timers, { keepAlive: true }));

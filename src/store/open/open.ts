@@ -1,4 +1,5 @@
 /** Assembles every kind of store, in the order that recovery needs: directory, coordinator, objects, pool, writer. */
+import type { BackupSubject } from '../../backup/backup.ts';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { assert, required } from '../../base/assert.ts';
@@ -164,7 +165,12 @@ async function openStore(environment: StoreEnvironment, given: Settings): Promis
       : undefined;
     // The replica may just have restored the options.
     const settings = await withStoredOptions(fileSystem, given);
-    const use: UseDirectory<Store> = (fenced, directory) => assemble(fenced, settings, directory, replica);
+    const asReader = { ...given, dir: resolve(dir), readOnly: true, takeOver: false, replica: undefined };
+    const again = given.isTemporary
+      ? {}
+      : { reopen: () => openStore({ ...environment, fileThread: undefined }, asReader) };
+    const use: UseDirectory<Store> = (fenced, directory) =>
+      assemble(fenced, settings, { ...directory, ...again }, replica);
     if (readOnly) return withReadOnlyDirectory(environment, dir, use);
     return withLockedDirectory(environment, dir, diskless === undefined, use);
   });
@@ -174,7 +180,7 @@ async function openStore(environment: StoreEnvironment, given: Settings): Promis
 function assemble(
   environment: StoreEnvironment,
   settings: Settings,
-  directory: StoreDirectory | undefined,
+  directory: (StoreDirectory & Pick<BackupSubject, 'reopen'>) | undefined,
   prepared?: PreparedReplica,
 ): Promise<Store> {
   const { fileSystem, clock, timers } = environment;

@@ -10,7 +10,7 @@ import { refuseInside } from '../directory/refuse-inside.ts';
 import { makeParents, openFailure } from '../directory/birth.ts';
 
 export interface DirectoryCalls {
-  readonly prepare: (mayCreate: boolean) => Promise<{ isMountPoint: boolean }>;
+  readonly prepare: (mayCreate: boolean, store: string) => Promise<{ isMountPoint: boolean }>;
   readonly write: (key: string, parts: readonly Uint8Array[]) => Promise<void>;
   readonly read: (key: string, position: number, length: number) => Promise<Uint8Array>;
   readonly size: (key: string) => Promise<number | undefined>;
@@ -41,12 +41,12 @@ export async function runDirectoryJob(job: DirectoryJob, objects: ObjectStore): 
 
 function callsOf(root: string, objects: ObjectStore): DirectoryCalls {
   return {
-    prepare: async (mayCreate) => {
+    prepare: async (mayCreate, store) => {
       const fileSystem = new NodeFileSystem();
       refuseInside(root);
       // The dot makes a link tell of what it leads to.
       if (!mayCreate && fileSystem.statSync(root + sep + '.') === undefined) throw unmounted(root);
-      makeParents(fileSystem, root, []);
+      makeParents(fileSystem, root, [], store);
       return { isMountPoint: !isOnOneVolume(root, dirname(realPath(root))) };
     },
     write: (key, parts) => writeObject(objects, key, parts).then(() => parts.forEach(releaseMemory)),

@@ -241,7 +241,7 @@ test('the WAL worker stops while the main thread is blocked', async (t) => {
 
 test('a worker in the middle of an object changes nothing in a replaced directory', async (t) => {
   const { dir } = new StoreFolder(t);
-  await withTarget(dir, 'write', async ({ descriptor }) => {
+  await withTarget(dir, { writtenBy: dir }, async ({ descriptor }) => {
     const objects = await openDescriptor(descriptor);
     await (await objects.create('old')).commit();
     const writer = await objects.create('new');
