@@ -11,7 +11,7 @@ import type { ObjectDescription, ObjectFilter } from '../coordinator/coordinator
 import { selectStreams, sortedByName } from '../coordinator/select-streams.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid } from '../errors/argument-checks.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { FeedDescription } from '../record/feed-definition.ts';
@@ -24,6 +24,7 @@ import type { Feed } from '../stream/feed/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import { onFirstUse } from './threads/first-use.ts';
+import { outlastClose } from '../backup/outlast-close.ts';
 import type { BackupTarget } from '../backup/backup-target.ts';
 import { OpenStreams, type StreamCatalogue } from './open-streams.ts';
 import { CatalogueGauge } from './stats/catalogue-gauge.ts';
@@ -391,15 +392,9 @@ export class Store extends EventEmitter<StoreEvents> implements AsyncDisposable 
    */
   async backup(target: BackupTarget, options: BackupOptions = {}): Promise<BackupReport> {
     this.#check();
-    const reopen = this.#parts.backupSource?.reopen;
-    try {
-      return await this.#parts.memory.lend(() => this.#backUp(target, options));
-    } catch (error) {
-      if (reopen === undefined || !isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
-      await Promise.allSettled([this.#closing]);
-      const reader = await reopen();
-      return reader.backup(target, options).finally(() => reader.close());
-    }
+    const { memory, backupSource } = this.#parts;
+    const backUp = (): Promise<BackupReport> => memory.lend(() => this.#backUp(target, options));
+    return backupSource ? outlastClose(backUp, () => this.#closing, backupSource, [target, options]) : backUp();
   }
 
   async #backUp(target: BackupTarget, options: BackupOptions): Promise<BackupReport> {

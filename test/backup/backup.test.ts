@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { backups, open, restore, type Store, verifyBackup } from '../../src/index.ts';
@@ -130,6 +130,21 @@ suite('backup', () => {
     assert.equal(report.records, 20);
     assert.deepEqual(await recordsOf(await work.restored('copy'), 's'), numbered(20));
     await assert.rejects(store.backup(work.target), coded('ERR_MILLRACE_CLOSED'));
+  });
+
+  test('one that close() has overtaken does not take an older copy for its store', async (t) => {
+    const work = new Workplace(t);
+    const [store, older] = [await work.open(), join(work.parent, 'older')];
+    await store.backup(work.target);
+    await restore(work.target, { dir: older, sameStore: true });
+    await (await store.stream('s')).append('a');
+    const rollBack = async (): Promise<void> => {
+      await store.close();
+      if (!existsSync(older)) return;
+      rmSync(work.dir, { recursive: true });
+      renameSync(older, work.dir);
+    };
+    await assert.rejects(store.backup(steered(work.target, rollBack), { keep: 1 }), coded('ERR_MILLRACE_CLOSED'));
   });
 
   test('objects that compaction replaces stay until the copy is done', async (t) => {

@@ -80,7 +80,8 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     await host.succeed(['backup', dir, at('backups/a')]);
     await host.succeed(['restore', at('backups/a'), at('copy'), '--objects', at('copied')]);
     await host.succeed(['ingest', at('fresh'), 's', '--objects', at('objects')], 'a');
-    for (const name of ['replicas', 'backups', 'copied', 'objects']) assert.equal(await foreignFiles(at(name)), '');
+    for (const name of ['replicas/a', 'backups/a', 'copied', 'objects']) assert.equal(await foreignFiles(at(name)), '');
+    assert.equal(statSync(at('backups')).uid, 0);
   });
 
   test('a new store stays with root, and so do files that it could not use otherwise', async (t) => {

@@ -31,8 +31,8 @@ export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedD
 }
 
 /**
- * Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. Root keeps them,
- * unless they serve a `store` of another owner.
+ * Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. Root gives the
+ * directory itself to the owner of `store`, and keeps the rest.
  */
 export function makeParents(fileSystem: FileSystem, path: string, made: string[], store?: string): void {
   const stat = fileSystem.statSync(path);
@@ -40,7 +40,7 @@ export function makeParents(fileSystem: FileSystem, path: string, made: string[]
   // The dot makes a link tell of what it leads to.
   if (stat?.kind === 'directory' || (stat && fileSystem.statSync(path + sep + '.'))) return;
   if (stat === undefined) {
-    makeParents(fileSystem, dirname(path), made, store);
+    makeParents(fileSystem, dirname(path), made);
     made.push(path);
   }
   fileSystem.makeDirectorySync(path, store ?? path);

@@ -166,11 +166,8 @@ async function openStore(environment: StoreEnvironment, given: Settings): Promis
     // The replica may just have restored the options.
     const settings = await withStoredOptions(fileSystem, given);
     const asReader = { ...given, dir: resolve(dir), readOnly: true, takeOver: false, replica: undefined };
-    const again = given.isTemporary
-      ? {}
-      : { reopen: () => openStore({ ...environment, fileThread: undefined }, asReader) };
-    const use: UseDirectory<Store> = (fenced, directory) =>
-      assemble(fenced, settings, { ...directory, ...again }, replica);
+    const reopen = (): Promise<Store> => openStore({ ...environment, fileThread: undefined }, asReader);
+    const use: UseDirectory<Store> = (fenced, found) => assemble(fenced, settings, { ...found, reopen }, replica);
     if (readOnly) return withReadOnlyDirectory(environment, dir, use);
     return withLockedDirectory(environment, dir, diskless === undefined, use);
   });
