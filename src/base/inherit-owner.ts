@@ -1,17 +1,30 @@
 /** What root creates gets the owner of its directory, so that a command under `sudo` locks no service out. */
-import { accessSync, closeSync, constants, fchownSync, fstatSync, openSync, statSync } from 'node:fs';
+import {
+  accessSync,
+  closeSync,
+  constants,
+  existsSync,
+  fchownSync,
+  fstatSync,
+  openSync,
+  readlinkSync,
+  statSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { withDescriptorSync } from './descriptors.ts';
 
 /** For a new file, which is open as `file`, or a new folder. It gets the owner of `like`. Never throws. */
-export function inheritOwner(path: string, file?: number, like: string = dirname(path)): void {
+export function inheritOwner(path: string, file?: number, like?: string): void {
   if (process.geteuid?.() !== 0) return;
   let descriptor = file;
   try {
-    const { uid, gid } = statSync(like);
-    if (uid === 0) return;
+    if (statSync(like ?? dirname(path)).uid === 0) return;
     // Not by its name, which that owner may have given to a link by now.
     descriptor ??= withDescriptorSync(() => openSync(path, constants.O_DIRECTORY | constants.O_NOFOLLOW));
+    // The same goes for the folders above it. Linux tells where it really lies.
+    const link = `/proc/self/fd/${descriptor}`;
+    const real = existsSync(link) ? readlinkSync(link) : path;
+    const { uid, gid } = statSync(like ?? dirname(real));
     const made = fstatSync(descriptor);
     fchownSync(descriptor, uid, gid);
     // In a container, root may lack the right to write to the files of others.

@@ -1,8 +1,9 @@
 /** Commands that root runs on the store of a service. */
 import assert from 'node:assert/strict';
-import { mkdirSync, rmSync, statSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
+import { inheritOwner } from '../../src/base/inherit-owner.ts';
 import { atEnd } from '../support/at-end.ts';
 import { run, runSync } from '../support/child-processes.ts';
 import { StoreFolder } from '../support/test-store.ts';
@@ -82,6 +83,18 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     await host.succeed(['ingest', at('fresh'), 's', '--objects', at('objects')], 'a');
     for (const name of ['replicas/a', 'backups/a', 'copied', 'objects']) assert.equal(await foreignFiles(at(name)), '');
     assert.equal(statSync(at('backups')).uid, 0);
+  });
+
+  test('a file that a link has led out of the store stays with root', (t) => {
+    const { parent } = new StoreFolder(t);
+    const [folder, elsewhere] = [join(parent, 'manifest'), mkdirSync(join(parent, 'other'), { recursive: true })!];
+    symlinkSync(elsewhere, folder);
+    const file = openSync(join(folder, 'new'), 'wx');
+    atEnd(t, () => closeSync(file));
+    rmSync(folder);
+    writeFileSync(join(giveAway(mkdirSync(folder, { recursive: true })!), 'new'), '');
+    inheritOwner(join(folder, 'new'), file);
+    assert.equal(statSync(join(elsewhere, 'new')).uid, 0);
   });
 
   test('a new store stays with root, and so do files that it could not use otherwise', async (t) => {
