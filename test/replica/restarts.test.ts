@@ -57,10 +57,23 @@ test('by default, a failed attempt ends the wait at once', async (t) => {
   assert.deepEqual([gate.isOpen, warnings().length], [true, 1]);
 });
 
-test('the first change waits while the target is answering, also during close()', async (t) => {
+test('by default, a restart on its own disk waits at most 5 s for a slow target', async (t) => {
+  const answers = new Signal();
+  atEnd(t, () => answers.notify());
+  const { scene, gate, appended, warnings, recover } = await restarted(t, 'old', {}, () => answers.wait());
+  await scene.pass(3_000);
+  const requests = scene.requests.length;
+  await until('the request after an answer', async () => (answers.notify(), scene.requests.length > requests + 1));
+  await scene.pass(2_000);
+  assert.deepEqual([gate.isOpen, warnings().length], [true, 1]);
+  assert.equal(await appended, 1);
+  await recover();
+});
+
+test('with a claimTimeout, the first change waits while the target is answering, also during close()', async (t) => {
   const scene = new Scene(t);
   await write(scene, 'old', 'a');
-  const back = await scene.open('old');
+  const back = await scene.open('old', { claimTimeout: 5_000 });
   const stream = await back.stream('s');
   await write(scene, 'next', 'b');
   scene.steer = () => scene.pass(3_000).then(() => scene.fire(10_000));

@@ -25,7 +25,7 @@ export interface AdmissionParts {
   readonly progress: Progress;
   /** It has come in the place of another writer, which may be alive, so its edits wait for the claim. */
   readonly isNewcomer: boolean;
-  readonly standby: Pick<Standby, 'isSuccessor'>;
+  readonly standby: Pick<Standby, 'hasSeenTarget' | 'isSuccessor'>;
   /** As the option. */
   readonly claimTimeout: number | undefined;
   /** Starts an attempt, which opens the gate or calls `failed`. */
@@ -45,6 +45,8 @@ export class Admission {
   #cancelPatience: (() => void) | undefined;
   /** Since the last call of `giveUp`. */
   #isAnswering = false;
+  /** Answers do not extend the wait: without the option, a plain restart takes changes within 5 s. */
+  #isWaitFixed = false;
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
@@ -70,7 +72,7 @@ export class Admission {
     if (!gate.isAsked || gate.hasOpened || this.isDown) return;
     this.#isAnswering = true;
     noteProgress();
-    this.#startPatience();
+    if (!this.#isWaitFixed) this.#startPatience();
   }
 
   /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
@@ -107,8 +109,10 @@ export class Admission {
   }
 
   async #admit(): Promise<void> {
-    const { gate, environment } = this.#parts.source;
+    const { source, claimTimeout, isNewcomer, standby } = this.#parts;
+    const { gate, environment } = source;
     const release = environment.timers.hold();
+    this.#isWaitFixed = claimTimeout === undefined && !isNewcomer && standby.hasSeenTarget;
     // The target may be back since the last attempt.
     this.isDown &&= gate.hasOpened;
     this.#startPatience();

@@ -53,6 +53,10 @@ export class Standby {
     return sight !== undefined && isVacant(sight, lineage, origin) && !tenure.seesStandby(sight.terms);
   }
 
+  get hasSeenTarget(): boolean {
+    return this.#sight !== undefined;
+  }
+
   /** Whether the last writer has closed its store, and no other standby is open. */
   get isSuccessor(): boolean {
     return this.#sight?.terms.isClosed === true && this.isAlone;

@@ -27,7 +27,8 @@ export interface ReplicaOptions {
   /**
    * With `restoreIfMissing`: the first change waits while the target is answering, and goes on with a warning after so
    * many milliseconds without an answer. With `Infinity`, it waits until the target confirms that the store is not
-   * behind. By default, it goes on after 5,000, or as soon as an attempt has failed.
+   * behind. By default, it goes on after 5,000 or a failed attempt, and answers do not extend that for a store that has
+   * found itself up to date on its own disk.
    */
   readonly claimTimeout?: number;
 }
