@@ -16,6 +16,8 @@ const NEW_STREAMS_MAX = 2_048;
 const SIZE_BYTES: number = 8 * MIB;
 const SLOW_TIME = 500;
 const SIZE_BYTES_PER_STREAM: number = 32 * KIB;
+/** Each stream of a slot becomes a run, which takes about this much memory until it is merged. */
+const BUDGET_BYTES_PER_STREAM: number = KIB;
 /** A commit holds a run for each stream on the heap, while the memtable holds the following slots. */
 const STREAM_HEAP_BYTES = 2_048;
 /** A slot may always count on this much of the heap. It fits between the limit on handles and that of V8. */
@@ -30,6 +32,8 @@ export interface SealPolicy {
   readonly interval: FlushInterval;
   /** Whether a slot may be sealed for its size. Options that ask for whole slots turn that off. */
   readonly isSizeAuto: boolean;
+  /** Whether segments go to the store's own directory, so that no outage needs the room of a slot. Default `false`. */
+  readonly isLocal?: boolean;
 }
 
 /** The rule reads `streams` and `spareHeapBytes` only where they decide, because they take time to find. */
@@ -38,8 +42,8 @@ export interface LaneState {
   readonly hasWal: boolean;
   /** Whether no record is left to start a flush for. */
   readonly isEmpty: boolean;
-  /** Sealed slots whose flush has not committed. */
-  readonly pendingSlots: number;
+  /** Flushes that have not committed. A pair of slots has one. */
+  readonly pendingFlushes: number;
   /** What was asked for, or was found due, since the last flush began. */
   readonly asked: FlushReason | undefined;
   readonly bytes: number;
@@ -70,16 +74,19 @@ export function sealReason(lane: LaneState): FlushReason | undefined {
   if (lane.asked === 'full' || lane.asked === 'requested') return lane.asked;
   if (isCrowded(lane, lane.streamsAtMost) && isCrowded(lane, lane.streams)) return 'streams';
   // Without a WAL, appends wait for their upload, so uploads overlap.
-  return lane.pendingSlots === 0 || !lane.hasWal ? dueReason(lane) : undefined;
+  if (lane.pendingFlushes === 0 || !lane.hasWal) return dueReason(lane);
+  // Bulk ingest may keep two threads flushing. A budget delays its acknowledgements instead.
+  const mayOverlap = lane.pendingFlushes === 1 && lane.policy.isLocal === true && lane.budgetBytes === Infinity;
+  return mayOverlap && isLarge(lane) ? 'size' : undefined;
 }
 
 /** Why the slot is to be sealed as soon as no flush is pending. */
 export function dueReason(lane: LaneState): FlushReason | undefined {
-  const { policy, bytes, newStreams } = lane;
+  const { policy, newStreams } = lane;
   if (lane.asked !== undefined) return lane.asked;
   if (isOld(lane)) return 'age';
-  if (policy.isSizeAuto && isLarge(lane)) return 'size';
-  if (bytes >= lane.budgetBytes) return 'budget';
+  if (isLarge(lane)) return 'size';
+  if (bytesOverBudget(lane) >= 0) return 'budget';
   if (policy.interval !== 'auto' || newStreams < NEW_STREAMS_MAX) return undefined;
   return lane.streams >= NEW_STREAMS_MAX && 2 * newStreams >= lane.streams ? 'newStreams' : undefined;
 }
@@ -89,9 +96,10 @@ export function dueReason(lane: LaneState): FlushReason | undefined {
  * outrun the flush beyond the budget. Once they have filled a slot all the same, there is no memory left to save.
  */
 export function ackDelay(lane: LaneState): number {
-  if (lane.pendingSlots !== 1 || lane.bytes <= lane.budgetBytes) return 0;
+  const excess = lane.pendingFlushes === 1 ? bytesOverBudget(lane) : 0;
+  if (excess <= 0) return 0;
   if (!lane.hasSingle) return Math.max(0, FLUSH_TIME_MAX - lane.sinceSeal);
-  const until = Math.min(FLUSH_TIME_MAX, lane.lastFlushTime + (lane.bytes - lane.budgetBytes) / BUDGET_PACE);
+  const until = Math.min(FLUSH_TIME_MAX, lane.lastFlushTime + excess / BUDGET_PACE);
   return Math.max(0, Math.min(DELAY_MAX, until - lane.sinceSeal));
 }
 
@@ -108,7 +116,13 @@ function isOld(lane: LaneState): boolean {
 function isLarge(lane: LaneState): boolean {
   const { bytes } = lane;
   const hasSize = bytes >= SIZE_BYTES || (bytes >= SIZE_BYTES / 2 && lane.sinceSeal >= SLOW_TIME);
-  return hasSize && bytes >= lane.streams * SIZE_BYTES_PER_STREAM;
+  return lane.policy.isSizeAuto && hasSize && bytes >= lane.streams * SIZE_BYTES_PER_STREAM;
+}
+
+/** Negative while the slot is within its share, or while cutting it short would cost more in runs than it saves. */
+function bytesOverBudget(lane: LaneState): number {
+  const { bytes, budgetBytes } = lane;
+  return bytes < budgetBytes ? -1 : bytes - Math.max(budgetBytes, lane.streams * BUDGET_BYTES_PER_STREAM);
 }
 
 function isCrowded(lane: LaneState, streams: number): boolean {

@@ -27,8 +27,8 @@ export class Sealer implements LaneState {
   readonly #memtable: StreamCounts;
   readonly #options: SealerOptions;
   readonly #observer: SealerObserver;
-  /** Until they are released. Their number does not follow from the sequences, of which recovery may skip some. */
-  #sealed: { readonly slotSequence: number; readonly reason?: FlushReason; readonly at?: number }[];
+  /** The last slot of each, until it is released. Sequences do not tell their number: recovery may skip some. */
+  #flushes: { readonly slotSequence: number; readonly reason?: FlushReason; readonly at?: number }[];
   #sealedAt: number;
   #created = 0;
   #isStopped = false;
@@ -44,7 +44,7 @@ export class Sealer implements LaneState {
     this.#memtable = memtable;
     this.#options = options;
     this.#observer = observer;
-    this.#sealed = [...(options.recovered ?? [])];
+    this.#flushes = [...(options.recovered ?? [])];
     this.#sealedAt = options.clock.monotonic();
   }
 
@@ -52,18 +52,18 @@ export class Sealer implements LaneState {
     return this.#isStopped || (this.bytes === 0 && !this.#isHolding);
   }
 
-  get pendingSlots(): number {
-    return this.#sealed.length - (this.#isHolding ? 1 : 0);
+  get pendingFlushes(): number {
+    return this.#flushes.length;
   }
 
   /** How many of them were sealed to save memory. */
   get shortSlots(): number {
-    return this.#sealed.reduce((count, { reason }) => count + (reason === 'size' || reason === 'budget' ? 1 : 0), 0);
+    return this.#flushes.reduce((count, { reason }) => count + (reason === 'size' || reason === 'budget' ? 1 : 0), 0);
   }
 
   /** Whether the oldest of them is overdue. A recovered one always is. */
   get isStuck(): boolean {
-    return this.#sealed.some(({ at = -Infinity }) => this.#options.clock.monotonic() - at >= FLUSH_TIME_MAX);
+    return this.#flushes.some(({ at = -Infinity }) => this.#options.clock.monotonic() - at >= FLUSH_TIME_MAX);
   }
 
   get bytes(): number {
@@ -98,8 +98,10 @@ export class Sealer implements LaneState {
   check(): void {
     const reason = sealReason(this);
     if (reason === undefined || this.#producer.sealSlot(reason) !== undefined) return;
+    const wasHolding = this.#isHolding;
     this.#observer.heldDue?.();
-    this.#reset();
+    if (wasHolding) this.sealed(this.#producer.slotSequence - 1, reason);
+    else this.#reset();
   }
 
   /** Asks for a flush of what the lane holds now. The rule decides whether it begins at once. */
@@ -142,13 +144,14 @@ export class Sealer implements LaneState {
   /** A slot was sealed. If it is held for the next one, that one inherits its age and what was asked. */
   sealed(slotSequence: number, reason: FlushReason): void {
     this.#sealedAt = this.#options.clock.monotonic();
-    this.#sealed.push({ slotSequence, reason, at: this.#sealedAt });
-    if (!this.#isHolding) this.#reset();
+    if (this.#isHolding) return;
+    this.#flushes.push({ slotSequence, reason, at: this.#sealedAt });
+    this.#reset();
   }
 
   /** The flushes up to that slot have committed. */
   released(slotSequence: number): void {
-    this.#sealed = this.#sealed.filter((slot) => slot.slotSequence > slotSequence);
+    this.#flushes = this.#flushes.filter((slot) => slot.slotSequence > slotSequence);
     this.lastFlushTime = this.sinceSeal;
     this.#endDelay?.();
     this.check();

@@ -15,7 +15,7 @@ import { SegmentWriter } from '../segment/writer.ts';
 import { type Frames, keptFrames, type KeptRuns } from './kept-frames.ts';
 import { LoggedPieces } from './logged-pieces.ts';
 import { RunWriter } from './run-writer.ts';
-import { groupFrames, type StreamFrames } from './slot-frames.ts';
+import { groupFrames } from './slot-frames.ts';
 import { cutFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
 
 /** What is known of a stream's consumers and publishers as a filling ends, and where the stream is by then. */
@@ -134,7 +134,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
 }
 
 function framesOf({ ring, geometry, slots, snapshots, kept }: FlushJob): Frames {
-  const groups = withSnapshots(groupFrames(new DataView(ring), geometry, slots), snapshots);
+  const groups = groupFrames(new DataView(ring), geometry, slots, snapshots.keys());
   const frames = { bytes: new Uint8Array(ring), groups };
   return kept === undefined ? frames : keptFrames(frames, kept);
 }
@@ -157,17 +157,6 @@ function flushedRun(run: SegmentRun, trackingSnapshot: boolean, localOffset: num
     trackingSnapshot,
     localOffset,
   };
-}
-
-/** Streams of which there is a snapshot and no frame are written too. */
-function withSnapshots(groups: readonly StreamFrames[], snapshots: FlushJob['snapshots']): readonly StreamFrames[] {
-  if (snapshots.size === 0) return groups;
-  const held = new Set(groups.map(({ streamId }) => streamId));
-  const added = [...snapshots.keys()].filter((streamId) => !held.has(streamId));
-  if (added.length === 0) return groups;
-  return [...groups, ...added.map((streamId) => ({ streamId, positions: [] }))].sort(
-    (left, right) => left.streamId - right.streamId,
-  );
 }
 
 function nothingAt(snapshot: TrackingSnapshot | undefined): SettledFrames {

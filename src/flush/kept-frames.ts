@@ -26,12 +26,12 @@ export type KeptRuns = ReadonlyMap<number, readonly (readonly KeptRange[])[]>;
 
 export interface Frames {
   readonly bytes: Uint8Array;
-  readonly groups: readonly StreamFrames[];
+  readonly groups: Iterable<StreamFrames>;
 }
 
 export function keptFrames(source: Frames, kept: KeptRuns): Frames {
   const view = viewOf(source.bytes);
-  const wanted = source.groups.filter(({ streamId }) => kept.has(streamId));
+  const wanted = [...source.groups].filter(({ streamId }) => kept.has(streamId));
   const sizes = wanted.flatMap(({ positions }) => positions.map((at) => readFrameHeader(view, at).frameBytes));
   const bytes = new Uint8Array(sizes.reduce((sum, size) => sum + size, 0));
   let end = 0;

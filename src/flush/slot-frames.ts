@@ -13,22 +13,43 @@ export interface StreamFrames {
 
 /** Filler frames belong to no stream. */
 const NO_STREAM = 0;
+/** The first entry stays unused. */
+const NO_LINK = 0;
+const FIRST_LINKS = 256;
 
-/** Walks every block of the fillings, oldest first. Their bytes were checked when they were produced or recovered. */
-export function groupFrames(view: DataView, geometry: RingGeometry, slots: readonly SealedSlot[]): StreamFrames[] {
-  const groups = new Map<number, number[]>();
-  for (const slot of slots) {
-    atOnce(
-      visitFrames(view, geometry, slot, (streamId, at) => {
-        const positions = groups.get(streamId);
-        if (positions === undefined) groups.set(streamId, [at]);
-        else positions.push(at);
-      }),
-    );
+/**
+ * Walks every block of the fillings, oldest first. Their bytes were checked when they were produced or recovered.
+ * `others` are streams that get a group even without a frame. Each group is made in its turn, because lists for all
+ * streams at once would triple the heap of a flush.
+ */
+export function* groupFrames(
+  view: DataView,
+  geometry: RingGeometry,
+  slots: readonly SealedSlot[],
+  others: Iterable<number> = [],
+): Generator<StreamFrames> {
+  /** For each frame its position, and where the entry of its stream's previous frame begins. */
+  let links = new Uint32Array(FIRST_LINKS);
+  let end = 2;
+  const lasts = new Map(Array.from(others, (streamId) => [streamId, NO_LINK]));
+  const link = (streamId: number, at: number): void => {
+    if (end === links.length) {
+      const full = links;
+      (links = new Uint32Array(2 * end)).set(full);
+    }
+    links[end] = at;
+    links[end + 1] = lasts.get(streamId) ?? NO_LINK;
+    lasts.set(streamId, end);
+    end += 2;
+  };
+  for (const slot of slots) atOnce(visitFrames(view, geometry, slot, link));
+  for (const id of Uint32Array.from(lasts.keys()).sort()) {
+    const positions: number[] = [];
+    for (let at = lasts.get(id) as number; at !== NO_LINK; at = links[at + 1] as number) {
+      positions.push(links[at] as number);
+    }
+    yield { streamId: id, positions: positions.reverse() };
   }
-  return [...groups]
-    .map(([streamId, positions]) => ({ streamId, positions }))
-    .sort((left, right) => left.streamId - right.streamId);
 }
 
 export function* visitFrames(

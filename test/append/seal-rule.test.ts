@@ -175,7 +175,7 @@ test('a recovered slot is waited for, but not a torn one that recovery has skipp
 function state({ streams = 1, ...given }: Partial<LaneState>): LaneState {
   const slot = { isEmpty: false, bytes: 8 * KIB, budgetBytes: Infinity, age: -1, sinceSeal: 0, asked: undefined };
   const heap = { streams, streamsAtMost: streams, newStreams: 0, heapBytes: 128 * MIB, spareHeapBytes: 100 * MIB };
-  return { policy: AUTO, hasWal: true, hasSingle: true, lastFlushTime: 0, pendingSlots: 0, ...slot, ...heap, ...given };
+  return { policy: AUTO, hasWal: true, hasSingle: true, lastFlushTime: 0, pendingFlushes: 0, ...slot, ...heap, ...given };
 }
 
 test('behind a flush, only a call or a lack of room in the heap seals, unless there is no WAL', () => {
@@ -193,7 +193,7 @@ test('behind a flush, only a call or a lack of room in the heap seals, unless th
     [{ age: 10_000, hasWal: false }, 'age', 'age'],
   ] as const) {
     assert.deepEqual(
-      [0, 1].map((pendingSlots) => sealReason(state({ ...given, pendingSlots }))),
+      [0, 1].map((pendingFlushes) => sealReason(state({ ...given, pendingFlushes }))),
       [alone, behind],
     );
   }
@@ -201,7 +201,7 @@ test('behind a flush, only a call or a lack of room in the heap seals, unless th
 
 test('beyond the budget, single appends keep to 4 MiB a second, and wait a second at most', () => {
   const delay = (mib: number, sinceSeal: number): number =>
-    ackDelay(state({ pendingSlots: 1, budgetBytes: 4 * MIB, bytes: mib * MIB, sinceSeal }));
+    ackDelay(state({ pendingFlushes: 1, budgetBytes: 4 * MIB, bytes: mib * MIB, sinceSeal }));
   assert.deepEqual([delay(4, 0), delay(6, 0), delay(6, 400), delay(6, 600), delay(30, 0)], [0, 500, 100, 0, 1_000]);
 });
 
@@ -222,7 +222,7 @@ test('single appends that outrun a slow bucket for an hour do not fill a slot', 
 
 test('when an outage begins, single appends are held only for as long as the last flush took', () => {
   const delay = (lastFlushTime: number, sinceSeal: number): number =>
-    ackDelay(state({ pendingSlots: 1, budgetBytes: 4 * MIB, bytes: 4.5 * MIB, lastFlushTime, sinceSeal }));
+    ackDelay(state({ pendingFlushes: 1, budgetBytes: 4 * MIB, bytes: 4.5 * MIB, lastFlushTime, sinceSeal }));
   assert.deepEqual([delay(100, 0), delay(100, 225), delay(3_000, 225), delay(60_000, 5_000)], [225, 0, 1_000, 0]);
 });
 

@@ -67,7 +67,7 @@ function crowd(lane: SteppedLane, pages: number): void {
 function framesOf(ring: SharedArrayBuffer, slots: readonly SealedSlot[]): [number, bigint[]][] {
   const view = new DataView(ring);
   const hash = (at: number): bigint => xxh64(new Uint8Array(ring, at, readFrameHeader(view, at).frameBytes));
-  return groupFrames(view, geometry, slots).map(({ streamId, positions }) => [streamId, positions.map(hash)]);
+  return [...groupFrames(view, geometry, slots)].map(({ streamId, positions }) => [streamId, positions.map(hash)]);
 }
 
 /** What a segment holds, however it is cut into chunks. */

@@ -45,7 +45,7 @@ interface Salvaged {
 async function salvage(settings: Partial<LaneSettings> = {}): Promise<Salvaged> {
   const { recovered, ring } = await recover(disk, { ...settings, ...SALVAGE });
   const view = new DataView(ring);
-  const flushed = groupFrames(view, SMALL_RING, recovered.fillings).flatMap(({ positions }) => [...positions]);
+  const flushed = [...groupFrames(view, SMALL_RING, recovered.fillings)].flatMap(({ positions }) => [...positions]);
   assert.deepEqual(
     flushed.sort((left, right) => left - right),
     [...recovered.frames].map(({ at }) => at).sort((left, right) => left - right),

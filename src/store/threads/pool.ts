@@ -3,6 +3,7 @@ import { isMillraceError, MillraceError, unpackError } from '../../errors/millra
 import { AUTO_INTERVAL_MAX } from '../../append/seal-rule.ts';
 import type { CopyJob, CopyRunner } from '../../backup/target/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
+import { EarlyCollection } from '../../base/early-collection.ts';
 import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
 import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
 import type { PackedSegment } from '../../flush/segment-message.ts';
@@ -35,6 +36,8 @@ const FLUSHED_HERE_BYTES_MAX: number = MIB;
 /** A store is quiet when it flushes so little after so many milliseconds, which is just under its default interval. */
 const QUIET_BYTES_MAX: number = 64 * KIB;
 const QUIET_PAUSE = 9_000;
+
+const collection = new EarlyCollection();
 
 type JobType = (FlushJob | RewriteJob)['type'];
 
@@ -124,7 +127,10 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   async #run<T>(job: FlushJob | RewriteJob, purpose: string): Promise<T> {
     const lease = this.#leaseFor(job);
     if (!lease.group.hasThreads) requireDescriptors();
+    // While a worker has the job, all that this thread made for it and for the last commit is garbage.
+    collection.look(2 * this.#memory.garbageBytes);
     const answer = await answerOf<T>(lease, job, this.#memory);
+    collection.look(2 * this.#memory.garbageBytes);
     this.#count(purpose, answer.requests);
     return valueOf(answer);
   }

@@ -148,7 +148,7 @@ export class LocalWriter implements WalStoreWriter {
         timers,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
-        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven },
+        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven, isLocal: !settings.objects },
         held: this.#held,
       },
       {
@@ -461,7 +461,9 @@ export class LocalWriter implements WalStoreWriter {
     this.#sealedEnd = this.lane.producer.logEnd;
     const snapshots = this.trackers.takeSnapshots();
     const waits = this.#held.add(slot, this.lane.memtable.streamsIn(slot.slotSequence));
-    const mayWait = reason === 'full' && this.lane.sealer.budgetBytes === Infinity;
+    const { policy, budgetBytes } = this.lane.sealer;
+    // Under a budget, an outage is promised all slots but one.
+    const mayWait = (reason === 'full' || reason === 'budget') && (policy.isLocal === true || budgetBytes === Infinity);
     // Snapshots are as of the end of this filling: it has to be the last of its segment.
     if (!waits || !mayWait || snapshots.size > 0) this.#flushHeld(snapshots);
   }
