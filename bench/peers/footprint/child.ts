@@ -9,6 +9,7 @@ export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 's
 type FixedStep = 'in-turn' | 'temporary' | 'ingest';
 type MemoryStep =
   | 'trickle'
+  | 'devices'
   | 'inbox'
   | 'flood'
   | 'open-stores'
@@ -63,6 +64,7 @@ const steps: Record<Step, () => Promise<PeerValues>> = {
   temporary: async () => (await import('./fixed-costs.ts')).storesInTurn(job, VALUE),
   ingest: async () => (await import('./fixed-costs.ts')).ingestLine(job, VALUE),
   trickle: async () => (await import('./memory.ts')).trickle(job),
+  devices: async () => (await import('./memory.ts')).devices(job),
   inbox: async () => (await import('./memory.ts')).inbox(job),
   flood: async () => (await import('./memory.ts')).flood(job),
   'open-stores': async () => (await import('./memory.ts')).openStores(job),

@@ -13,6 +13,8 @@ export interface Engine {
   readonly entry: string;
   readonly options?: object;
   readonly streamOptions?: object;
+  /** `MILLRACE_MEMORY`, in place of the workload's. */
+  readonly budget?: string;
 }
 
 export interface NamedStreams {

@@ -5,6 +5,7 @@ import type { Workload } from './plan.ts';
 
 export interface MemorySizes {
   readonly trickleSeconds: number;
+  readonly devices: number;
   readonly inboxSeconds: number;
   readonly floodBytes: number;
   readonly openStores: number;
@@ -19,6 +20,7 @@ export interface MemorySizes {
 /** A workload that is smaller than this is not judged. */
 export const MEMORY_FULL: MemorySizes = {
   trickleSeconds: 25,
+  devices: 20_000,
   inboxSeconds: 25,
   floodBytes: 400e6,
   openStores: 50,
@@ -31,6 +33,7 @@ export const MEMORY_FULL: MemorySizes = {
 };
 export const MEMORY_QUICK: MemorySizes = {
   trickleSeconds: 0.1,
+  devices: 20,
   inboxSeconds: 1,
   floodBytes: 1e6,
   openStores: 2,
@@ -46,6 +49,7 @@ export const MEMORY_QUICK: MemorySizes = {
 export const NO_STORE: Engine = { name: 'no store', kind: 'none', entry: '' };
 
 const BUDGET = '128MiB';
+const DEVICE_ROUNDS = 5;
 /** A run that is slower than this counts as hung. */
 const BYTES_PER_SECOND_MIN = 2e6;
 
@@ -58,12 +62,16 @@ export function memoryWorkloads(engines: readonly Engine[], sizes: MemorySizes):
     1,
     some.map((engine) => ({ engine, count })),
   ];
+  const withAndWithout = builds
+    .flatMap((engine) => [engine, { ...engine, name: `${engine.name}, budget`, budget: BUDGET }])
+    .map((engine) => ({ engine, count: sizes.devices }));
   return [
     {
       name: 'memory-trickle',
       steps: [once('trickle', compared, sizes.trickleSeconds)],
       conditions: { seconds: sizes.trickleSeconds },
     },
+    { name: 'memory-devices', steps: [['devices', DEVICE_ROUNDS, withAndWithout]] },
     { name: 'memory-inbox', steps: [once('inbox', compared, sizes.inboxSeconds)] },
     {
       name: 'memory-budget',

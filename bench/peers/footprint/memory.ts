@@ -8,6 +8,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { recordGroups, recordPool } from '../../../src/products/load/records.ts';
 import type * as Millrace from '../../../src/index.ts';
 import { runClosedLoop } from '../../closed-loop.ts';
+import { FastClock, untilIdle } from '../../fast-clock.ts';
 import { betterSqlite3 } from '../adapters/better-sqlite3.ts';
 import type { PeerValues } from '../child.ts';
 import { HandlerServer } from '../http/server.ts';
@@ -30,6 +31,12 @@ const IN_FLIGHT = 4_096;
 const LARGE_BYTES = 100_000;
 /** The busy writer appends a megabyte in this many milliseconds. */
 const MEGABYTE_INTERVAL = 40;
+/** Devices report in this many groups in each round. Merges begin in the pause between the two series of rounds. */
+const DEVICE_GROUPS = 20;
+const ROUND_TIME = 10_000;
+const ROUNDS_BEFORE_PAUSE = 40;
+const ROUNDS_AFTER_PAUSE = 10;
+const PAUSE = 1_800_000;
 
 interface Opened {
   readonly service: ServiceStore;
@@ -43,6 +50,28 @@ export async function trickle({ engine, dir, count }: FootprintJob): Promise<Pee
   const append = await appenderOf(opened.service, STREAMS);
   await paced([append], TRICKLE_RATE, count);
   return finish([opened]);
+}
+
+/** `count` is the streams, of which each gets a reading in every round of faked time. */
+export async function devices({ engine, dir, count }: FootprintJob): Promise<PeerValues> {
+  const clock = new FastClock();
+  const opened = await openService(engine, dir);
+  const service = new Service(opened.service, realMessages());
+  const handlers = await service.prepare('trickle', { streams: count, window: count / DEVICE_GROUPS });
+  const before = process.cpuUsage();
+  for (let round = 0; round < ROUNDS_BEFORE_PAUSE + ROUNDS_AFTER_PAUSE; round += 1) {
+    if (round === ROUNDS_BEFORE_PAUSE) await clock.advance(PAUSE);
+    for (let group = 0; group < DEVICE_GROUPS; group += 1) {
+      await Promise.all(handlers.map((handler) => handler()));
+      await clock.advance(ROUND_TIME / DEVICE_GROUPS);
+    }
+    await untilIdle();
+  }
+  await opened.service.flush();
+  const { user, system } = process.cpuUsage(before);
+  const cpu = (user + system) / service.operations;
+  await service.verify();
+  return { cpu, ...(await finish([opened])) };
 }
 
 /** `count` is the seconds. Not `measureHttp`, which opens a store twice to preallocate its WAL. */

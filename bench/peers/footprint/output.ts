@@ -46,6 +46,7 @@ export function footprintText(all: readonly Series[], streams: number): string {
       ['millrace', 'reference', 'SQLite'],
       [...loadRows(all), ...storeRows(all)],
     ),
+    tableOf('A stream for each device', ['millrace', 'reference'], deviceRows(all)),
     tableOf('serve with Kafka, a replica and a budget of 128 MiB', ['millrace', 'reference'], kafkaRows(all)),
   ];
   return [...tables.filter((text) => text !== ''), ...failures].join('\n');
@@ -160,6 +161,24 @@ function loadRows(all: readonly Series[]): Row[] {
       atMost(128, flood >= MEMORY_FULL.floodBytes),
     ],
     ['rate', medianOf(all, 'memory-budget', 'flood', 'rate'), rate],
+  ];
+}
+
+function deviceRows(all: readonly Series[]): Row[] {
+  const plain = (name: string): Measure => medianOf(all, 'memory-devices', 'devices', name);
+  const budgeted = (name: string): Measure => (engine) => plain(name)(`${engine}, budget`);
+  const toReference = (name: string): Measure => over(budgeted(name), () => plain(name)('reference'));
+  const streams = countOf(all, 'devices');
+  const isJudged = streams >= MEMORY_FULL.devices;
+  const share = (limit: number): Target | undefined => (isJudged ? { limit, text: ratio(limit) } : undefined);
+  const microseconds: Format = (value) => `${significant(value)} µs`;
+  return [
+    [`${whole(streams)} streams: peak RSS`, plain('peak'), mebibytes],
+    ['with a budget of 128 MiB', budgeted('peak'), mebibytes, atMost(256, isJudged)],
+    ['compared with the reference without one', toReference('peak'), ratio, share(0.85)],
+    ['CPU time for each reading', plain('cpu'), microseconds],
+    ['with the budget', budgeted('cpu'), microseconds],
+    ['compared with the reference without one', toReference('cpu'), ratio, share(1.3)],
   ];
 }
 

@@ -12,13 +12,14 @@ import { MEMORY_FULL, MEMORY_QUICK, memoryWorkloads } from './memory-plan.ts';
 export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
 
 Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
-On Linux, the memory workloads measure peak RSS under load, in one round. memory-inbox needs wrk.
+On Linux, the memory workloads measure peak RSS under load, in one round except for memory-devices.
+memory-inbox needs wrk.
 
   --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0,
-                    and those of CPU time 0.5.0
+                    those of CPU time 0.5.0, and those of memory-devices 0.6.0
   --only <names>    run these comma-separated workloads: fixed-costs, new-store, idle, max-age, scale, first-appends,
-                    memory-trickle, memory-inbox, memory-budget, memory-open-stores, memory-closed-stores,
-                    memory-reader, memory-kafka; memory runs the last seven
+                    memory-trickle, memory-devices, memory-inbox, memory-budget, memory-open-stores,
+                    memory-closed-stores, memory-reader, memory-kafka; memory runs the last eight
   --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
   --streams <n>     streams of scale (default 1000000); idle and max-age have a tenth. Others are not judged
   --seconds <n>     duration of memory-trickle (default 25). Less is not judged

@@ -35,7 +35,8 @@ export async function runPhases(
     });
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${workload}, ${step}: round ${round} of ${rounds}`);
-      for (const { series, job } of turns) {
+      // No engine is always first.
+      for (const { series, job } of turns.map((_, index) => turns[(index + round - 1) % turns.length]!)) {
         const earlier = all.filter((other) => other.workload === workload && other.engine === series.engine);
         if (earlier.some(({ failure }) => failure !== undefined)) continue;
         if (step !== 'reopen') empty(job.dir);
@@ -60,7 +61,7 @@ function empty(dir: string): void {
 
 /** Not `runChild`, whose IPC channel loads modules into the child. `NODE_OPTIONS` could change the heap's size. */
 function runJob(job: FootprintJob): Promise<PeerValues> {
-  const env = { ...process.env, NODE_OPTIONS: '', MILLRACE_MEMORY: job.budget ?? 'none' };
+  const env = { ...process.env, NODE_OPTIONS: '', MILLRACE_MEMORY: job.engine.budget ?? job.budget ?? 'none' };
   const timeout = TIMEOUT + Math.ceil(job.seconds ?? 0) * 1_000;
   // The Kafka client must live to end its server.
   const killSignal = job.step === 'kafka' ? 'SIGTERM' : 'SIGKILL';

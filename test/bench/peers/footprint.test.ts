@@ -46,7 +46,7 @@ suite('a footprint run', () => {
       [],
     );
     const text = footprintText(all, streams);
-    assert.equal(text.match(/^\| [^|]+ \| -?\d/gm)?.length, 20);
+    assert.equal(text.match(/^\| [^|]+ \| -?\d/gm)?.length, 24);
     assert.doesNotMatch(text, /\b(met|missed)\b/);
   });
 
@@ -111,6 +111,21 @@ suite('footprint verdicts', () => {
     assert.match(text, /20 compared with two \| 1\.12x \| ≤1\.10x: missed/);
     assert.match(text, /idle one \| 25\.0 MiB \| ≤30 MiB: met/);
     assert.match(text, /topic: peak RSS \| 257 MiB \| ≤256 MiB: missed/);
+  });
+
+  test('judge many streams under a budget by the reference without one', () => {
+    const devices = (engine: string, mebibytes: number, cpu: number): Series =>
+      series('memory-devices', 'devices', engine, 20_000, { peak: mebibytes * MIB, cpu });
+    const all = [
+      devices('millrace', 500, 12),
+      devices('millrace, budget', 320, 14),
+      devices('reference', 400, 10),
+      devices('reference, budget', 380, 20),
+    ];
+    const text = footprintText(all, STREAMS_DEFAULT);
+    assert.match(text, /128 MiB \| 320 MiB \| 380 MiB \| ≤256 MiB: missed/);
+    assert.match(text, /without one \| 0\.80x \| 0\.95x \| ≤0\.85x: met/);
+    assert.match(text, /without one \| 1\.40x \| 2\.00x \| ≤1\.30x: missed/);
   });
 
   test('need the full count of streams, and show where the reference had fewer', () => {

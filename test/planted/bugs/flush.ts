@@ -7,8 +7,8 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'short slot sealed behind a pending flush',
     file: 'src/append/seal-rule.ts',
-    source: `lane.pendingSlots === 0 || !lane.hasWal ? dueReason(lane) : undefined`,
-    replacement: `dueReason(lane)`,
+    source: `if (lane.pendingFlushes === 0 || !lane.hasWal) return dueReason(lane);`,
+    replacement: `if (lane.pendingFlushes >= 0) return dueReason(lane);`,
     breaks: 'an outage of the object store costs the WAL no room',
     caughtBy: test(
       'append/seal-rule',
