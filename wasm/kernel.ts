@@ -31,12 +31,6 @@ export interface KernelMemory {
 export interface ChunkKernel extends RingKernel, KernelMemory {
   /** Compresses to one LZ4 block of at most `length + length / 255 + 16` bytes; returns its bytes. */
   compress(input: number, length: number, output: number): number;
-  /**
-   * The same for an input of which parts were restored from blocks that still lie in this memory: it takes over their
-   * matches, for a third of the time. `parts` tells of `count` of them, in order, in four 32-bit words each: where the
-   * part begins, its bytes, where its block begins, and that one's bytes.
-   */
-  join(input: number, length: number, parts: number, count: number, output: number): number;
   /** Restores one LZ4 block of at most `capacity` bytes; returns its bytes, or -1 when it is malformed. */
   decompress(input: number, length: number, output: number, capacity: number): number;
   /**

@@ -11,15 +11,9 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import { CHUNK_RAW_BYTES_TARGET, COMPRESSED_SHARE_MAX, KIB, MIB } from '../limits/limits.ts';
 import { xxh64 } from './checksum.ts';
-import { type Codec, CODEC, compress, corruptBlock, decompressForNow } from './compression.ts';
+import { CODEC, compress } from './compression.ts';
 
 const ALIGNMENT = 64;
-const WORD_BYTES = 4;
-/** Words that tell the kernel of a part of the body and of its block. */
-const PART_WORDS = 4;
-/** What is no larger was searched in haste (`SMALL_INPUT_BYTES` of the kernel), and is searched again with the rest. */
-const SMALL_PART_BYTES: number = 8 * KIB;
-const PARTS_MAX: number = CHUNK_RAW_BYTES_TARGET / SMALL_PART_BYTES;
 /** No LZ4 block is larger than its input by more than a 255th and this. */
 const LZ4_EXTRA_BYTES = 16;
 /** `set` reads shared memory word by word. `Buffer.fill` is one `memcpy`, whose call pays from this size on. */
@@ -28,26 +22,18 @@ const SHORT_BYTES_MAX = 512;
 
 export class ChunkMemory {
   readonly #kernel: ChunkKernel | undefined;
-  /** Where the kernel is told of parts. */
-  readonly #parts: number;
-  /** Where the blocks of parts lie. */
-  readonly #blocks: number;
   /** Where the body is gathered. */
   readonly #start: number;
   #bytes: Uint8Array;
   #view: DataView;
   #gathered = 0;
-  #partCount = 0;
-  #blockBytes = 0;
   #adopted: Uint8Array | undefined;
   /** Bytes of body that there is room for in front of the chunk. */
   #room: number = CHUNK_RAW_BYTES_TARGET;
 
   constructor(kernel: ChunkKernel | undefined) {
     this.#kernel = kernel;
-    this.#parts = kernel === undefined ? 0 : alignUp(kernel.__heap_base.value, ALIGNMENT);
-    this.#blocks = this.#parts + PARTS_MAX * PART_WORDS * WORD_BYTES;
-    this.#start = kernel === undefined ? 0 : this.#blocks + CHUNK_RAW_BYTES_TARGET + KERNEL_SLACK_BYTES;
+    this.#start = kernel === undefined ? 0 : alignUp(kernel.__heap_base.value, ALIGNMENT);
     this.#bytes = kernel === undefined ? new Uint8Array(0) : new Uint8Array(kernel.memory.buffer);
     this.#view = viewOf(this.#bytes);
   }
@@ -75,8 +61,6 @@ export class ChunkMemory {
   clear(): void {
     this.#adopted = undefined;
     this.#gathered = 0;
-    this.#partCount = 0;
-    this.#blockBytes = 0;
   }
 
   /** Appends [`from`, `from + length`) of `source` to the body. Its `view` speeds up short copies. */
@@ -87,34 +71,6 @@ export class ChunkMemory {
     else if (length < FILL_FROM_BYTES) this.#bytes.set(source.subarray(from, from + length), at);
     else Buffer.from(this.#bytes.buffer, at, length).fill(source.subarray(from, from + length));
     this.#gathered += length;
-  }
-
-  /**
-   * Appends the body of another chunk, as it is `stored` there, to a body that is no larger than a chunk is meant to be
-   * afterwards. `compressTo` then finds few of its matches again. Throws what `decompress` does.
-   */
-  gatherStored(codec: Codec, stored: Uint8Array, rawBytes: number): void {
-    const isCompressed = codec !== CODEC.none;
-    assert(this.#gathered + rawBytes <= CHUNK_RAW_BYTES_TARGET, 'only what is small is joined');
-    assert(!isCompressed || stored.length < rawBytes, 'what compression makes no smaller is stored as it is');
-    if (this.#kernel === undefined || !isCompressed) {
-      this.gather(decompressForNow(codec, stored, rawBytes), 0, rawBytes);
-      return;
-    }
-    this.#extend(rawBytes);
-    const from = this.#start + this.#gathered;
-    const block = this.#blocks + this.#blockBytes;
-    this.#bytes.set(stored, block);
-    const restored = this.#kernel.decompress(block, stored.length, from, rawBytes);
-    if (restored !== rawBytes) throw corruptBlock(codec, stored, rawBytes, 'the LZ4 block is malformed');
-    this.#gathered += rawBytes;
-    if (rawBytes <= SMALL_PART_BYTES) return;
-    const part = this.#parts + this.#partCount * PART_WORDS * WORD_BYTES;
-    for (const [index, word] of [from, rawBytes, block, stored.length].entries()) {
-      this.#view.setUint32(part + index * WORD_BYTES, word, true);
-    }
-    this.#partCount += 1;
-    this.#blockBytes += stored.length;
   }
 
   /** Takes an LZ4 block as the whole body, for `compressTo` to copy. It stays as it is until then. */
@@ -135,8 +91,7 @@ export class ChunkMemory {
   /** Writes the body to `at` as an LZ4 block, which may be larger than the body. Returns its bytes. */
   compressTo(at: number): number {
     if (this.#kernel !== undefined && this.#adopted === undefined) {
-      if (this.#partCount === 0) return this.#kernel.compress(this.#start, this.#gathered, at);
-      return this.#kernel.join(this.#start, this.#gathered, this.#parts, this.#partCount, at);
+      return this.#kernel.compress(this.#start, this.#gathered, at);
     }
     const block = this.#adopted ?? compress(CODEC.lz4, this.#bytes.subarray(this.#start, this.#start + this.#gathered));
     this.#bytes.set(block, at);

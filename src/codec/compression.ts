@@ -123,13 +123,7 @@ export function copyOut(view: Uint8Array, target: Uint8Array | undefined): Uint8
 }
 
 /** What is thrown when `bytes` are not `rawBytes` of anything. */
-export function corruptBlock(
-  codec: Codec,
-  bytes: Uint8Array,
-  rawBytes: number,
-  why: string,
-  cause?: unknown,
-): MillraceError {
+function corruptBlock(codec: Codec, bytes: Uint8Array, rawBytes: number, why: string, cause?: unknown): MillraceError {
   const message = `${bytes.length} stored bytes (codec ${codec}) do not yield the claimed ${rawBytes} bytes: ${why}`;
   const details = { codec, storedBytes: bytes.length, rawBytes };
   return new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', message, { details, cause });

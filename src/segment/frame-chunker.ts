@@ -3,6 +3,7 @@
  * compresses them. Flush and compaction feed it.
  */
 import { assert } from '../base/assert.ts';
+import { decompressForNow } from '../codec/compression.ts';
 import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_FLAG } from '../record/frame-format.ts';
 import { type FrameHeader, frameTimestamps, readFrameHeader } from '../record/frame-reader.ts';
@@ -82,7 +83,7 @@ export class FrameChunker {
   addStored(chunk: StoredChunk): void {
     const { header } = chunk;
     assert(this.fitsStored(chunk) && header.frameBase === this.#frameBase, 'frames are taken as they are');
-    restored(chunk, (codec, stored, rawBytes) => this.#writer.memory.gatherStored(codec, stored, rawBytes));
+    this.#writer.memory.gather(restored(chunk, decompressForNow), 0, header.rawBytes);
     this.#nextOffset = header.firstOffset + header.offsetSpan;
     this.#records += header.recordCount;
     this.#userBytes += header.userBytes;

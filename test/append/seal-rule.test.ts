@@ -175,7 +175,16 @@ test('a recovered slot is waited for, but not a torn one that recovery has skipp
 function state({ streams = 1, ...given }: Partial<LaneState>): LaneState {
   const slot = { isEmpty: false, bytes: 8 * KIB, budgetBytes: Infinity, age: -1, sinceSeal: 0, asked: undefined };
   const heap = { streams, streamsAtMost: streams, newStreams: 0, heapBytes: 128 * MIB, spareHeapBytes: 100 * MIB };
-  return { policy: AUTO, hasWal: true, hasSingle: true, lastFlushTime: 0, pendingFlushes: 0, ...slot, ...heap, ...given };
+  return {
+    policy: AUTO,
+    hasWal: true,
+    hasSingle: true,
+    lastFlushTime: 0,
+    pendingFlushes: 0,
+    ...slot,
+    ...heap,
+    ...given,
+  };
 }
 
 test('behind a flush, only a call or a lack of room in the heap seals, unless there is no WAL', () => {

@@ -48,45 +48,6 @@ for (const [name, make] of [
       );
     });
 
-    it('joins the bodies of other chunks as they are stored, with frames between them', () => {
-      const memory = make();
-      const part = fc.record({
-        bytes: fc.uint8Array({ minLength: 1, maxLength: 40 }),
-        times: fc.integer({ min: 1, max: 300 }),
-        way: fc.constantFrom('frames', 'as it is', 'compressed'),
-      });
-      fc.assert(
-        fc.property(fc.array(part, { maxLength: 5 }), (parts) => {
-          for (const { way, ...rest } of parts) {
-            const body = piece(rest);
-            const stored = compress(CODEC.lz4, body).slice();
-            const isSmaller = way === 'compressed' && stored.length < body.length;
-            if (way === 'frames') memory.gather(body, 0, body.length);
-            else if (isSmaller) memory.gatherStored(CODEC.lz4, stored, body.length);
-            else memory.gatherStored(CODEC.none, body, body.length);
-          }
-          const body = Buffer.concat(parts.map(piece));
-          const at = memory.reserve(8);
-          const joined = memory.bytes.slice(at, at + memory.compressTo(at));
-          assert.ok(body.equals(decompress(CODEC.lz4, joined, body.length)));
-          memory.copyTo(at);
-          assert.ok(body.equals(memory.bytes.subarray(at, at + body.length)));
-          memory.clear();
-        }),
-        { numRuns: 300 },
-      );
-    });
-
-    it('refuses a stored body that does not yield what it claims, and goes on', () => {
-      const memory = make();
-      const body = Buffer.alloc(1_000, 'abc');
-      const stored = compress(CODEC.lz4, body).slice();
-      assert.throws(() => memory.gatherStored(CODEC.lz4, stored, 1_001), { code: 'ERR_MILLRACE_SEGMENT_CORRUPT' });
-      assert.throws(() => memory.gatherStored(CODEC.lz4, stored, 999), { code: 'ERR_MILLRACE_SEGMENT_CORRUPT' });
-      memory.gatherStored(CODEC.lz4, stored, 1_000);
-      assert.equal(memory.gathered, 1_000);
-    });
-
     it('grows under a body that is larger than a chunk is meant to be', () => {
       const memory = make();
       const frame = Buffer.from(Uint8Array.from({ length: 100_000 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 9));

@@ -8,8 +8,6 @@ import { before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { allocateSharedPages, memoryBehind } from '../../src/base/page-memory.ts';
-import { ChunkMemory } from '../../src/codec/chunk-memory.ts';
-import { CODEC } from '../../src/codec/compression.ts';
 import { checksumOfRanges, loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { KERNEL_SLACK_BYTES, startChunkKernel } from '../../wasm/kernel.ts';
 import { compressLz4Block, decompressLz4Block } from '../../wasm/lz4.ts';
@@ -162,15 +160,10 @@ describe('the LZ4 kernel', () => {
     );
   });
 
-  it('joins blocks, with other bytes between them, to one that holds to the format', () => {
+  it('compresses mixed input to a block that holds to the format, and writes nothing behind its room', () => {
     const kernel = startChunkKernel();
-    const parts = Math.ceil(kernel.__heap_base.value / 64) * 64;
-    const blocks = parts + 1_024;
-    const large: [Buffer, boolean][] = [
-      [noise(250_000, 1), true],
-      [records(250_000, 2), false],
-      [records(250_001, 3), true],
-    ];
+    const input = Math.ceil(kernel.__heap_base.value / 64) * 64;
+    const large = [noise(250_000, 1), records(250_000, 2), records(250_001, 3)];
     const content = fc.oneof(
       fc.tuple(fc.integer({ min: 1, max: 30_000 }), fc.nat(9)).map(([length, seed]) => records(length, seed)),
       fc.tuple(fc.integer({ min: 1, max: 9_000 }), fc.nat()).map(([length, seed]) => noise(length, seed)),
@@ -178,31 +171,17 @@ describe('the LZ4 kernel', () => {
       pieces.map(joined),
     );
     fc.assert(
-      fc.property(fc.array(fc.tuple(content, fc.boolean()), { maxLength: 6 }), (chosen) => {
-        const raw = Buffer.concat(chosen.map(([bytes]) => bytes));
+      fc.property(fc.array(content, { maxLength: 6 }), (chosen) => {
+        const raw = Buffer.concat(chosen);
         // Holds incompressible input as blocks, plus the kernel's slack and the guard bytes.
         const area = 2 * raw.length + 8_192;
-        const [input, output] = [blocks + area, blocks + 2 * area];
+        const output = input + area;
         kernel.memory.grow(Math.ceil(Math.max(0, output + area - kernel.memory.buffer.byteLength) / 65_536));
         const memory = new Uint8Array(kernel.memory.buffer);
-        const table = new DataView(kernel.memory.buffer);
         memory.set(raw, input);
-        let [from, block, count] = [input, blocks, 0];
-        for (const [bytes, isPart] of chosen) {
-          if (isPart) {
-            // Any writer's block will do, small inputs and those without a match as well.
-            const stored = bytes.length % 2 === 0 ? compressLz4Block(bytes) : compressWithPackage(bytes);
-            memory.set(stored, block);
-            for (const [word, value] of [from, bytes.length, block, stored.length].entries()) {
-              table.setUint32(parts + count * 16 + word * 4, value, true);
-            }
-            [block, count] = [block + stored.length, count + 1];
-          }
-          from += bytes.length;
-        }
         const end = output + raw.length + Math.ceil(raw.length / 255) + 16;
         memory.fill(0xa5, end + KERNEL_SLACK_BYTES, end + KERNEL_SLACK_BYTES + 4_096);
-        const length = kernel.join(input, raw.length, parts, count, output);
+        const length = kernel.compress(input, raw.length, output);
         assert.ok(output + length <= end);
         assert.ok(
           memory
@@ -214,21 +193,6 @@ describe('the LZ4 kernel', () => {
       }),
       { numRuns: 301, examples: [[large]] },
     );
-  });
-
-  it('finds in parts that are joined what repeats the parts in front of them, however little of each has changed', () => {
-    const memory = new ChunkMemory(startChunkKernel());
-    const document = records(16_000, 1);
-    const versions = Array.from({ length: 4 }, (_, version) => {
-      const changed = Buffer.from(document);
-      for (let at = version; at < changed.length; at += 1_000) changed.write('changed here', at);
-      return changed;
-    });
-    for (const version of versions) memory.gatherStored(CODEC.lz4, compressLz4Block(version).slice(), version.length);
-    const at = memory.reserve(8);
-    const joined = memory.compressTo(at);
-    const anew = compressLz4Block(Buffer.concat(versions)).length;
-    assert.ok(joined < 1.1 * anew, `${joined} bytes, where ${anew} are enough`);
   });
 
   it('makes no small thing of what its steps leave out', () => {

@@ -39,12 +39,6 @@ typedef uint64_t u64;
 #define HASH_BITS 13
 #define HASH_BITS_SMALL 10
 #define SMALL_INPUT_BYTES 8192
-/*
- * Of a part that was compressed before: what looks for matches in the parts in front of it, and as much again for as long
- * as that takes an eighth off what the part's own block made of it.
- */
-#define FOUND_ANEW_BYTES 2048
-#define WORTH_MORE(bytes, before) (8 * (bytes) < 7 * (before))
 
 static u16 table[1 << HASH_BITS];
 
@@ -127,17 +121,17 @@ static inline u8 *put_literals(u8 *out, u8 **token, const u8 *from, u32 length) 
 }
 
 /*
- * Compresses [from, to), which lies in or behind what begins at `input`. `literals` is where those begin that were not
- * written yet, before and after. `small` is known where it is called: there are two copies of this.
+ * Compresses [input, to), except for the last literals: `unwritten` is told where those begin. `small` is known where it
+ * is called: there are two copies of this.
  */
-static inline __attribute__((always_inline)) u8 *search(u32 bits, int small, const u8 *input, const u8 *from,
-                                                        const u8 *to, const u8 **unwritten, u8 *out) {
-  const u8 *at = from, *literals = *unwritten, *trial_end = from + TRIAL_BYTES, *output = out;
+static inline __attribute__((always_inline)) u8 *search(u32 bits, int small, const u8 *input, const u8 *to,
+                                                        const u8 **unwritten, u8 *out) {
+  const u8 *at = input + 1, *literals = input, *trial_end = input + TRIAL_BYTES, *output = out;
   u32 step = small ? STEP_SMALL_INPUT : STEP_FIRST;
-  if (to - from <= TAIL_MATCH_START) return out;
+  if (to - input <= TAIL_MATCH_START) return out;
+  __builtin_memset(table, 0, sizeof(u16) << bits);
   const u8 *last_start = to - TAIL_MATCH_START, *last_end = to - TAIL_LITERALS;
   u8 *token;
-  if (at == input) at++;
   while (at <= last_start) {
     const u8 *match, *next = at;
     u32 distance;
@@ -183,7 +177,7 @@ static inline __attribute__((always_inline)) u8 *search(u32 bits, int small, con
     }
     if (!small && at >= trial_end) {
       trial_end = to;
-      if (REPETITIVE((u32)(at - from), (u32)(out - output))) step = STEP_REPETITIVE;
+      if (REPETITIVE((u32)(at - input), (u32)(out - output))) step = STEP_REPETITIVE;
     }
     at += step;
   }
@@ -192,111 +186,11 @@ end:
   return out;
 }
 
-/* A part of an input, and the block that it was restored from. */
-typedef struct {
-  const u8 *from;
-  u32 length;
-  const u8 *block;
-  u32 block_length;
-} Part;
-
-/* Literals and the match behind them; the last ones of a block have none. */
-typedef struct {
-  u32 literals, matched;
-  /* Where the block tells of the match. */
-  const u8 *match;
-} Sequence;
-
-/* Of a block that was restored before: its lengths are right. */
-static inline u32 known_length(u32 length, const u8 **at) {
-  u32 byte = length == LENGTH_IN_TOKEN ? 255 : 0;
-  while (byte == 255) length += byte = *(*at)++;
-  return length;
-}
-
-/* Returns where the next one begins. */
-static inline const u8 *read_sequence(const u8 *at, const u8 *end, Sequence *sequence) {
-  u32 token = *at++;
-  sequence->literals = known_length(token >> 4, &at);
-  sequence->match = at += sequence->literals;
-  sequence->matched = 0;
-  if (at == end) return end;
-  at += DISTANCE_BYTES;
-  sequence->matched = known_length(token & LENGTH_IN_TOKEN, &at) + MATCH_BYTES_MIN;
-  return at;
-}
-
-/* One copy of the search, for all callers. */
-static __attribute__((noinline)) u8 *search_part(const u8 *input, const u8 *from, const u8 *to, const u8 **unwritten,
-                                                 u8 *out) {
-  return search(HASH_BITS, 0, input, from, to, unwritten, out);
-}
-
-static inline void remember(const u8 *at, const u8 *input) {
-  table[hash_of(load64(at), HASH_BITS)] = (u16)(at - input);
-}
-
-/*
- * Takes the matches of a part from its block, but for its beginning: there the block had nothing to look back to, and now
- * it has. What is found in the parts in front decides how far that goes.
- */
-static inline u8 *take_over(const u8 *input, const Part *part, const u8 **unwritten, u8 *out) {
-  const u8 *at = part->from, *end = part->block + part->block_length;
-  Sequence sequence;
-  const u8 *start = part->block, *next = read_sequence(start, end, &sequence);
-  for (int goes_on = at > input; goes_on;) {
-    const u8 *from = at, *known = start, *literals = *unwritten;
-    u8 *found = out;
-    while (at < from + FOUND_ANEW_BYTES && sequence.matched > 0) {
-      at += sequence.literals + sequence.matched;
-      start = next;
-      next = read_sequence(start, end, &sequence);
-    }
-    if (sequence.matched == 0) return search_part(input, from, part->from + part->length, unwritten, out);
-    out = search_part(input, from, at, unwritten, out);
-    u32 bytes = (u32)((out - found) + (at - *unwritten) - (from - literals));
-    goes_on = WORTH_MORE(bytes, (u32)(start - known));
-  }
-  if (sequence.matched == 0) return search_part(input, at, part->from + part->length, unwritten, out);
-  u8 *token;
-  out = put_literals(out, &token, *unwritten, (u32)(at + sequence.literals - *unwritten));
-  *token |= *start & LENGTH_IN_TOKEN;
-  const u8 *kept = sequence.match;
-  while (sequence.matched > 0) {
-    remember(at, input);
-    if (sequence.literals > 0) remember(at + sequence.literals, input);
-    at += sequence.literals + sequence.matched;
-    start = next;
-    next = read_sequence(start, end, &sequence);
-  }
-  copy_wide(out, kept, out + (start - kept));
-  *unwritten = at;
-  return out + (start - kept);
-}
-
-/*
- * Compresses an input of which `count` parts, in order, were restored from blocks: a third of the time. Returns the
- * bytes of the block; `output` has room as for `compress`.
- */
-__attribute__((export_name("join"))) u32 join(const u8 *input, u32 length, const Part *parts, u32 count, u8 *output) {
-  const u8 *at = input, *literals = input, *end = input + length;
-  u8 *token, *out = output;
-  __builtin_memset(table, 0, sizeof table);
-  for (const Part *part = parts; part < parts + count; part++) {
-    out = search_part(input, at, part->from, &literals, out);
-    out = take_over(input, part, &literals, out);
-    at = part->from + part->length;
-  }
-  out = search_part(input, at, end, &literals, out);
-  return (u32)(put_literals(out, &token, literals, (u32)(end - literals)) - output);
-}
-
 /* Returns the bytes of the block; `output` has room for length + length / 255 + 16. */
 __attribute__((export_name("compress"))) u32 compress(const u8 *input, u32 length, u8 *output) {
-  if (length > SMALL_INPUT_BYTES) return join(input, length, 0, 0, output);
   const u8 *literals = input, *end = input + length;
-  __builtin_memset(table, 0, sizeof(u16) << HASH_BITS_SMALL);
-  u8 *token, *out = search(HASH_BITS_SMALL, 1, input, input, end, &literals, output);
+  u8 *token, *out = length > SMALL_INPUT_BYTES ? search(HASH_BITS, 0, input, end, &literals, output)
+                                               : search(HASH_BITS_SMALL, 1, input, end, &literals, output);
   return (u32)(put_literals(out, &token, literals, (u32)(end - literals)) - output);
 }
 

@@ -166,7 +166,10 @@ function loadRows(all: readonly Series[]): Row[] {
 
 function deviceRows(all: readonly Series[]): Row[] {
   const plain = (name: string): Measure => medianOf(all, 'memory-devices', 'devices', name);
-  const budgeted = (name: string): Measure => (engine) => plain(name)(`${engine}, budget`);
+  const budgeted =
+    (name: string): Measure =>
+    (engine) =>
+      plain(name)(`${engine}, budget`);
   const toReference = (name: string): Measure => over(budgeted(name), () => plain(name)('reference'));
   const streams = countOf(all, 'devices');
   const isJudged = streams >= MEMORY_FULL.devices;
