@@ -63,6 +63,7 @@ class Rig {
 }
 
 const policies = fc.constantFrom(AUTO, { ...AUTO, isSizeAuto: false }, { interval: 250, isSizeAuto: false });
+const LOCAL: SealPolicy = { ...AUTO, isLocal: true };
 const budgets = fc.constantFrom(0, MIB, 4 * MIB, 16 * MIB);
 const steps = fc.array(
   fc.record({
@@ -86,12 +87,14 @@ test('under any load and budget, an outage finds one short slot at most, and not
         if (rig.tick(records) < records) assert.equal(rig.pending.length, GEOMETRY.slots);
         const { slotSequence, slotUsedBytes } = rig.producer;
         const isOld = pause >= (policy.interval === 'auto' ? 300_000 : policy.interval);
-        if (slotUsedBytes > 0 && (asked || isOld || slotUsedBytes >= (budget || Infinity))) due = slotSequence;
+        if (slotUsedBytes > 0 && (asked || isOld)) due = slotSequence;
         assert.ok(ackDelay(rig.sealer) <= (rig.pending.length === 1 ? 1_000 : 0));
         if (asked) rig.sealer.ask(asked);
         rig.time.advance(pause);
         for (let count = 0; count < commits; count += 1) rig.commit();
         assert.ok(rig.producer.slotSequence > due || rig.pending.length > 0, 'what is due waits only for a flush');
+        const share = Math.max(budget || Infinity, streams * KIB);
+        assert.ok(rig.producer.slotUsedBytes < share || rig.pending.length > 0, 'and so does a slot beyond its share');
       }
       for (const { reason, bytes, behind } of rig.seals) {
         assert.ok(behind === 0 || bytes > GEOMETRY.slotBytes - 2 * RECORD_BYTES, `${reason} wasted a slot`);
@@ -100,6 +103,30 @@ test('under any load and budget, an outage finds one short slot at most, and not
     }),
   );
   assert.deepEqual([...reasons].sort(), ['age', 'budget', 'deadline', 'full', 'offsets', 'retention', 'size']);
+});
+
+test('a local store seals a second slot for its size behind one flush, but no third, and none under a budget', () => {
+  const seals = (policy: SealPolicy, budget = 0): string[] => {
+    const rig = new Rig(policy, budget);
+    while (rig.tick(10) === 10);
+    return rig.seals.map(({ reason }) => reason);
+  };
+  assert.deepEqual(seals(LOCAL), ['size', 'size', 'full', 'full']);
+  for (const others of [seals(AUTO), seals(LOCAL, 16 * MIB)])
+    assert.deepEqual(others, ['size', 'full', 'full', 'full']);
+  assert.deepEqual(seals({ ...LOCAL, isSizeAuto: false }), ['full', 'full', 'full', 'full']);
+});
+
+test('a budget neither seals nor delays a slot with less than 1 KiB for each stream', () => {
+  const outcome = (mib: number): unknown[] => {
+    const slot = { budgetBytes: 8 * MIB, bytes: mib * MIB, streams: 20 * KIB };
+    return [sealReason(state(slot)), ackDelay(state({ ...slot, pendingFlushes: 1 }))];
+  };
+  assert.deepEqual([19.9, 20, 22].map(outcome), [
+    [undefined, 0],
+    ['budget', 0],
+    ['budget', 500],
+  ]);
 });
 
 test('a burst finds the whole ring, whatever the budget', () => {
@@ -121,7 +148,7 @@ test('while flushes keep pace, no slot outgrows its size or its budget by more t
           rig.tick(records);
           rig.commit();
         }
-        const size = Math.min(budget || Infinity, Math.max(8 * MIB, streams * 32 * KIB));
+        const size = Math.min(Math.max(budget || Infinity, streams * KIB), Math.max(8 * MIB, streams * 32 * KIB));
         for (const { bytes } of rig.seals) assert.ok(bytes >= size && bytes <= size + records * 64 * KIB);
       },
     ),

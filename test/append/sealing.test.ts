@@ -6,6 +6,7 @@ import { Signal } from '../../src/base/signal.ts';
 import type { FlushMessage, FlushReason, WalOptions } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { planMemory } from '../../src/limits/memory-budget.ts';
+import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { atEnd } from '../support/at-end.ts';
@@ -57,10 +58,14 @@ test('a burst behind an early seal is refused no sooner than in whole slots', as
 });
 
 /** A store whose flushes hang until `resume`, and fail if that is given an error. */
-async function stalled(t: TestContext, budget = Infinity, createdWith?: WalOptions) {
+async function stalled(t: TestContext, budget = Infinity, createdWith?: WalOptions, isRemote = false) {
   const host = new SimulatedHost(t);
   if (createdWith) await (await host.open({ wal: createdWith })).close();
-  const environment = new SimulatedEnvironment({ fileSystem: host.disk, time: host.time });
+  const bucket = new MemoryObjectStore();
+  const open = () => Promise.resolve(bucket);
+  const objects = { descriptor: { module: 'memory:', options: {} }, open };
+  const remote = isRemote && { openObjects: open };
+  const environment = new SimulatedEnvironment({ fileSystem: host.disk, time: host.time, ...remote });
   const [pool, signal] = [environment.makePool(), new Signal()];
   const [flush, resumed] = [pool.flush.bind(pool), signal.wait()];
   let failure: Error | undefined;
@@ -70,7 +75,7 @@ async function stalled(t: TestContext, budget = Infinity, createdWith?: WalOptio
     return resumed.then(() => (failure ? Promise.reject(failure) : flush(job, brief)));
   };
   Object.assign(environment, { makePool: () => pool, memoryPlan: () => planMemory(budget) });
-  const store = await openIn(environment, { dir: '/data/store', compaction: false });
+  const store = await openIn(environment, { dir: '/data/store', compaction: false, ...(isRemote && { objects }) });
   const reasons: FlushReason[] = [];
   store.on('flush', ({ reason }) => reasons.push(reason!));
   const resume = (error?: Error): Promise<void> => {
@@ -141,12 +146,67 @@ for (const end of ['its time has passed', 'the flush commits', 'the flush fails'
 }
 
 test('a slot that reached its size behind a flush is flushed in large writes', async (t) => {
-  const { store, reasons, resume, gentle } = await stalled(t);
+  const { store, reasons, resume, gentle } = await stalled(t, Infinity, undefined, true);
   const stream = await store.stream('a');
   for (let count = 0; count < 2; count += 1) await stream.append(Buffer.alloc(8 * MIB));
   await resume();
   assert.deepEqual(reasons, ['size', 'size']);
   assert.equal(gentle[1], false);
+});
+
+test('bulk ingest has two short flushes pending, unless the objects lie where an outage can hold them up', async (t) => {
+  const pending = async (isRemote = false): Promise<number | undefined> => {
+    const { store } = await stalled(t, Infinity, undefined, isRemote);
+    const stream = await store.stream('a');
+    for (let count = 0; count < 3; count += 1) await stream.append(Buffer.alloc(8 * MIB));
+    return store.stats().flush?.waiting;
+  };
+  assert.deepEqual([await pending(), await pending(true)], [2, 1]);
+});
+
+/** 3,000 streams under a budget that gives a slot 1 MiB. Each `round` appends 1.6 MiB. */
+async function devices(t: TestContext, isRemote = false) {
+  const rig = await stalled(t, 16 * MIB, undefined, isRemote);
+  const streams = await Promise.all(numbered(3_000).map((name) => rig.store.stream(name)));
+  const round = async (): Promise<unknown> => Promise.all(streams.map((stream) => stream.append(Buffer.alloc(500))));
+  const runs: number[] = [];
+  rig.store.on('flush', (message) => runs.push(message.runs));
+  return { ...rig, streams, round, runs };
+}
+
+test('under a budget, slots of many streams hold 1 KiB of each, and flush in pairs in a local store', async (t) => {
+  const flushed = async (isRemote = false): Promise<unknown> => {
+    const { store, resume, round, runs, reasons } = await devices(t, isRemote);
+    await resume();
+    for (let count = 0; count < 8; count += 1) await round().then(() => flushesSettled(store));
+    return [runs, new Set(reasons), store.stats().flush?.records];
+  };
+  assert.deepEqual(await flushed(), [[3_000, 3_000], new Set(['budget']), 24_000]);
+  assert.deepEqual(await flushed(true), [[3_000, 3_000, 3_000, 3_000], new Set(['budget']), 24_000]);
+});
+
+test('behind a pair of short slots, acknowledgements beyond the budget wait as behind one slot', async (t) => {
+  const { host, store, resume, round } = await devices(t);
+  for (let count = 0; count < 5; count += 1) await round();
+  assert.deepEqual([store.stats().flush?.waiting, store.stats().ring?.slotsInUse], [1, 3]);
+  const beyond = round();
+  assert.equal(await Promise.race([beyond, host.pass(20)]), undefined);
+  await resume();
+  await beyond;
+});
+
+test('a short slot that waits in vain for its pair is flushed for its age, and then counts as pending', async (t) => {
+  const { host, store, resume, round, streams, runs } = await devices(t);
+  for (let count = 0; count < 2; count += 1) await round();
+  await host.pass(28_000, 28);
+  assert.equal(store.stats().flush?.waiting, 0);
+  await host.pass(4_000, 4);
+  assert.equal(store.stats().flush?.waiting, 1);
+  await streams[0]!.append('x');
+  await host.pass(15_000, 3);
+  assert.equal(store.stats().flush?.waiting, 1);
+  await resume();
+  assert.deepEqual(runs, [3_000, 1]);
 });
 
 for (const end of ['it is five seconds old', 'a single append follows'] as const) {

@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { EarlyCollection } from '../../src/base/early-collection.ts';
+
+/** For each size of the old generation in turn, whether a collection was started. */
+function starts(limitBytes: number, sizes: readonly number[]): boolean[] {
+  let [bytes, isStarted] = [0, false];
+  const collection = new EarlyCollection({ usedBytes: () => bytes, startCollection: () => (isStarted = true) });
+  return sizes.map((size) => {
+    [bytes, isStarted] = [size, false];
+    collection.look(limitBytes);
+    return isStarted;
+  });
+}
+
+test('a collection starts when the heap has grown by the limit and by a quarter, and not again while it runs', () => {
+  assert.deepEqual(starts(100, [100, 199, 200, 210, 110, 210]), [false, false, true, false, false, true]);
+  assert.deepEqual(starts(100, [4_000, 4_999, 5_000]), [false, false, true]);
+  assert.deepEqual(starts(Infinity, [0, 2 ** 40]), [false, false]);
+});
+
+test('V8 then collects the old generation, and the trigger takes no memory', () => {
+  const program = `
+    import { setImmediate as nextTurn } from 'node:timers/promises';
+    import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/base/early-collection.js'))};
+    const collection = new EarlyCollection();
+    collection.look(1);
+    const dropped = new WeakRef(new Array(500_000).fill(0));
+    for (let count = 0; count < 2; count += 1) gc({ type: 'minor' });
+    await nextTurn();
+    const before = process.memoryUsage.rss();
+    collection.look(Number(process.argv[1]));
+    const grown = process.memoryUsage.rss() - before;
+    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    console.log(dropped.deref() === undefined, grown < 2 ** 25);`;
+  const outcome = (limit: string): string =>
+    execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '-e', program, limit], { encoding: 'utf8' });
+  assert.deepEqual([outcome('1'), outcome('Infinity')], ['true true\n', 'false true\n']);
+});
