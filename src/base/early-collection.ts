@@ -7,7 +7,6 @@ import { v8 } from './built-ins.ts';
 
 /** V8 starts an incremental collection once buffers have grown by 64 MiB. Pages that nobody writes take no memory. */
 const TRIGGER_BYTES: number = 65 * 2 ** 20;
-const GROWTH_SHARE: number = 1 / 4;
 
 export interface OldGeneration {
   /** Garbage included. */
@@ -25,12 +24,12 @@ export class EarlyCollection {
     this.#generation = generation;
   }
 
-  /** Starts a collection if the old generation has grown by a quarter, and by `limitBytes`. */
+  /** Starts a collection if the old generation has grown by half, and by `limitBytes`. */
   look(limitBytes: number): void {
     if (limitBytes === Infinity || 'Bun' in globalThis) return;
     const bytes = this.#generation.usedBytes();
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
-    if (bytes - this.#leastBytes < Math.max(limitBytes, this.#leastBytes * GROWTH_SHARE)) return;
+    if (bytes - this.#leastBytes < Math.max(limitBytes, this.#leastBytes / 2)) return;
     this.#leastBytes = bytes;
     this.#generation.startCollection();
   }

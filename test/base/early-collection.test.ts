@@ -14,9 +14,9 @@ function starts(limitBytes: number, sizes: readonly number[]): boolean[] {
   });
 }
 
-test('a collection starts when the heap has grown by the limit and by a quarter, and not again while it runs', () => {
+test('a collection starts when the heap has grown by the limit and by half, and not again while it runs', () => {
   assert.deepEqual(starts(100, [100, 199, 200, 210, 110, 210]), [false, false, true, false, false, true]);
-  assert.deepEqual(starts(100, [4_000, 4_999, 5_000]), [false, false, true]);
+  assert.deepEqual(starts(100, [4_000, 5_999, 6_000]), [false, false, true]);
   assert.deepEqual(starts(Infinity, [0, 2 ** 40]), [false, false]);
 });
 

@@ -3,6 +3,7 @@
  * directory blocks its thread, so those share by volume, and a request to a bucket does not, so those jobs run side by
  * side. An application's own object store may do anything to a thread, and gets its own.
  */
+import { AUTO_INTERVAL_MAX } from '../../append/seal-rule.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { deviceOf } from '../../base/node-file-system.ts';
 import { Semaphore } from '../../base/semaphore.ts';
@@ -42,7 +43,9 @@ export class GroupLease {
   constructor(objects: ObjectStoreDescriptor, shape: GroupShape) {
     const { threads, jobsPerThread, isFlush } = shape;
     this.#key = JSON.stringify([shape, String(workerFiles.pool), placeOf(objects) ?? this.#owner.id]);
-    const options = { isForeground: isFlush, neverQueues: !isFlush || objects.module === S3_MODULE };
+    // Slots of many streams are minutes apart, and a new thread for each would compile all its code again.
+    const pause = isFlush ? AUTO_INTERVAL_MAX : 0;
+    const options = { isForeground: isFlush, neverQueues: !isFlush || objects.module === S3_MODULE, pause };
     const shared = groups.get(this.#key) ?? { group: new WorkerGroup(threads, jobsPerThread, options), users: 0 };
     groups.set(this.#key, shared);
     shared.users += 1;

@@ -1,6 +1,5 @@
 /** Pool jobs on worker threads. */
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
-import { AUTO_INTERVAL_MAX } from '../../append/seal-rule.ts';
 import type { CopyJob, CopyRunner } from '../../backup/target/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import { EarlyCollection } from '../../base/early-collection.ts';
@@ -21,7 +20,7 @@ import { flushHere } from './flush-here.ts';
 import { GroupLease, type GroupShape } from './group-lease.ts';
 import { inMergeRoom } from './merge-room.ts';
 import { jobFailure, JobTurns, requireDescriptors } from './thread-shortage.ts';
-import { IDLE_TIMEOUT, WorkerGroup } from './worker-group.ts';
+import { WorkerGroup } from './worker-group.ts';
 
 /** Copies are as fast as disks and networks: two threads keep both ends busy, more would take them from the store. */
 const COPY_THREADS = 2;
@@ -83,11 +82,8 @@ export class WorkerPool implements JobRunner, CompactionRunner {
       return this.#flushHere(job);
     }
     const now = this.#clock.monotonic();
-    const pause = now - this.#flushedAt;
-    const isQuiet = pause >= QUIET_PAUSE && isTiny(job);
+    const isQuiet = now - this.#flushedAt >= QUIET_PAUSE && isTiny(job);
     this.#flushedAt = now;
-    // Slots of many streams are minutes apart, and a new thread for each would compile all its code again.
-    group.idleTimeout = IDLE_TIMEOUT + (pause <= AUTO_INTERVAL_MAX + IDLE_TIMEOUT ? Math.ceil(pause) : 0);
     if (isQuiet && job.objects.module === DIRECTORY_MODULE) {
       const options = { ...job.objects.options, nonBlocking: true };
       return this.#flushHere({ ...job, objects: { ...job.objects, options } });

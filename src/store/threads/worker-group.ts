@@ -15,7 +15,7 @@ import { JobQueue } from './job-queue.ts';
 import { loadPiscina } from './thread-shortage.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
-export const IDLE_TIMEOUT = 30_000;
+const IDLE_TIMEOUT = 30_000;
 /** Threads may lack memory for a moment; a file that is missing or throws stays so. */
 const STARTS_MAX = 3;
 
@@ -24,6 +24,8 @@ interface ThreadOptions {
   readonly neverQueues?: boolean;
   /** Whether the threads keep the priority of the process. Default `false`. */
   readonly isForeground?: boolean;
+  /** Milliseconds between two jobs that do not count as idle. Default 0. */
+  readonly pause?: number;
 }
 
 /**
@@ -32,12 +34,11 @@ interface ThreadOptions {
  * loaded. If they ran preloads, they are then tried without.
  */
 export class WorkerGroup {
-  /** Milliseconds that a thread waits for another job. A change holds from the next job on. */
-  idleTimeout: number = IDLE_TIMEOUT;
   readonly #threads: number;
   readonly #jobsPerThread: number;
   readonly #neverQueues: boolean;
   readonly #isForeground: boolean;
+  readonly #pause: number;
   readonly #file: string = fileURLToPath(workerFiles.pool);
   /** From the first job on. */
   #pool: Piscina | undefined;
@@ -57,12 +58,13 @@ export class WorkerGroup {
   constructor(
     threads: number,
     jobsPerThread: number,
-    { neverQueues = false, isForeground = false }: ThreadOptions = {},
+    { neverQueues = false, isForeground = false, pause = 0 }: ThreadOptions = {},
   ) {
     this.#threads = threads;
     this.#jobsPerThread = jobsPerThread;
     this.#neverQueues = neverQueues;
     this.#isForeground = isForeground;
+    this.#pause = pause;
   }
 
   /** Whether a job finds one that runs, or is about to. */
@@ -80,7 +82,6 @@ export class WorkerGroup {
       for (;;) {
         const pool = await this.#openPool(needsPreloads);
         if (pool.threads.length === 0) checkRoomForThread();
-        pool.options.idleTimeout = this.idleTimeout;
         try {
           return await JobQueue.submit(pool, job);
         } catch (error) {
@@ -127,7 +128,7 @@ export class WorkerGroup {
       atomics: needsPreloads ? 'disabled' : 'sync',
       minThreads: 0,
       taskQueue: new JobQueue(threadsThatFit(this.#threads)),
-      idleTimeout: IDLE_TIMEOUT,
+      idleTimeout: IDLE_TIMEOUT + this.#pause,
       concurrentTasksPerWorker: this.#neverQueues ? Number.MAX_SAFE_INTEGER : this.#jobsPerThread,
       loadBalancer: (_, workers) => {
         const [least] = workers.toSorted((left, right) => left.currentUsage - right.currentUsage);

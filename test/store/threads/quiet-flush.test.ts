@@ -61,17 +61,11 @@ test('a flush soon after another takes a worker', async (t) => {
   await store.close();
 });
 
-test('a worker waits for the next of flushes that are minutes apart, but not hours', async (t) => {
+test('a flush worker outlasts the longest automatic interval', async (t) => {
   const { store, flush } = await watched(t);
   const timers = t.mock.method(globalThis, 'setTimeout');
-  for (const [pause, idle] of [
-    [200_000, 230_000],
-    [3_600_000, 30_000],
-  ] as const) {
-    timers.mock.resetCalls();
-    await flush(numbered(100, 'x'.repeat(1_000)), pause);
-    assert.ok(timers.mock.calls.some((call) => call.arguments[1] === idle));
-  }
+  await flush(numbered(100, 'x'.repeat(1_000)), INTERVAL);
+  assert.ok(timers.mock.calls.some((call) => call.arguments[1] === 330_000));
   await store.close();
 });
 
