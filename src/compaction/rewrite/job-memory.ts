@@ -50,6 +50,9 @@ const HELD_WINDOWS_BYTES: number = 8 * MIB;
 const HELD_WINDOWS_RUNS_MIN = 1024;
 /** Of each window beyond its runs, in use and on its way. */
 const WINDOW_PAGES_BYTES: number = 6 * PAGE_BYTES;
+/** By list prices a PUT costs what 12.5 GETs cost, and a MiB more to read, in a worker's time, a fourteenth of one. */
+const PUT_WEIGHT = 12.5;
+const READ_WEIGHT: number = 1 / 14 / MIB;
 
 /** Connections of one job, beside those that send parts. */
 const STREAMS_MAX = 100;
@@ -115,51 +118,31 @@ export function planJob<Input extends CommittedInput>(
   if (layout.outputs.length === 0) return [];
   const { writerMemory, stream } = store;
   if (writerMemory === undefined) return [windowedWave(layout, inputs, memoryBytes)];
-  const { least } = writerMemory;
-  const readings = readingsOf(layout, stream !== undefined);
+  const readings: HeldPlan['reading'][] = stream === undefined ? ['runs'] : ['streams', 'runs'];
+  if (countParents(layout.outputs) >= HELD_WINDOWS_RUNS_MIN) readings.push('windows');
   // All runs of a stream are read together: for their keys, and since its outputs are written one after the other.
-  const groups = groupsOf(layout, () => true).sort((left, right) => right.wanted - left.wanted);
+  const groups = groupsOf(layout, () => true);
+  let best: Wave<Input>[] | undefined;
+  let least = Infinity;
   for (const keyIndex of KEY_INDEXES) {
-    const plans = readings.map((reading) => ({ reading, keyIndex, memoryBytes, least }));
-    const [rest, waves] = [[...groups], [] as (Wave<Input> | undefined)[]];
-    while (rest.length > 0) waves.push(nextWave(layout, inputs, rest, plans));
-    if (waves.every((wave) => wave !== undefined)) return waves;
-  }
-  return leastWaves(layout, inputs, memoryBytes, least);
-}
-
-/** The ways to read the inputs, the one with the fewest requests first. */
-function readingsOf({ outputs }: LayoutOutputs, hasStreams: boolean): HeldPlan['reading'][] {
-  const streams = hasStreams ? (['streams'] as const) : [];
-  if (countParents(outputs) < HELD_WINDOWS_RUNS_MIN) return [...streams, 'runs'];
-  // Beside a stream, each run that is read ahead takes a request.
-  const readsManyAhead = countParents(outputs, readsAhead) >= HELD_WINDOWS_RUNS_MIN;
-  return readsManyAhead ? ['windows', ...streams, 'runs'] : [...streams, 'windows', 'runs'];
-}
-
-/**
- * Takes the first group out of `groups`, and each further one with which all outputs stay whole in memory. The first
- * plan that has room for that first group decides how they are read; `undefined` if none has.
- */
-function nextWave<Input extends CommittedInput>(
-  layout: LayoutOutputs,
-  inputs: readonly Input[],
-  groups: Group[],
-  plans: readonly HeldPlan[],
-): Wave<Input> | undefined {
-  const taken = groups.splice(0, 1);
-  for (const plan of plans) {
-    let wave = heldWave(layout, inputs, taken, plan);
-    if (wave === undefined) continue;
-    for (const group of groups.splice(0)) {
-      const joint = heldWave(layout, inputs, [...taken, group], plan);
-      const isWhole = joint?.outputBytes.every((bytes, index) => bytes <= (joint.writerBytes[index] ?? 0)) === true;
-      (isWhole ? taken : groups).push(group);
-      if (isWhole) wave = joint;
+    for (const reading of readings) {
+      for (let count = 1; count <= groups.length; count += 1) {
+        const waves: Wave<Input>[] = [];
+        for (const wave of shareGroups(groups, count)) {
+          const plan = { reading, keyIndex, memoryBytes, least: writerMemory.least };
+          const planned = heldWave(layout, inputs, wave, plan);
+          if (planned !== undefined) waves.push(planned);
+        }
+        const cost =
+          waves.length === count ? waves.reduce((sum, wave) => sum + costOf(wave, writerMemory.single), 0) : Infinity;
+        if (cost >= least) continue;
+        best = waves;
+        least = cost;
+      }
     }
-    return wave;
+    if (best !== undefined) return best;
   }
-  return undefined;
+  return leastWaves(layout, inputs, memoryBytes, writerMemory.least);
 }
 
 /**
@@ -283,6 +266,20 @@ function shareWriters(groups: readonly Group[], budget: number, least: number): 
   return shares;
 }
 
+/** PUTs, GETs and the time of reading, in GETs. */
+function costOf<Input extends CommittedInput>(wave: Wave<Input>, single: number): number {
+  const { inputs, outputs, writerBytes, outputBytes } = wave;
+  let cost = readRequests(wave) + inputs.reduce((sum, { live }) => sum + spanOf(live), 0) * READ_WEIGHT;
+  // In windows, reading ahead costs at most another pass.
+  cost += wave.reading === 'windows' ? Math.min(wave.aheadRuns, readRequests(wave)) : wave.aheadRuns;
+  for (const index of outputs.keys()) {
+    const bytes = outputBytes[index] ?? 0;
+    const held = writerBytes[index] ?? 0;
+    cost += PUT_WEIGHT * (bytes <= Math.min(held, single) ? 1 : Math.ceil((2 * bytes) / held) + 2);
+  }
+  return cost;
+}
+
 /** GETs of a wave, tails of inputs and what is read for keys and tracking left out. */
 export function readRequests<Input extends CommittedInput>({ reading, inputs }: Wave<Input>): number {
   if (reading === 'streams') return inputs.length;
@@ -299,6 +296,17 @@ export function spanOf(live: readonly ByteRange[]): number {
   const [first] = live;
   const last = live.at(-1);
   return first === undefined || last === undefined ? 0 : last.position + last.length - first.position;
+}
+
+/** Into so many waves of about the same size. */
+function shareGroups(groups: readonly Group[], count: number): Group[][] {
+  const waves = Array.from({ length: count }, () => ({ groups: [] as Group[], wanted: 0 }));
+  for (const group of [...groups].sort((left, right) => right.wanted - left.wanted)) {
+    const wave = waves.reduce((least, other) => (other.wanted < least.wanted ? other : least));
+    wave.groups.push(group);
+    wave.wanted += group.wanted;
+  }
+  return waves.map((wave) => wave.groups);
 }
 
 /** Outputs with runs of one stream that are `joined` are in one group. */
