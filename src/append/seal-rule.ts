@@ -32,8 +32,8 @@ export interface SealPolicy {
   readonly interval: FlushInterval;
   /** Whether a slot may be sealed for its size. Options that ask for whole slots turn that off. */
   readonly isSizeAuto: boolean;
-  /** Whether segments go to the store's own directory, so that no outage needs the room of a slot. Default `false`. */
-  readonly isLocal?: boolean;
+  /** Whether a second slot may be short: no outage needs its room, and two remain for appends. Default `false`. */
+  readonly hasSlotToSpare?: boolean;
 }
 
 /** The rule reads `streams` and `spareHeapBytes` only where they decide, because they take time to find. */
@@ -74,19 +74,20 @@ export function sealReason(lane: LaneState): FlushReason | undefined {
   if (lane.asked === 'full' || lane.asked === 'requested') return lane.asked;
   if (isCrowded(lane, lane.streamsAtMost) && isCrowded(lane, lane.streams)) return 'streams';
   // Without a WAL, appends wait for their upload, so uploads overlap.
-  if (lane.pendingFlushes === 0 || !lane.hasWal) return dueReason(lane);
+  if (lane.pendingFlushes === 0 || !lane.hasWal) {
+    return dueReason(lane) ?? (bytesOverBudget(lane) >= 0 ? 'budget' : undefined);
+  }
   // Bulk ingest may keep two threads flushing. A budget delays its acknowledgements instead.
-  const mayOverlap = lane.pendingFlushes === 1 && lane.policy.isLocal === true && lane.budgetBytes === Infinity;
+  const mayOverlap = lane.pendingFlushes === 1 && lane.policy.hasSlotToSpare === true && lane.budgetBytes === Infinity;
   return mayOverlap && isLarge(lane) ? 'size' : undefined;
 }
 
-/** Why the slot is to be sealed as soon as no flush is pending. */
+/** Why a flush is to begin as soon as none is pending. A budget only ends a slot, which may wait for its pair. */
 export function dueReason(lane: LaneState): FlushReason | undefined {
   const { policy, newStreams } = lane;
   if (lane.asked !== undefined) return lane.asked;
   if (isOld(lane)) return 'age';
   if (isLarge(lane)) return 'size';
-  if (bytesOverBudget(lane) >= 0) return 'budget';
   if (policy.interval !== 'auto' || newStreams < NEW_STREAMS_MAX) return undefined;
   return lane.streams >= NEW_STREAMS_MAX && 2 * newStreams >= lane.streams ? 'newStreams' : undefined;
 }

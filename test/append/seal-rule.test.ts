@@ -63,7 +63,7 @@ class Rig {
 }
 
 const policies = fc.constantFrom(AUTO, { ...AUTO, isSizeAuto: false }, { interval: 250, isSizeAuto: false });
-const LOCAL: SealPolicy = { ...AUTO, isLocal: true };
+const LOCAL: SealPolicy = { ...AUTO, hasSlotToSpare: true };
 const budgets = fc.constantFrom(0, MIB, 4 * MIB, 16 * MIB);
 const steps = fc.array(
   fc.record({

@@ -154,14 +154,14 @@ test('a slot that reached its size behind a flush is flushed in large writes', a
   assert.equal(gentle[1], false);
 });
 
-test('bulk ingest has two short flushes pending, unless the objects lie where an outage can hold them up', async (t) => {
-  const pending = async (isRemote = false): Promise<number | undefined> => {
-    const { store } = await stalled(t, Infinity, undefined, isRemote);
+test('bulk ingest has two short flushes pending, unless an outage or a small ring needs the room', async (t) => {
+  const pending = async (isRemote = false, createdWith?: WalOptions): Promise<number | undefined> => {
+    const { store } = await stalled(t, Infinity, createdWith, isRemote);
     const stream = await store.stream('a');
     for (let count = 0; count < 3; count += 1) await stream.append(Buffer.alloc(8 * MIB));
     return store.stats().flush?.waiting;
   };
-  assert.deepEqual([await pending(), await pending(true)], [2, 1]);
+  assert.deepEqual([await pending(), await pending(true), await pending(false, { slots: 3 })], [2, 1, 1]);
 });
 
 /** 3,000 streams under a budget that gives a slot 1 MiB. Each `round` appends 1.6 MiB. */
@@ -193,6 +193,18 @@ test('behind a pair of short slots, acknowledgements beyond the budget wait as b
   assert.equal(await Promise.race([beyond, host.pass(20)]), undefined);
   await resume();
   await beyond;
+});
+
+test('a slot that outgrows its budget behind a flush, and then waits for its pair, keeps its age', async (t) => {
+  const { host, store, resume, round, streams, reasons } = await devices(t);
+  await streams[0]!.append('x');
+  await host.pass(11_000, 11);
+  for (let count = 0; count < 2; count += 1) void round();
+  await host.pass(12_000, 12);
+  await resume();
+  await host.pass(25_000, 25);
+  await flushesSettled(store);
+  assert.deepEqual([reasons.length, store.stats().flush?.records], [2, 6_001]);
 });
 
 test('a short slot that waits in vain for its pair is flushed for its age, and then counts as pending', async (t) => {

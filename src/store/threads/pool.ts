@@ -2,11 +2,11 @@
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import type { CopyJob, CopyRunner } from '../../backup/target/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
-import { EarlyCollection } from '../../base/early-collection.ts';
 import type { CompactionRunner, RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
 import type { FlushedSegment, FlushJob } from '../../flush/flush-job.ts';
 import type { PackedSegment } from '../../flush/segment-message.ts';
 import type { JobAnswer, JobRunner } from '../../flush/job-runner.ts';
+import { EarlyCollection } from '../../limits/early-collection.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import { type MemoryPlan, memoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';

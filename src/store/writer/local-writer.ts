@@ -9,7 +9,7 @@ import type { FlushReason } from '../../base/channels.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import { memoryBehind } from '../../base/page-memory.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { HELD_STREAMS_MIN } from '../../limits/limits.ts';
+import { HELD_SLOTS_MIN, HELD_STREAMS_MIN } from '../../limits/limits.ts';
 import { HeldFillings } from '../../flush/held-fillings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
@@ -109,6 +109,7 @@ export class LocalWriter implements WalStoreWriter {
     const { environment, settings, recovered, geometry, ring, storeId } = options;
     const { clock, timers, fileSystem } = environment;
     const interval = settings.wal.flushInterval;
+    const hasSlotToSpare = settings.objects === undefined && geometry.slots >= HELD_SLOTS_MIN;
     this.manifest = options.manifest;
     this.usualSlotBytes = geometry.slotBytes;
     this.rings = new Map([[LANE, ring]]);
@@ -148,7 +149,7 @@ export class LocalWriter implements WalStoreWriter {
         timers,
         maxRecordBytes: options.maxRecordBytes,
         maxQueuedBytes: settings.wal.maxQueuedBytes,
-        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven, isLocal: !settings.objects },
+        policy: { interval, isSizeAuto: interval === 'auto' && !settings.isSlotSizeGiven, hasSlotToSpare },
         held: this.#held,
       },
       {
@@ -463,7 +464,8 @@ export class LocalWriter implements WalStoreWriter {
     const waits = this.#held.add(slot, this.lane.memtable.streamsIn(slot.slotSequence));
     const { policy, budgetBytes } = this.lane.sealer;
     // Under a budget, an outage is promised all slots but one.
-    const mayWait = (reason === 'full' || reason === 'budget') && (policy.isLocal === true || budgetBytes === Infinity);
+    const mayWait =
+      (reason === 'full' || reason === 'budget') && (policy.hasSlotToSpare === true || budgetBytes === Infinity);
     // Snapshots are as of the end of this filling: it has to be the last of its segment.
     if (!waits || !mayWait || snapshots.size > 0) this.#flushHeld(snapshots);
   }

@@ -7,8 +7,8 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'short slot sealed behind a pending flush',
     file: 'src/append/seal-rule.ts',
-    source: `if (lane.pendingFlushes === 0 || !lane.hasWal) return dueReason(lane);`,
-    replacement: `if (lane.pendingFlushes >= 0) return dueReason(lane);`,
+    source: `if (lane.pendingFlushes === 0 || !lane.hasWal) {`,
+    replacement: `if (lane.pendingFlushes >= 0) {`,
     breaks: 'an outage of the object store costs the WAL no room',
     caughtBy: test(
       'append/seal-rule',

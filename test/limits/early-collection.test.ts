@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import { EarlyCollection } from '../../src/base/early-collection.ts';
+import { EarlyCollection } from '../../src/limits/early-collection.ts';
 
 /** For each size of the old generation in turn, whether a collection was started. */
 function starts(limitBytes: number, sizes: readonly number[]): boolean[] {
@@ -20,10 +20,10 @@ test('a collection starts when the heap has grown by the limit and by half, and 
   assert.deepEqual(starts(Infinity, [0, 2 ** 40]), [false, false]);
 });
 
-test('V8 then collects the old generation, and the trigger takes no memory', () => {
+test('V8 then collects the old generation, unless the heap is small, and the trigger takes no memory', () => {
   const program = `
     import { setImmediate as nextTurn } from 'node:timers/promises';
-    import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/base/early-collection.js'))};
+    import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/limits/early-collection.js'))};
     const collection = new EarlyCollection();
     collection.look(1);
     const dropped = new WeakRef(new Array(500_000).fill(0));
@@ -31,10 +31,14 @@ test('V8 then collects the old generation, and the trigger takes no memory', () 
     await nextTurn();
     const before = process.memoryUsage.rss();
     collection.look(Number(process.argv[1]));
-    const grown = process.memoryUsage.rss() - before;
+    const { rss, arrayBuffers } = process.memoryUsage();
+    if (arrayBuffers < 2 ** 26) process.exit();
     await new Promise((resolve) => setTimeout(resolve, 1_000));
-    console.log(dropped.deref() === undefined, grown < 2 ** 25);`;
-  const outcome = (limit: string): string =>
-    execFileSync(process.execPath, ['--expose-gc', '--input-type=module', '-e', program, limit], { encoding: 'utf8' });
-  assert.deepEqual([outcome('1'), outcome('Infinity')], ['true true\n', 'false true\n']);
+    console.log(dropped.deref() === undefined, rss - before < 2 ** 25);`;
+  const outcome = (limit: string, ...flags: string[]): string =>
+    execFileSync(process.execPath, [...flags, '--expose-gc', '--input-type=module', '-e', program, limit], {
+      encoding: 'utf8',
+    });
+  assert.deepEqual([outcome('1'), outcome('Infinity')], ['true true\n', '']);
+  assert.equal(outcome('1', '--max-old-space-size=128'), '');
 });

@@ -3,10 +3,15 @@
  * generation grow to four times what is live. This thread is not millrace's own, so nothing here stops it for a whole
  * collection, or changes a flag.
  */
-import { v8 } from './built-ins.ts';
+import { limitedAddressSpace } from '../base/address-space.ts';
+import { v8 } from '../base/built-ins.ts';
+import { oldSpaceBytes } from './heap.ts';
+import { MIB } from './limits.ts';
 
 /** V8 starts an incremental collection once buffers have grown by 64 MiB. Pages that nobody writes take no memory. */
-const TRIGGER_BYTES: number = 65 * 2 ** 20;
+const TRIGGER_BYTES: number = 65 * MIB;
+/** V8 collects a smaller heap early by itself, and would stop the thread for a whole collection here. */
+const HEAP_BYTES_MIN: number = 4 * TRIGGER_BYTES;
 
 export interface OldGeneration {
   /** Garbage included. */
@@ -41,8 +46,9 @@ const THIS_GENERATION: OldGeneration = {
       .getHeapSpaceStatistics()
       .reduce((sum, space) => sum + (space.space_name.startsWith('new') ? 0 : space.space_used_size), 0),
   startCollection: () => {
+    if (oldSpaceBytes() < HEAP_BYTES_MIN || limitedAddressSpace() !== undefined) return;
     try {
-      void new ArrayBuffer(TRIGGER_BYTES);
+      Buffer.allocUnsafeSlow(TRIGGER_BYTES);
     } catch {
       // V8 has collected before it gave up.
     }
