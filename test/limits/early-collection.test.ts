@@ -22,6 +22,7 @@ test('a collection starts when the heap has grown by the limit and by half, and 
 
 test('V8 then collects the old generation, unless the heap is small, and the trigger takes no memory', () => {
   const program = `
+    import { mock } from 'node:test';
     import { setImmediate as nextTurn } from 'node:timers/promises';
     import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/limits/early-collection.js'))};
     const collection = new EarlyCollection();
@@ -30,9 +31,10 @@ test('V8 then collects the old generation, unless the heap is small, and the tri
     for (let count = 0; count < 2; count += 1) gc({ type: 'minor' });
     await nextTurn();
     const before = process.memoryUsage.rss();
+    const allocations = mock.method(Buffer, 'allocUnsafeSlow').mock;
     collection.look(Number(process.argv[1]));
-    const { rss, arrayBuffers } = process.memoryUsage();
-    if (arrayBuffers < 2 ** 26) process.exit();
+    const rss = process.memoryUsage.rss();
+    if (allocations.callCount() === 0) process.exit();
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     console.log(dropped.deref() === undefined, rss - before < 2 ** 25);`;
   const outcome = (limit: string, ...flags: string[]): string =>
