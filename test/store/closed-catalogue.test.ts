@@ -17,15 +17,16 @@ test('a closed store that the program still holds leaves the heap to the next', 
   const folder = new StoreFolder(t);
   const writer = await folder.open();
   const metadata = (name: string) => ({ note: name.padEnd(5_000, '語') });
-  await Promise.all(numbered(300).map((name) => writer.stream(name, { metadata: metadata(name) }).then(() => name)));
-  const reader = await open({ dir: folder.dir, readOnly: true });
-  t.after(() => reader.close());
-  for (const store of [writer, reader]) {
-    assert.equal((await store.streams()).length, 300);
+  await Promise.all(numbered(1_000).map((name) => writer.stream(name, { metadata: metadata(name) }).then(() => name)));
+  // One store at a time: a reader beside the writer would load its closing snapshot, and add that to the heap.
+  for (const opened of [() => writer, () => open({ dir: folder.dir, readOnly: true })]) {
+    const store = await opened();
+    t.after(() => store.close());
+    assert.equal((await store.streams()).length, 1_000);
     const before = liveBytes();
     await store.close();
     const freed = before - liveBytes();
-    assert.ok(freed > 2 * MIB, `${freed} bytes were freed`);
+    assert.ok(freed > 7 * MIB, `${freed} bytes were freed`);
   }
 });
 
