@@ -18,6 +18,8 @@ const SLOW_TIME = 500;
 const SIZE_BYTES_PER_STREAM: number = 32 * KIB;
 /** Each stream of a slot becomes a run, which takes about this much memory until it is merged. */
 const BUDGET_BYTES_PER_STREAM: number = KIB;
+/** Rings get a quarter of the budget, so with slots of this many shares they take all of it. */
+const SHARES_MAX = 4;
 /** A commit holds a run for each stream on the heap, while the memtable holds the following slots. */
 const STREAM_HEAP_BYTES = 2_048;
 /** A slot may always count on this much of the heap. It fits between the limit on handles and that of V8. */
@@ -123,7 +125,8 @@ function isLarge(lane: LaneState): boolean {
 /** Negative while the slot is within its share, or while cutting it short would cost more in runs than it saves. */
 function bytesOverBudget(lane: LaneState): number {
   const { bytes, budgetBytes } = lane;
-  return bytes < budgetBytes ? -1 : bytes - Math.max(budgetBytes, lane.streams * BUDGET_BYTES_PER_STREAM);
+  if (bytes < budgetBytes) return -1;
+  return bytes - Math.max(budgetBytes, Math.min(SHARES_MAX * budgetBytes, lane.streams * BUDGET_BYTES_PER_STREAM));
 }
 
 function isCrowded(lane: LaneState, streams: number): boolean {

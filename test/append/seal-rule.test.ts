@@ -129,6 +129,11 @@ test('a budget neither seals nor delays a slot with less than 1 KiB for each str
   ]);
 });
 
+test('however many streams it has, a slot is sealed at four times its share of the budget', () => {
+  const reason = (mib: number): unknown => sealReason(state({ budgetBytes: MIB, bytes: mib * MIB, streams: 30_000 }));
+  assert.deepEqual([3.9, 4].map(reason), [undefined, 'budget']);
+});
+
 test('a burst finds the whole ring, whatever the budget', () => {
   fc.assert(
     fc.property(policies, budgets, (policy, budget) => new Rig(policy, budget).tick(3_000) * RECORD_BYTES > 127 * MIB),
