@@ -51,6 +51,11 @@ export function dayOf(time: number): number {
   return Math.floor(time / DAY);
 }
 
+/** The first time of the next day. */
+export function endOfDay(time: number): number {
+  return (dayOf(time) + 1) * DAY;
+}
+
 /**
  * The changes that evict consumers overtaken more than `OVERTAKEN_DAYS` ago and date those overtaken since the last
  * marker. `undefined` means removed. `offsets` holds no date markers.

@@ -2,21 +2,19 @@
 import { LEASE_STREAM } from '../../record/lease-stream.ts';
 import { judging, type SlicedCommand } from '../../coordinator/commands/decision.ts';
 import { INLINE_FLAG } from '../../coordinator/object-key.ts';
-import { advanceTime, applySliced } from '../../coordinator/state/apply.ts';
+import { applySliced } from '../../coordinator/state/apply.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { noteOf } from './change-notes.ts';
 import type { Priority } from './connection-queue.ts';
 import type { Database, Outcome } from './database.ts';
 import { dropContents } from './inline-rows.ts';
-import { Journals } from './journals.ts';
+import { writeJournals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
 import { dropStamps } from './offset-stamps.ts';
 import { writePinned } from './pinned-streams.ts';
-import type { Session } from './session.ts';
-import { changesBetween, snapshotOf } from './snapshot.ts';
-import type { Tables } from './tables.ts';
+import { type Changes, changesBetween, NO_CHANGE, type Snapshot, snapshotOf } from './snapshot.ts';
 import { checkLocks, writeChanges } from './write-changes.ts';
 
 /** Locks and loads what the command will look at: streams, then objects, then jobs, each in the order of their keys. */
@@ -29,32 +27,26 @@ export function change<Answer>(
   judge: SlicedCommand<Answer>,
   priority?: Priority,
 ): Promise<Answer> {
-  return database.transaction((session) => carryOut(session, database.tables, load, judge), priority);
+  return database.transaction((session) => carryOut(new Loader(session, database.tables), load, judge), priority);
 }
 
 /** A change that maintenance tries again and again: when there is nothing to do, nothing is written or promised. */
 export function maintain<Answer>(database: Database, load: Load, judge: SlicedCommand<Answer>): Promise<Answer> {
   return database.transaction(async (session) => {
-    return { ...(await carryOut(session, database.tables, load, judge)), isTentative: true };
+    return { ...(await carryOut(new Loader(session, database.tables), load, judge)), isTentative: true };
   });
 }
 
-async function carryOut<Answer>(
-  session: Session,
-  tables: Tables,
+/** `review` sees what is about to be written, and may throw. */
+export async function carryOut<Answer>(
+  loader: Loader,
   load: Load,
   judge: SlicedCommand<Answer>,
+  review?: (changes: Changes, after: Snapshot) => void,
 ): Promise<Outcome<Answer>> {
-  const loader = new Loader(session, tables);
+  const { session, tables, excerpt } = loader;
   await load(loader);
-  const { excerpt } = loader;
-  const journals = new Journals(loader);
-  await journals.load();
-  // Time is read behind the locks: whoever waited for somebody else's change is not earlier than that change.
-  advanceTime(excerpt.state, await readTime(session, tables));
-  // That round trip may have been the first to tell of a schema with feeds.
-  await journals.load();
-  await session.flush();
+  await loader.complete();
   await session.inSlices(excerpt.link());
   const before = await session.inSlices(snapshotOf(excerpt));
   const { events, answer } = await session.inSlices(judging(excerpt.state, judge));
@@ -71,16 +63,13 @@ async function carryOut<Answer>(
   const after = await session.inSlices(snapshotOf(excerpt));
   const changes = await session.inSlices(changesBetween(before, after));
   await session.inSlices(checkLocks(excerpt, changes));
-  await writeChanges(
-    session,
-    tables,
-    loader.pins ? { ...changes, streams: { ...changes.streams, updated: [] } } : changes,
-  );
+  review?.(changes, after);
+  await writeChanges(session, tables, loader.pins ? { ...changes, streams: NO_CHANGE } : changes);
   await loader.alsoWrite?.();
   await dropStamps(session, tables, changes.streams.deleted);
   const forgotten = await dropContents(session, tables, objectNumbers);
-  await journals.write(events);
-  if (loader.pins) await writePinned(loader, before.streams, changes.streams.updated);
+  await writeJournals(loader, events);
+  if (loader.pins) await writePinned(loader, before.streams, changes.streams);
   if (!renewsLease(excerpt.state, events))
     await keepTime(session, tables, excerpt.state.now, noteOf(events, changes, forgotten));
   if (!loader.defers && !loader.pins) await session.flush();
@@ -89,17 +78,4 @@ async function carryOut<Answer>(
 
 function renewsLease({ streams }: State, events: readonly StateEvent[]): boolean {
   return events.every((event) => event.type === 'metadataSet' && streams.get(event.streamId)?.name === LEASE_STREAM);
-}
-
-/** The coordinator's time: the server's, unless that has gone back. */
-export async function readTime(session: Session, tables: Tables): Promise<number> {
-  let now = 1;
-  await session.queue<{ now: number }>(`SELECT ${timeOf(tables)} AS now`, [], ([row]) => (now = row?.now ?? now));
-  await session.flush();
-  return now;
-}
-
-/** The same as an SQL expression. */
-export function timeOf({ wall_clock, clock }: Tables): string {
-  return `greatest(${wall_clock}(), (SELECT max(now) FROM ${clock}))`;
 }

@@ -9,14 +9,15 @@ import type { LRUCache } from 'lru-cache';
 import type { Pool, PoolClient } from 'pg';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lru } from '../../base/lru.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { mayUseNotes, NOTHING } from './change-notes.ts';
 import type { ConnectionQueue, Priority } from './connection-queue.ts';
-import { History } from './history.ts';
+import { History, isUnchecked } from './history.ts';
 import { keepTime } from './keep-time.ts';
+import { KnownStreams } from './known-streams.ts';
 import { mayUseStamps, OffsetStamps } from './offset-stamps.ts';
 import { type Answers, Poll } from './polls.ts';
-import { failureKind, standbyError } from './postgres-errors.ts';
+import { failureKind, isSchemaError, standbyError } from './postgres-errors.ts';
 import { Retries, type Failure, type RetryParts } from './retries.ts';
 import { checkVersion, versionQuery, type VersionRow } from './schema-version.ts';
 import { Session } from './session.ts';
@@ -48,6 +49,7 @@ const FACTS_REMEMBERED = 10_000;
 export class Database {
   readonly history: History;
   readonly stamps: OffsetStamps;
+  readonly known: KnownStreams = new KnownStreams();
   readonly answers: Answers = new Map();
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
@@ -62,6 +64,8 @@ export class Database {
   readonly #doubts: Map<number, string> = new Map();
   #doubtCount = 0;
   #isWriter: boolean;
+  /** As last seen. */
+  #writesNotes = false;
   #hasMetPrimary = false;
   #closed: Promise<void> | undefined;
 
@@ -135,20 +139,25 @@ export class Database {
     return doubt === undefined ? [] : [doubt];
   }
 
-  /** Runs `work` as one transaction, possibly several times. */
-  transaction<Answer>(work: Work<Outcome<Answer>>, priority: Priority = 'usual'): Promise<Answer> {
+  /** Runs `work` as one transaction, possibly several times. A `guess` does the same unseen, and is tried once before. */
+  transaction<Answer>(
+    work: Work<Outcome<Answer>>,
+    priority: Priority = 'usual',
+    guess?: Work<Outcome<Answer>>,
+  ): Promise<Answer> {
     const { tables, schema } = this.#parts;
     const retries = new Retries(this.#parts, true);
     this.#isWriter = true;
+    const untried = guess === undefined ? [] : [guess];
     const transact = async (session: Session): Promise<Answer> => {
-      // The version is read first: its lock holds back a migration until this transaction is over.
-      await session.beginWrite();
-      session.share(tables.schema_versions);
-      session.schemaVersion = this.schemaVersion;
+      const first = untried.pop();
+      const guessed = first && (await this.#tryGuess(session, first));
+      if (guessed !== undefined) return guessed.answer;
+      await this.#begin(session);
       await session.queue<VersionRow & Record<'notes' | 'stamps', boolean | null>>(this.#opening, [], ([row]) => {
         checkVersion(row, schema);
         this.schemaVersion = session.schemaVersion = row?.version ?? 0;
-        session.writesNotes = row?.notes === true;
+        this.#writesNotes = session.writesNotes = row?.notes === true;
         this.stamps.isUsable = session.writesStamps = row?.stamps === true;
       });
       const {
@@ -167,6 +176,36 @@ export class Database {
       return answer;
     };
     return this.#track(() => this.#persist(retries, priority, transact));
+  }
+
+  /** The version is read first: its lock holds back a migration until this transaction is over. */
+  async #begin(session: Session): Promise<void> {
+    await session.beginWrite();
+    session.share(this.tables.schema_versions);
+    session.schemaVersion = this.schemaVersion;
+  }
+
+  /** `undefined` if it has written nothing. A refusal may rest on a wrong assumption, so it is no answer either. */
+  async #tryGuess<Answer>(session: Session, guess: Work<Outcome<Answer>>): Promise<Outcome<Answer> | undefined> {
+    await this.#begin(session);
+    const seen = [
+      this.schemaVersion,
+      (session.writesNotes = this.#writesNotes),
+      (session.writesStamps = this.stamps.isUsable),
+    ];
+    session.assume(
+      `(SELECT (version, notes IS TRUE, stamps IS TRUE) = ($1, $2, $3) FROM (${this.#opening}) AS schema)`,
+      seen,
+    );
+    try {
+      const outcome = await guess(session);
+      await session.commit();
+      return session.hasMissed ? undefined : outcome;
+    } catch (error) {
+      if (isUnchecked(error) || !(isMillraceError(error) || isSchemaError(error))) throw error;
+      await session.rollBack();
+      return undefined;
+    }
   }
 
   /** Waits for what is under way, then ends the connections. */

@@ -13,11 +13,12 @@ import { newObjectRow, type ObjectRow } from '../../coordinator/state/rows.ts';
 import { State } from '../../coordinator/state/state.ts';
 import {
   addStreamRow,
+  type FeedRecord,
   keptRunOf,
+  type LoadedStream,
   objectRowOf,
   type ObjectRecord,
   type RunRecord,
-  type StreamRecord,
 } from './records.ts';
 import { placeRuns } from './positions.ts';
 
@@ -40,15 +41,29 @@ export class Excerpt {
   readonly nextPositions: Map<number, number> = new Map();
   /** Held runs of streams whose held runs are not loaded. */
   readonly heldElsewhere: Map<number, number> = new Map();
+  /** As they were loaded. Other commits may have continued a journal since. */
+  readonly streamRecords: Map<number, LoadedStream> = new Map();
+  readonly feedRecords: Map<number, FeedRecord> = new Map();
+  /** Streams whose consumers are loaded. */
+  readonly withConsumers: Set<number> = new Set();
   readonly #runs: Map<string, RunRecord> = new Map();
   /** Streams whose lists are loaded. */
   readonly #listed: Set<number> = new Set();
 
-  addStream(record: StreamRecord): void {
+  addStream(record: LoadedStream): void {
+    this.streamRecords.set(record.stream_id, record);
     const stream = addStreamRow(this.state, record);
     this.heldElsewhere.set(stream.streamId, stream.heldRuns);
     stream.heldRuns = 0;
     this.nextPositions.set(stream.streamId, record.next_position);
+  }
+
+  addFeed(record: FeedRecord): void {
+    this.feedRecords.set(record.stream_id, record);
+    Object.assign(this.state.feeds.row(record.stream_id), {
+      prefix: record.prefix,
+      nextPosition: record.next_position,
+    });
   }
 
   addObject(record: ObjectRecord): void {

@@ -168,7 +168,7 @@ export class History {
   }
 }
 
-function isUnchecked(error: unknown): boolean {
+export function isUnchecked(error: unknown): boolean {
   const { code, message } = Object(error) as { readonly code?: unknown; readonly message?: unknown };
   return code === '42704' && String(message).includes(UNCHECKED);
 }

@@ -2,6 +2,7 @@
 import type { ObjectCommit } from '../../coordinator/coordinator.ts';
 import type { InlineEntry, InlineTotals, WithContent } from '../../coordinator/inline-objects.ts';
 import { INLINE_SUFFIX, parseObjectKey } from '../../coordinator/object-key.ts';
+import { HOLDS } from './assumptions.ts';
 import { ATTACHED } from './attachment.ts';
 import type { Database } from './database.ts';
 import type { Session } from './session.ts';
@@ -31,7 +32,8 @@ export function attachContent(
   let to = from;
   while (content[to] === 0) to += 1;
   session.attach(Buffer.concat([content.subarray(0, from), content.subarray(to)]).toString('base64'));
-  const text = `INSERT INTO ${tables.inline_objects} VALUES ($1, $2, $3, $4, decode(${ATTACHED}, 'base64'))`;
+  const text = `INSERT INTO ${tables.inline_objects}
+    SELECT $1::bigint, $2::bigint, $3::integer, $4::integer, decode(${ATTACHED}, 'base64') WHERE ${HOLDS}`;
   return () => session.queue(text, [numberOf(commit.key), numberOf(answeredKey), from, to - from]);
 }
 

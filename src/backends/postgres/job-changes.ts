@@ -1,11 +1,15 @@
 /** Jobs: claimed, kept alive, committed. */
 import { invalid } from '../../errors/argument-checks.ts';
+import type { Sliced } from '../../base/slices.ts';
 import { commitJobSliced } from '../../coordinator/commands/commit-job.ts';
+import type { Decision } from '../../coordinator/commands/decision.ts';
 import { checkRange, claimJobSliced, releaseJob, renewJob } from '../../coordinator/commands/job-commands.ts';
 import type { CommitJob, Job, JobAnswer, JobPlan, StreamRange } from '../../coordinator/job.ts';
+import type { State } from '../../coordinator/state/state.ts';
 import type { Random } from '../../base/random.ts';
 import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
+import { forgetFolded, loadFolded } from './folded-runs.ts';
 import { ALL_STREAMS, type Loader } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import { checkPinnable, hasGivenWay } from './pinned-streams.ts';
@@ -71,12 +75,15 @@ export function giveUp(database: Database, jobId: number, token: string): Promis
 /** The first attempt pins the streams. Any other locks them, which always works but holds up their appends. */
 export function finish(database: Database, commit: CommitJob): Promise<JobAnswer> {
   let attempts = 0;
-  const run = (): Promise<JobAnswer> =>
-    change(
-      database,
-      (loader) => loadForFinish(loader, commit, attempts++ === 0),
-      (state) => commitJobSliced(state, commit),
-    );
+  let judged = commit;
+  const load = async (loader: Loader): Promise<void> => {
+    judged = await loadForFinish(loader, commit, attempts++ === 0);
+  };
+  function* judge(state: State): Sliced<Decision<JobAnswer>> {
+    if (judged !== commit) yield* forgetFolded(state, commit.jobId);
+    return yield* commitJobSliced(state, judged);
+  }
+  const run = (): Promise<JobAnswer> => change(database, load, judge);
   return run().catch((error: unknown) => {
     if (attempts === 1 && hasGivenWay(error)) return run();
     throw error;
@@ -85,9 +92,12 @@ export function finish(database: Database, commit: CommitJob): Promise<JobAnswer
 
 /**
  * Of every stream with runs in the inputs, the list from the first of them to the last: their replacement has to
- * continue it. Runs of other objects in between stay as they are, and those objects are not locked.
+ * continue it. Runs of other objects in between stay as they are, and those objects are not locked. Returns the job
+ * as it is to be judged.
  */
-async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJob, pins: boolean): Promise<void> {
+async function loadForFinish(loader: Loader, commit: CommitJob, pins: boolean): Promise<CommitJob> {
+  const { jobId, outputs, range, dropped } = commit;
+  let judged = commit;
   const { excerpt } = loader;
   const inputs = await inputsOf(loader, jobId);
   const streams = checkRange(range) ?? ALL_STREAMS;
@@ -99,7 +109,8 @@ async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJo
     checkPinnable(excerpt.state);
     // Before the lists: only these locks keep out another job that has, or had, the same inputs.
     await loader.lockObjects(objects);
-    await loader.loadLists(await spansOf(loader, inputs, streams));
+    if (range === undefined && dropped.length === 0) judged = await loadFolded(loader, inputs, commit);
+    else await loader.loadLists(await spansOf(loader, inputs, streams));
   } else {
     await loader.lockStreams(streamIds);
     await loader.loadLists(await spansOf(loader, inputs, streams));
@@ -112,6 +123,7 @@ async function loadForFinish(loader: Loader, { jobId, outputs, range }: CommitJo
   await loader.lockJobs([jobId]);
   await loader.loadFinishedJobs([jobId]);
   await loader.readCounter('stream');
+  return judged;
 }
 
 async function inputsOf({ session, tables }: Loader, jobId: number): Promise<number[]> {

@@ -1,5 +1,6 @@
-/** The last write of a transaction. */
+/** The coordinator's time: read behind a transaction's locks, and kept by its last write. */
 import { assert } from '../../base/assert.ts';
+import { HOLDS, timeOr } from './assumptions.ts';
 import { type Note, TOPICS } from './change-notes.ts';
 import { CLOCK_ROWS } from './migrations.ts';
 import { STAMP } from './revisions.ts';
@@ -19,14 +20,27 @@ const NOTED = `(${COLUMNS.join()})
  */
 export function keepTime(session: Session, { clock, changes }: Tables, now: number, note?: Note): Promise<void> {
   const free = `coalesce((SELECT slot FROM ${clock} ORDER BY slot <> ${OWN} LIMIT 1 FOR UPDATE SKIP LOCKED), ${OWN})`;
-  const update = `UPDATE ${clock} AS clock SET now = greatest(now, $1)`;
-  const check = (rows: object[]): void => assert(rows.length === 1, 'the clock has all its rows');
+  const update = `UPDATE ${clock} AS clock SET now = greatest(now, ${timeOr('$1')})`;
+  const check = (rows: object[]): void => assert(rows.length === 1 || session.hasMissed, 'the clock has all its rows');
   if (note === undefined || !session.writesNotes)
-    return session.queue(`${update} WHERE slot = ${free} RETURNING 1`, [now], check);
+    return session.queue(`${update} WHERE ${HOLDS} AND slot = ${free} RETURNING 1`, [now], check);
   // The previous stamp is read under the lock, so that no other transaction comes between the two.
   const text = `
-    WITH held AS (SELECT slot, ${STAMP} AS stamp FROM ${clock} AS clock WHERE slot = ${free} FOR UPDATE),
+    WITH held AS (SELECT slot, ${STAMP} AS stamp FROM ${clock} AS clock WHERE ${HOLDS} AND slot = ${free} FOR UPDATE),
     kept AS (${update} FROM held WHERE clock.slot = held.slot RETURNING held.*, ${STAMP})
     INSERT INTO ${changes} ${NOTED} RETURNING 1`;
   return session.queue(text, [now, ...TOPICS.map((topic) => note[topic])], check);
+}
+
+/** The coordinator's time: the server's, unless that has gone back. */
+export async function readTime(session: Session, tables: Tables): Promise<number> {
+  let now = 1;
+  await session.queue<{ now: number }>(`SELECT ${timeOf(tables)} AS now`, [], ([row]) => (now = row?.now ?? now));
+  await session.flush();
+  return now;
+}
+
+/** The same as an SQL expression. */
+export function timeOf({ wall_clock, clock }: Tables): string {
+  return `greatest(${wall_clock}(), (SELECT max(now) FROM ${clock}))`;
 }

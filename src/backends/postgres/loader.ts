@@ -5,19 +5,24 @@ import { EXPIRY_MARKER, PRODUCER_AGE } from '../../record/producer-expiry.ts';
 import { TRANSIENT_PUBLISHER_PREFIX } from '../../record/tracking-eviction.ts';
 import { EXPIRED_AT_ONCE } from '../../coordinator/commands/publisher-marks.ts';
 import type { StreamRange } from '../../coordinator/job.ts';
+import { advanceTime } from '../../coordinator/state/apply.ts';
 import type { JobRow } from '../../coordinator/state/rows.ts';
 import { Excerpt } from './excerpt.ts';
+import { readTime } from './keep-time.ts';
 import {
+  DIGEST,
   jobRowOf,
   type ConsumerRecord,
+  type FeedRecord,
   type JobInputRecord,
   type JobRecord,
   type ObjectRecord,
   type PublisherRecord,
   PACKED_RUN,
   unpackRun,
-  type StreamRecord,
+  type LoadedStream,
 } from './records.ts';
+import { FEEDS_VERSION } from './schema-version.ts';
 import { PAGE_ROWS, type Session } from './session.ts';
 import type { Tables } from './tables.ts';
 import { type Span, windowQuery } from './window-query.ts';
@@ -102,15 +107,20 @@ export class Loader {
   /** Returns the names that no stream has. One statement: without a lock, a second one might find a row deleted. */
   async readStreamsNamed(names: readonly string[]): Promise<string[]> {
     // The subquery hides the number of names from the planner, which would scan the table for a few hundred.
-    const text = `SELECT * FROM ${this.tables.streams} WHERE name = ANY ((SELECT $1::text[])::text[])`;
-    for (const record of await this.session.rows<StreamRecord>(text, [names])) this.excerpt.addStream(record);
+    const text = `${this.#selectStreams} WHERE name = ANY ((SELECT $1::text[])::text[])`;
+    for (const record of await this.session.rows<LoadedStream>(text, [names])) this.excerpt.addStream(record);
     return names.filter((name) => this.excerpt.state.streams.named(name) === undefined);
   }
 
-  async #streams(ids: Iterable<number>, lock: string, use: (record: StreamRecord) => void): Promise<void> {
+  /** Only a commit that may be remembered needs the digest. */
+  get #selectStreams(): string {
+    return `SELECT *, ${this.defers ? DIGEST : 'NULL'} AS digest FROM ${this.tables.streams}`;
+  }
+
+  async #streams(ids: Iterable<number>, lock: string, use: (record: LoadedStream) => void): Promise<void> {
     // Sorted here too, so that the order of locks holds from one statement to the next.
     const wanted = storable(ids);
-    const text = `SELECT * FROM ${this.tables.streams} WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id ${lock}`;
+    const text = `${this.#selectStreams} WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id ${lock}`;
     for (const part of partsOf(wanted)) await this.#load(text, [part], use);
   }
 
@@ -161,9 +171,10 @@ export class Loader {
 
   /** Loads the consumers of those of the streams that are locked. */
   async loadConsumers(ids: Iterable<number>): Promise<void> {
-    const { state, lockedStreams } = this.excerpt;
+    const { state, lockedStreams, withConsumers } = this.excerpt;
     const text = `SELECT * FROM ${this.tables.consumer_offsets} WHERE stream_id = ANY ($1::bigint[])`;
     for (const part of partsOf(storable(ids))) {
+      for (const streamId of part) withConsumers.add(streamId);
       await this.#load<ConsumerRecord>(text, [part], ({ stream_id, reference, stored_offset }) => {
         if (lockedStreams.has(stream_id)) state.stream(stream_id).writableConsumers().set(reference, stored_offset);
       });
@@ -280,6 +291,36 @@ export class Loader {
       else state.nextJobId = row.next;
     });
   }
+
+  /**
+   * Reads the feeds and the time, and waits for all that is queued. Both follow the locks. The declaration of a feed
+   * takes those too, so it either shows here or will find this change in the streams' rows. And whoever waited for
+   * somebody else's change is not earlier than that change.
+   */
+  async complete(): Promise<void> {
+    const { session } = this;
+    const hadFeeds = session.schemaVersion >= FEEDS_VERSION;
+    if (hadFeeds) await this.#loadFeeds();
+    advanceTime(this.excerpt.state, await readTime(session, this.tables));
+    // That round trip may have been the first to tell of a schema with feeds.
+    if (!hadFeeds && session.schemaVersion >= FEEDS_VERSION) await this.#loadFeeds();
+    await session.flush();
+  }
+
+  async #loadFeeds(): Promise<void> {
+    const add = (rows: FeedRecord[]): void => rows.forEach((record) => this.excerpt.addFeed(record));
+    for (const part of partsOf(storable(this.feedStreams)))
+      await this.session.queue(feedsQuery(this.tables, '$1'), [part], add);
+  }
+}
+
+/** The feeds that the streams with these ids are in, or are the indexes of. */
+export function feedsQuery({ feeds, streams }: Tables, ids: string): string {
+  return `
+    SELECT stream_id, prefix, next_position FROM ${feeds} WHERE stream_id = ANY (${ids}::bigint[]) OR prefix IN (
+      SELECT left(name, unnest(ARRAY(SELECT DISTINCT length(prefix) FROM ${feeds})))
+      FROM ${streams} WHERE stream_id = ANY (${ids}::bigint[])
+    )`;
 }
 
 /** Numbers that a column can hold, each once and ascending: others name nothing. */

@@ -27,9 +27,11 @@ import type {
 } from '../../coordinator/coordinator.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import type { Random } from '../../base/random.ts';
-import { change, maintain, readTime } from './change.ts';
+import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
+import { commitChange } from './guessed-commits.ts';
 import { attachContent } from './inline-rows.ts';
+import { readTime } from './keep-time.ts';
 import { FAR, type Loader } from './loader.ts';
 import { PAGE_ROWS } from './session.ts';
 import { countToAnchor } from './sightings.ts';
@@ -56,19 +58,20 @@ export function reserve(
 }
 
 export function commit(database: Database, object: ObjectCommit): Promise<CommitAnswer> {
-  return change(
+  return commitChange(
     database,
+    object.key,
+    appendedTo(object),
     (loader) => loadForCommit(loader, object),
     (state) => commitObjectSliced(state, object),
-    'urgent',
   );
 }
 
 export function commitWithBatches(database: Database, object: BatchCommit): Promise<BatchCommitAnswer> {
   let judged: BatchCommitAnswer | undefined;
+  const parts = object.batches.flat();
+  const streamIds = parts.map(({ streamId }) => streamId);
   const load = async (loader: Loader): Promise<void> => {
-    const parts = object.batches.flat();
-    const streamIds = parts.map(({ streamId }) => streamId);
     await loadForCommit(loader, object, streamIds);
     const tracked = parts.filter(({ offsets }) => offsets !== undefined && offsets.size > 0);
     await loader.loadConsumers(tracked.map(({ streamId }) => streamId));
@@ -84,7 +87,19 @@ export function commitWithBatches(database: Database, object: BatchCommit): Prom
     judged = decision.answer;
     return decision;
   }
-  return change(database, load, judge, 'urgent');
+  return commitChange(database, object.key, appendedTo(object, streamIds), load, judge);
+}
+
+/** The streams of the usual commit, which only appends, and few enough runs for one statement. Else `undefined`. */
+function appendedTo(object: ObjectCommit, otherStreamIds: readonly number[] = []): number[] | undefined {
+  const { runs, wal } = object;
+  if (!isPlain(object) || wal !== undefined || Math.max(runs.length, otherStreamIds.length) > PAGE_ROWS)
+    return undefined;
+  return [...runs.map(({ streamId }) => streamId), ...otherStreamIds];
+}
+
+function isPlain({ runs, truncations = [] }: ObjectCommit): boolean {
+  return truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
 }
 
 /** Each once. */
@@ -107,11 +122,10 @@ async function loadForCommit(
   const { key, runs, truncations = [], wal } = object;
   loader.alsoWrite = attachContent(loader.session, loader.tables, object);
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
-  const isPlain = truncations.length === 0 && runs.every((run) => run.trackingSnapshot !== true);
-  loader.defers = isPlain && streamIds.length + otherStreamIds.length <= PAGE_ROWS;
+  loader.defers = appendedTo(object, otherStreamIds) !== undefined;
   if (loader.defers) await loader.session.routine();
   loader.feedStreams = [...streamIds, ...otherStreamIds];
-  await (isPlain ? loader.lockStreamEnds(loader.feedStreams) : loader.lockStreams(loader.feedStreams));
+  await (isPlain(object) ? loader.lockStreamEnds(loader.feedStreams) : loader.lockStreams(loader.feedStreams));
   const { lockedStreams, heldElsewhere } = loader.excerpt;
   const cuts = new Map<number, number>();
   for (const { streamId, nextOffset } of truncations) {

@@ -15,7 +15,7 @@ import type {
 import type { JobDescription, StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
-import { timeOf } from './change.ts';
+import { timeOf } from './keep-time.ts';
 import type { Database } from './database.ts';
 import { ALL_STREAMS, FAR } from './loader.ts';
 import { numbersOf } from './object-changes.ts';

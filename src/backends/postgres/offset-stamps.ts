@@ -8,6 +8,7 @@ import { systemClock } from '../../base/clock.ts';
 import { lru } from '../../base/lru.ts';
 import type { OffsetCalls } from '../../coordinator/coordinator.ts';
 import type { NotedIds } from '../../coordinator/runs.ts';
+import { HOLDS } from './assumptions.ts';
 import type { StreamRecord } from './records.ts';
 import type { Session } from './session.ts';
 import type { Tables } from './tables.ts';
@@ -103,7 +104,7 @@ export class OffsetStamps {
   /** The streams are locked, and no consumer is named twice. */
   async write(session: Session, stamps: readonly Stamp[]): Promise<void> {
     const text = `INSERT INTO ${this.#table} SELECT id, name, coalesce(time, ${NOW}), $2::bigint
-      FROM json_to_recordset($1::json) AS given (id bigint, name text, time float8)
+      FROM json_to_recordset($1::json) AS given (id bigint, name text, time float8) WHERE ${HOLDS}
       ON CONFLICT (stream_id, reference) DO UPDATE SET called_at = excluded.called_at, writer = excluded.writer`;
     const { rowsAtOnce } = session.limits;
     for (let from = 0; from < stamps.length; from += rowsAtOnce) {
@@ -141,7 +142,7 @@ export class OffsetStamps {
     const due = [...new Set(stamps.map(({ id }) => id))].filter(isDue);
     if (due.length === 0) return;
     for (const id of due) this.#sweptAt.set(id, now);
-    const old = `called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX})`;
+    const old = `called_at < (SELECT ${NOW} - ${STAMP_AGE_MAX}) AND ${HOLDS}`;
     await session.queue(`DELETE FROM ${this.#table} WHERE stream_id = ANY ($1::bigint[]) AND ${old}`, [due]);
   }
 }

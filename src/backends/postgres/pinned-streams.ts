@@ -7,10 +7,9 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { type Loader, partsOf } from './loader.ts';
 import type { StreamRecord } from './records.ts';
-import type { Snapshot } from './snapshot.ts';
+import { type Snapshot, type TableChange, TOTALS } from './snapshot.ts';
+import { writeChanges } from './write-changes.ts';
 
-const TOTALS = ['records', 'user_bytes', 'tracking_bytes', 'stored_bytes', 'snapshot_runs', 'tracking_runs'] as const;
-const FIXED = ['first_offset', 'next_offset', 'epoch', 'next_position', 'held_runs', 'held_bytes'] as const;
 /**
  * Milliseconds. These locks are taken out of order, so the job gives way long before the server would look for a
  * deadlock, and perhaps end an append.
@@ -27,41 +26,23 @@ export function checkPinnable({ streams }: State): void {
 }
 
 /** Sends all earlier writes, and queues those of the streams. */
-export async function writePinned(
-  loader: Loader,
-  before: Snapshot['streams'],
-  updated: readonly object[],
-): Promise<void> {
+export async function writePinned(loader: Loader, before: Snapshot['streams'], streams: TableChange): Promise<void> {
   const { session, tables } = loader;
-  const rows = (updated as readonly StreamRecord[]).map((row) => {
-    const old = before.get(row.stream_id) as StreamRecord;
-    assert(
-      FIXED.every((column) => row[column] === old[column]),
-      'only the totals of a pinned stream change',
-    );
+  const updated = streams.updated as readonly StreamRecord[];
+  for (const column of streams.changedColumns ?? [])
+    assert(column === 'config' || TOTALS.includes(column), 'only the totals of a pinned stream change');
+  for (const { stream_id, records } of updated) {
     // Its config says whether it is empty, which only the final total tells.
-    if (old.config.retention.deleteWhenEmpty === true && row.records !== old.records) throw needsLocks();
-    return { row, old };
-  });
+    const { retention } = (before.get(stream_id) as StreamRecord).config;
+    if (retention.deleteWhenEmpty === true && records !== 0) throw needsLocks();
+  }
   await session.flush();
   await session.routine();
   await session.queue(`SELECT set_config('lock_timeout', $1, true)`, [Math.min(session.limits.lock, LOCK_WAIT_MAX)]);
   const lock = `SELECT count(*) FROM (
     SELECT FROM ${tables.streams} WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE) AS locked`;
-  const update = `UPDATE ${tables.streams} AS old
-    SET config = coalesce(new.config, old.config), ${TOTALS.map((name) => `${name} = old.${name} + new.${name}`).join()}
-    FROM unnest($1::bigint[], $2::jsonb[], ${TOTALS.map((_, index) => `$${index + 3}::bigint[]`).join()})
-      AS new (stream_id, config, ${TOTALS.join()})
-    WHERE old.stream_id = new.stream_id`;
-  for (const part of partsOf(rows)) {
-    const ids = part.map(({ row }) => row.stream_id);
-    const configs = part.map(({ row: { config }, old }) =>
-      config.lastRecordAt === old.config.lastRecordAt ? null : JSON.stringify(config),
-    );
-    const differences = TOTALS.map((name) => part.map(({ row, old }) => row[name] - old[name]));
-    await session.queue(lock, [ids]);
-    await session.change(part.length, update, [ids, configs, ...differences]);
-  }
+  for (const part of partsOf(updated)) await session.queue(lock, [part.map(({ stream_id }) => stream_id)]);
+  await writeChanges(session, tables, { streams });
 }
 
 /** Whether a transaction with pins has failed in a way that one with locks would not. */

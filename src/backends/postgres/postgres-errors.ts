@@ -76,6 +76,11 @@ export function failureKind(error: unknown): FailureKind {
   return state.startsWith('08') || LOST.has(state) ? 'lost' : 'refused';
 }
 
+/** The server has refused a statement because of a missing table, function or privilege. */
+export function isSchemaError(error: unknown): boolean {
+  return sqlStateOf(Object(error))?.startsWith('42') === true;
+}
+
 /** Broken invariants are thrown by name; whatever else has no SQLSTATE comes from the driver or the network. */
 function isFromDriver(error: unknown): boolean {
   return !isError(error) || ['Error', 'error', 'AggregateError', 'SystemError'].includes(error.name);

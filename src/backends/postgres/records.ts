@@ -30,6 +30,19 @@ export interface StreamRecord {
   readonly publishers: number;
 }
 
+/** Tells whether a stream has the same name and config, without sending them. */
+export const DIGEST = 'jsonb_hash_extended(config, hashtextextended(name, 0))::text';
+
+export interface LoadedStream extends StreamRecord {
+  readonly digest: string | null;
+}
+
+export interface FeedRecord {
+  readonly stream_id: number;
+  readonly prefix: string;
+  readonly next_position: number;
+}
+
 export interface ConsumerRecord {
   readonly stream_id: number;
   readonly reference: string;

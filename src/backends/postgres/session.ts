@@ -6,6 +6,7 @@
 import type { ClientBase, QueryConfig, QueryResult } from 'pg';
 import { assert, AssertionError, required } from '../../base/assert.ts';
 import type { Sliced } from '../../base/slices.ts';
+import { checkOf, HOLDS } from './assumptions.ts';
 import { type Attachment, queryBehind } from './attachment.ts';
 import { withValues } from './literals.ts';
 import { unreplicatedError } from './postgres-errors.ts';
@@ -20,6 +21,7 @@ export const PAGE_ROWS = 2048;
 const SLICE_WORK = 8192;
 /** The queue is sent when it has so many characters for each row that a statement may carry. */
 const QUEUED_PER_ROW = 64;
+const PAUSE = 'SELECT';
 const DIVISION_BY_ZERO = '22012';
 const NOT_PREPARED = '26000';
 
@@ -89,6 +91,8 @@ export class Session {
   /** Known once a transaction that writes has begun. */
   writesNotes: boolean = false;
   writesStamps: boolean = false;
+  /** Something that it has assumed was not so, and that transaction has written nothing. */
+  hasMissed: boolean = false;
   readonly limits: Limits;
   readonly #client: ClientBase;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
@@ -96,6 +100,9 @@ export class Session {
   #queuedLength = 0;
   #attachment: Attachment | undefined;
   #isRoutine = false;
+  #assumes = false;
+  /** The server knows of the transaction. */
+  #isSent = false;
   #cursors = 0;
   #work = 0;
 
@@ -151,7 +158,7 @@ export class Session {
     for (let step = work.next(); ; step = work.next()) {
       if (step.done === true) return step.value;
       this.#work += step.value;
-      if (this.#work >= SLICE_WORK) await this.script('SELECT');
+      if (this.#work >= SLICE_WORK) await this.script(PAUSE);
     }
   }
 
@@ -162,6 +169,7 @@ export class Session {
     use?: (rows: Row[]) => void,
   ): Promise<void> {
     assert(this.stage !== 'none', 'statements are queued inside a transaction');
+    assert(!this.#assumes || text.includes(HOLDS), 'what follows an assumption depends on it');
     this.#queue.push({ text, values, use });
     for (const value of values) this.#queuedLength += String(value).length;
     if (this.#queuedLength >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.flush();
@@ -178,7 +186,13 @@ export class Session {
   /** The statements that this transaction queues find their rows by key, and come again and again. */
   async routine(): Promise<void> {
     this.#isRoutine = true;
-    await this.queue(BY_KEY, []);
+    this.#queue.push({ text: BY_KEY, values: [] });
+  }
+
+  /** Queues a check. From here on the transaction only writes, and only if all its checks hold: see `assumptions.ts`. */
+  assume(condition: string, values: readonly unknown[]): void {
+    this.#assumes = true;
+    this.#queue.push({ text: checkOf(condition), values, use: (rows) => void (this.hasMissed ||= rows.length > 0) });
   }
 
   async flush(): Promise<void> {
@@ -187,7 +201,7 @@ export class Session {
 
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
   change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
-    const check = `1 / (count(*) = $${values.length + 1})::int = 0`;
+    const check = `1 / (count(*) = $${values.length + 1} OR NOT ${HOLDS})::int = 0`;
     return this.queue(`WITH changed AS (${text} RETURNING 1) SELECT FROM changed HAVING ${check}`, [...values, count]);
   }
 
@@ -226,7 +240,7 @@ export class Session {
   async commit(): Promise<void> {
     const routines: (string | undefined)[] = [];
     const note = ({ routine }: { readonly routine?: string | undefined }): void => void routines.push(routine);
-    await this.begun();
+    if (!this.#assumes) await this.begun();
     this.stage = 'committing';
     this.#client.on('notice', note);
     const [result] = await this.#send('COMMIT').finally(() => this.#client.removeListener('notice', note));
@@ -241,7 +255,7 @@ export class Session {
     if (this.stage === 'none') return;
     this.#queue = [];
     this.#attachment = undefined;
-    await this.#send('ROLLBACK');
+    if (this.#isSent) await this.#send('ROLLBACK');
     this.stage = 'none';
   }
 
@@ -252,6 +266,8 @@ export class Session {
     const unsent = `CASE WHEN version() LIKE '%linux%' THEN ${setting('tcp_user_timeout', idle)} END`;
     const silent = [setting('idle_in_transaction_session_timeout', idle), unsent];
     this.stage = 'beginning';
+    this.#isRoutine = this.#assumes = this.#isSent = false;
+    this.#queuedLength = this.#work = 0;
     this.#queue.push(...begin.map((text) => ({ text })));
     this.#queueSettings([...silent, ...settings]);
   }
@@ -259,6 +275,7 @@ export class Session {
   /** Statements of one message are one transaction, so that a lone statement still takes one round trip. */
   async #run(text: string): Promise<QueryResult> {
     if (this.stage === 'none') this.#queueSettings([]);
+    else assert(!this.#assumes || text === PAUSE, 'a transaction that assumes reads nothing');
     return lastOf(await this.#send(text));
   }
 
@@ -290,6 +307,7 @@ export class Session {
     this.#queuedLength = 0;
     const text = [...queue.map((queued) => queued.text), last].join('; ');
     this.#work = 0;
+    this.#isSent = true;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
     const query: TimedQuery = { text, types: this.#client, ...this.#silence };
     const sent = this.#attachment ? queryBehind(this.#client, this.#attachment, query) : this.#client.query(query);

@@ -13,12 +13,22 @@ import {
   runRecordOf,
   streamRecordOf,
   type JobInputRecord,
+  type StreamRecord,
 } from './records.ts';
 import { STATE_TABLES, type StateTable } from './tables.ts';
 
 /** Of making a row, or comparing two. */
 const ROW_WORK = 2;
-const NO_CHANGE: TableChange = { inserted: [], updated: [], deleted: [] };
+export const NO_CHANGE: TableChange = { inserted: [], updated: [], deleted: [] };
+/** Appends and merges change these columns of a stream side by side, so an updated row holds what is added to them. */
+export const TOTALS: readonly string[] = [
+  'records',
+  'user_bytes',
+  'tracking_bytes',
+  'stored_bytes',
+  'snapshot_runs',
+  'tracking_runs',
+];
 
 /** Rows by primary key. */
 type Rows = Map<string | number, object>;
@@ -41,7 +51,8 @@ export function* snapshotOf(excerpt: Excerpt): Sliced<Snapshot> {
     objects: new Map(
       yield* mapped(state.objects, ROW_WORK, ([number, object]) => [number, objectRecordOf(object)] as const),
     ),
-    runs: yield* runsOf(excerpt),
+    // No run can change without the lock of its stream.
+    runs: excerpt.lockedStreams.size === 0 ? new Map() : yield* runsOf(excerpt),
     jobs: new Map([...state.jobs].map(([jobId, job]) => [String(jobId), jobRecordOf(job)])),
     job_inputs: jobInputsOf(state),
     finished_jobs: new Map(
@@ -134,7 +145,17 @@ export function* changesBetween(before: Snapshot, after: Snapshot): Sliced<Chang
     const isEmpty = before[table].size + after[table].size === 0;
     changes[table] = isEmpty ? NO_CHANGE : yield* tableChange(before[table], after[table]);
   }
-  return changes;
+  const updated = yield* mapped(changes.streams.updated as StreamRecord[], ROW_WORK, (record) =>
+    streamUpdate(before.streams.get(record.stream_id) as StreamRecord, record),
+  );
+  return { ...changes, streams: { ...changes.streams, updated } };
+}
+
+/** With the differences of its totals, and null for a config that stays as it is. */
+function streamUpdate(old: StreamRecord, record: StreamRecord): object {
+  const update = { ...record, config: isSame(old.config, record.config) ? null : record.config };
+  for (const name of TOTALS as 'records'[]) update[name] -= old[name];
+  return update;
 }
 
 function* tableChange(before: Rows, after: Rows): Sliced<TableChange> {

@@ -9,8 +9,9 @@ import { describeDeadline, MARKS_FROM } from '../../coordinator/object-deadline.
 import { type Created, type NewStream, NewStreams } from '../../coordinator/commands/create-streams.ts';
 import { markFor } from '../../coordinator/state/later-deadline.ts';
 import type { State } from '../../coordinator/state/state.ts';
-import { change, timeOf } from './change.ts';
+import { change } from './change.ts';
 import type { Database } from './database.ts';
+import { timeOf } from './keep-time.ts';
 import { FAR, type Loader } from './loader.ts';
 import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';

@@ -1,11 +1,12 @@
 /** Carries the difference between two snapshots over to the tables: a few statements, whatever their number of rows. */
 import { assert } from '../../base/assert.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
+import { HOLDS, timeOr } from './assumptions.ts';
 import type { Excerpt } from './excerpt.ts';
 import { textOf } from './literals.ts';
 import type { ObjectRecord, StreamRecord } from './records.ts';
 import type { Session } from './session.ts';
-import type { Changes } from './snapshot.ts';
+import { type Changes, NO_CHANGE, TOTALS } from './snapshot.ts';
 import { STATE_TABLES, type StateTable, type Tables } from './tables.ts';
 
 const KEYS: Readonly<Record<StateTable, readonly string[]>> = {
@@ -51,7 +52,7 @@ interface Write {
   readonly columns: readonly string[];
 }
 
-export async function writeChanges(session: Session, tables: Tables, changes: Changes): Promise<void> {
+export async function writeChanges(session: Session, tables: Tables, changes: Partial<Changes>): Promise<void> {
   const { rowsAtOnce } = session.limits;
   for (const write of writesOf(changes)) {
     for (let from = 0; from < write.rows.length; from += rowsAtOnce) {
@@ -65,10 +66,10 @@ export async function writeChanges(session: Session, tables: Tables, changes: Ch
 }
 
 /** Children leave before their parents, and everything leaves before anything takes its place. */
-function writesOf(changes: Changes): Write[] {
+function writesOf(changes: Partial<Changes>): Write[] {
   const writes: Write[] = [];
   for (const table of STATE_TABLES) {
-    const { deleted, inserted, updated, changedColumns } = changes[table];
+    const { deleted, inserted, updated, changedColumns } = changes[table] ?? NO_CHANGE;
     if (deleted.length > 0) writes.unshift({ verb: 'DELETE', table, rows: deleted, columns: KEYS[table] });
     if (inserted[0]) writes.push({ verb: 'INSERT', table, rows: inserted, columns: Object.keys(inserted[0]) });
     if (updated[0] === undefined) continue;
@@ -100,7 +101,7 @@ function statementOf(tables: Tables, { verb, table, columns }: Write, isSingle: 
     // The subquery hides the number of rows from the planner, which would scan the table for a few hundred.
     return `unnest((SELECT $${index + 1}::${type.endsWith('[]') ? 'text' : type}[]))::${type} AS ${column}`;
   });
-  const source = `SELECT ${values.join(', ')}`;
+  const source = `SELECT ${values.join(', ')} WHERE ${HOLDS}`;
   const insert = `INSERT INTO ${tables[table]} (${columns.join(', ')}) ${source}`;
   if (verb === 'INSERT') return insert;
   const matching = KEYS[table].map((column) => `old.${column} = new.${column}`).join(' AND ');
@@ -112,8 +113,15 @@ function statementOf(tables: Tables, { verb, table, columns }: Write, isSingle: 
     return `${insert} ON CONFLICT (${KEYS[table].join(', ')}) DO UPDATE SET ${set}`;
   }
   if (verb === 'DELETE') return `DELETE FROM ${tables[table]} AS old USING (${source}) AS new WHERE ${matching}`;
-  const list = changing.map((column) => `${column} = new.${column}`).join(', ');
+  const list = changing.map((column) => `${column} = ${newValue(table, column)}`).join(', ');
   return `UPDATE ${tables[table]} AS old SET ${list} FROM (${source}) AS new WHERE ${matching}`;
+}
+
+/** `changesBetween` says what an updated stream holds. */
+function newValue(table: StateTable, column: string): string {
+  if (table === 'streams' && column === 'config') return 'coalesce(new.config, old.config)';
+  if (table === 'streams' && TOTALS.includes(column)) return `old.${column} + new.${column}`;
+  return column === 'state_at' || column === 'committed_at' ? timeOr(`new.${column}`) : `new.${column}`;
 }
 
 function valueOf(value: unknown): unknown {

@@ -1,0 +1,200 @@
+/**
+ * The commit of an object in one round trip. It is judged from what the process remembers, by the same command as any
+ * other, and its writes travel behind checks of all that it has assumed. If one fails, it locks and loads.
+ */
+import { required } from '../../base/assert.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { PUBLISHERS_MAX } from '../../limits/limits.ts';
+import { EXPIRY_MARKER, PRODUCER_AGE } from '../../record/producer-expiry.ts';
+import { endOfDay } from '../../record/tracking-eviction.ts';
+import type { SlicedCommand } from '../../coordinator/commands/decision.ts';
+import { parseObjectKey } from '../../coordinator/object-key.ts';
+import { advanceTime } from '../../coordinator/state/apply.ts';
+import { newObjectRow } from '../../coordinator/state/rows.ts';
+import { notingTime, yields } from './assumptions.ts';
+import { carryOut, type Load } from './change.ts';
+import type { Database, Outcome } from './database.ts';
+import { timeOf } from './keep-time.ts';
+import { END, endOf, type KnownStream, type KnownStreams } from './known-streams.ts';
+import { FAR, feedsQuery, Loader, storable } from './loader.ts';
+import { objectRecordOf, type ObjectRecord, type PublisherRecord, type StreamRecord } from './records.ts';
+import { FEEDS_VERSION } from './schema-version.ts';
+import type { Session } from './session.ts';
+import type { Changes, Snapshot } from './snapshot.ts';
+
+/** Never reaches a caller. */
+const MUST_LOAD = new MillraceError('ERR_MILLRACE_CONFLICT', 'this commit must load its rows');
+
+/** As `change`, for the commit of the object `key`. `streamIds`: all its streams, if it only appends to them. */
+export async function commitChange<Answer>(
+  database: Database,
+  key: string,
+  streamIds: readonly number[] | undefined,
+  load: Load,
+  judge: SlicedCommand<Answer>,
+): Promise<Answer> {
+  const { tables, known } = database;
+  let guessing: Session | undefined;
+  let learn: (() => void) | undefined;
+  const attempt = (loader: Loader, approve?: (changes: Changes) => void): Promise<Outcome<Answer>> => {
+    const { excerpt } = loader;
+    let surprises = new Set<number>();
+    learn = undefined;
+    const watched: SlicedCommand<Answer> = (state) => {
+      if (streamIds !== undefined && !approve) surprises = known.surprises(excerpt, guessing?.hasMissed === true);
+      return judge(state);
+    };
+    return carryOut(loader, load, watched, (changes: Changes, { streams }: Snapshot) => {
+      approve?.(changes);
+      learn = (): void => {
+        if (streamIds !== undefined) known.learn(excerpt, streams, surprises);
+        for (const { stream_id, config } of changes.streams.updated as readonly Partial<StreamRecord>[])
+          if (streamIds === undefined || config) known.forget(stream_id as number);
+      };
+    });
+  };
+  const guess = (session: Session): Promise<Outcome<Answer>> =>
+    attempt(new Guess((guessing = session), database, key), checkTimeless);
+  const answer = await database.transaction(
+    (session) => attempt(new Loader(session, tables)),
+    'urgent',
+    streamIds?.every((streamId) => known.trusts(streamId)) === true ? guess : undefined,
+  );
+  learn?.();
+  return answer;
+}
+
+/** A guess is judged at an earlier time than its own. Only the times of its object and of feeds can be set later. */
+function checkTimeless({ streams, objects, publisher_marks: marks }: Changes): void {
+  const isDated = ({ state, rewrite_by }: ObjectRecord): boolean => state !== 'committed' || rewrite_by !== null;
+  const isMarker = ({ reference }: PublisherRecord): boolean => reference === EXPIRY_MARKER;
+  if (
+    streams.changedColumns?.has('config') === true ||
+    (objects.updated as readonly ObjectRecord[]).some(isDated) ||
+    ([...marks.inserted, ...marks.updated] as PublisherRecord[]).some(isMarker)
+  )
+    throw MUST_LOAD;
+}
+
+/** Fills the excerpt from memory. In place of each query it queues a check, which takes the same locks. */
+class Guess extends Loader {
+  readonly #known: KnownStreams;
+  readonly #key: string;
+  readonly #streams = new Map<number, KnownStream>();
+  /** From this time on, the commit might be judged differently. */
+  #until = FAR;
+
+  constructor(session: Session, { tables, known }: Database, key: string) {
+    super(session, tables);
+    this.#known = known;
+    this.#key = key;
+    advanceTime(this.excerpt.state, known.now);
+  }
+
+  override async lockStreamEnds(ids: Iterable<number>): Promise<void> {
+    const ends = new Map<number, string>();
+    for (const streamId of storable(ids)) {
+      const known = this.#known.get(streamId);
+      if (known === undefined) throw MUST_LOAD;
+      this.#streams.set(streamId, known);
+      this.excerpt.addStream(known.record);
+      this.excerpt.lockedStreams.add(streamId);
+      ends.set(streamId, endOf(known.record));
+    }
+    const query = `SELECT stream_id, ${END} FROM ${this.tables.streams}
+      WHERE stream_id = ANY ($1::text[]::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE`;
+    this.#expect(query, ends);
+  }
+
+  override async loadPublishers(named: ReadonlyMap<number, ReadonlySet<string>>): Promise<void> {
+    const found = new Map<string, string>();
+    const [ids, names]: [number[], string[]] = [[], []];
+    for (const [streamId, references] of named) {
+      const { marks, record } = this.#stream(streamId);
+      const publishers = this.excerpt.state.stream(streamId).writablePublishers();
+      for (const reference of references) {
+        ids.push(streamId);
+        names.push(reference);
+        const mark = marks.get(reference);
+        if (mark === undefined) continue;
+        publishers.set(reference, mark);
+        found.set(`${streamId} ${reference}`, `${mark.publishingId} ${mark.offset}`);
+        if (reference === EXPIRY_MARKER) this.#until = Math.min(this.#until, mark.publishingId + PRODUCER_AGE);
+      }
+      const fresh = references.size - publishers.size;
+      if (fresh > 0 && (marks.size < record.publishers || record.publishers + fresh > PUBLISHERS_MAX)) throw MUST_LOAD;
+    }
+    const query = `SELECT concat(stream_id, ' ', reference), concat(publishing_id, ' ', marked_offset)
+      FROM unnest($3::bigint[], $4::text[]) AS named (id, name), LATERAL (
+        SELECT * FROM ${this.tables.publisher_marks} WHERE stream_id = id AND reference = name LIMIT 1) AS mark`;
+    if (ids.length > 0) this.#expect(query, found, ids, names);
+  }
+
+  /** Which consumers are kept depends on the log start and the day too. */
+  override async loadConsumers(ids: Iterable<number>): Promise<void> {
+    const { state, withConsumers } = this.excerpt;
+    const found = new Map<string, string>();
+    for (const streamId of storable(ids)) {
+      const { consumers, record } = this.#stream(streamId);
+      if (consumers === undefined) throw MUST_LOAD;
+      withConsumers.add(streamId);
+      found.set(String(streamId), String(record.first_offset));
+      for (const [reference, offset] of consumers) {
+        state.stream(streamId).writableConsumers().set(reference, offset);
+        found.set(`${streamId} ${reference}`, String(offset));
+      }
+    }
+    if (found.size === 0) return;
+    this.#until = Math.min(this.#until, endOfDay(state.now));
+    const { consumer_offsets, streams } = this.tables;
+    const query = `SELECT stream_id::text, first_offset::text FROM ${streams} WHERE stream_id = ANY ($3::bigint[])
+      UNION ALL SELECT concat(stream_id, ' ', reference), stored_offset::text FROM ${consumer_offsets}
+      WHERE stream_id = ANY ($3::bigint[])`;
+    this.#expect(query, found, [...withConsumers]);
+  }
+
+  /** `complete` locks the object. */
+  override async lockObjects(): Promise<void> {
+    const parts = parseObjectKey(this.#key);
+    if (parts === undefined) throw MUST_LOAD;
+    this.excerpt.addObject(objectRecordOf(newObjectRow(parts.number, parts.nonce, FAR)));
+    this.excerpt.lockedObjects.add(parts.number);
+  }
+
+  /** It only tells a deleted stream from one that never was, and these all exist. */
+  override async readCounter(): Promise<void> {}
+
+  override async complete(): Promise<void> {
+    const { session, tables, excerpt } = this;
+    if (session.schemaVersion >= FEEDS_VERSION) this.#assumeFeeds();
+    const object = `SELECT state_at FROM ${tables.objects}
+      WHERE number = $1 AND key = $2 AND state = 'reserved' FOR UPDATE`;
+    const condition = `(SELECT now >= $3 AND now < least($4, state_at)
+      FROM (SELECT state_at, ${notingTime(timeOf(tables))} AS now FROM (${object}) AS object) AS moment)`;
+    session.assume(condition, [...excerpt.lockedObjects, this.#key, excerpt.state.now, this.#until]);
+  }
+
+  /** The server places new pages, so a journal's end matters only to a commit that names its index. */
+  #assumeFeeds(): void {
+    const found = new Map<number, string>();
+    for (const { feeds } of this.#streams.values()) {
+      for (const { stream_id, prefix } of feeds) {
+        const end = this.#known.get(stream_id)?.feedEnd ?? 0;
+        this.excerpt.addFeed({ stream_id, prefix, next_position: end });
+        found.set(stream_id, `${this.#streams.has(stream_id) ? end : ''} ${prefix}`);
+      }
+    }
+    const query = `SELECT stream_id, concat(CASE WHEN stream_id = ANY ($3::bigint[]) THEN next_position END, ' ', prefix)
+      FROM (${feedsQuery(this.tables, '$3')}) AS feed`;
+    this.#expect(query, found, [...this.#streams.keys()]);
+  }
+
+  #stream(streamId: number): KnownStream {
+    return required(this.#streams.get(streamId), 'a commit locks all its streams first');
+  }
+
+  /** `values` are the query's parameters from $3 on. */
+  #expect(query: string, rows: ReadonlyMap<number | string, string>, ...values: readonly unknown[]): void {
+    this.session.assume(yields(query), [[...rows.keys()], [...rows.values()], ...values]);
+  }
+}

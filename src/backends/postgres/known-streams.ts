@@ -1,0 +1,142 @@
+/**
+ * What a process remembers of the streams that it has committed to, so that it can judge the next commit without
+ * loading them. Only speed depends on it: `guessed-commits.ts` has the server check all that it takes from here.
+ */
+import type { LRUCache } from 'lru-cache';
+import { lru } from '../../base/lru.ts';
+import type { PublisherMark } from '../../coordinator/runs.ts';
+import type { Excerpt } from './excerpt.ts';
+import { DIGEST, type FeedRecord, type LoadedStream, type StreamRecord } from './records.ts';
+import type { Snapshot } from './snapshot.ts';
+
+/** Streams, publishers and consumers together. Metadata counts by its length. */
+export const KNOWN_ROWS_MAX = 16_384;
+const CHARACTERS_PER_ROW = 512;
+/** Of one stream's publishers, and of its consumers. */
+export const KNOWN_REFERENCES_MAX = 256;
+/** A stream that somebody else has changed is loaded until so many commits in a row have found it as they left it. */
+export const QUIET_COMMITS = 8;
+
+/**
+ * All that a commit takes from a stream's row, as SQL. Its totals are not part of it, because a commit only adds to
+ * them: merges and trims may come between two commits.
+ */
+export const END: string = `concat_ws(' ', next_offset, epoch, next_position, publishers, ${DIGEST},
+  (records = 0 AND config -> 'retention' ->> 'deleteWhenEmpty' IS NOT DISTINCT FROM 'true')::int)`;
+
+/** The same of a row in memory. */
+export function endOf({ next_offset, epoch, next_position, publishers, digest, ...row }: LoadedStream): string {
+  const isEmptied = row.records === 0 && row.config.retention.deleteWhenEmpty === true;
+  return `${next_offset} ${epoch} ${next_position} ${publishers} ${digest} ${Number(isEmptied)}`;
+}
+
+export interface KnownStream {
+  readonly record: LoadedStream;
+  /** Some of its publishers, the latest last. */
+  readonly marks: ReadonlyMap<string, PublisherMark>;
+  /** All of them, if a commit has needed them. */
+  readonly consumers: ReadonlyMap<string, number> | undefined;
+  /** Those that it is in, or is the index of. */
+  readonly feeds: readonly FeedRecord[];
+  /** Of an index: where its journal ends. */
+  feedEnd: number;
+  /** Commits that have yet to load it. Absent until a second commit has shown whether others write to it. */
+  doubt: number | undefined;
+}
+
+export class KnownStreams {
+  /** The coordinator's time, as a commit has last read it. */
+  now: number = 1;
+  readonly #streams: LRUCache<number, KnownStream> = lru(KNOWN_ROWS_MAX, { weigh: rowsOf });
+  /** For the streams that have no doubt of their own. */
+  #doubt = 0;
+
+  get(streamId: number): KnownStream | undefined {
+    return this.#streams.peek(streamId);
+  }
+
+  /** Whether the stream is probably as it is remembered. */
+  trusts(streamId: number): boolean {
+    const known = this.get(streamId);
+    return known !== undefined && (known.doubt ?? this.#doubt) === 0;
+  }
+
+  /**
+   * Call it before a commit is judged. Returns the streams that are not as they are remembered. If a guess has failed
+   * and none of them explains that, it returns all, so that guesses cannot fail again and again.
+   */
+  surprises(excerpt: Excerpt, hasMissed: boolean): Set<number> {
+    const records = [...excerpt.streamRecords.values()];
+    const changed = records.filter((record) => this.#differs(excerpt, record));
+    return new Set((hasMissed && changed.length === 0 ? records : changed).map(({ stream_id }) => stream_id));
+  }
+
+  #differs({ state, withConsumers }: Excerpt, record: LoadedStream): boolean {
+    const { stream_id: streamId } = record;
+    const known = this.get(streamId);
+    if (known === undefined) return false;
+    if (endOf(known.record) !== endOf(record)) return true;
+    if (known.feedEnd !== (state.feeds.get(streamId)?.nextPosition ?? 0)) return true;
+    if (known.consumers === undefined || !withConsumers.has(streamId)) return false;
+    const { consumers } = state.stream(streamId);
+    return (
+      known.record.first_offset !== record.first_offset ||
+      known.consumers.size !== consumers.size ||
+      [...known.consumers].some(([reference, offset]) => consumers.get(reference) !== offset)
+    );
+  }
+
+  /** Call it once the commit has succeeded. `rows` are the streams as it has left them. */
+  learn(excerpt: Excerpt, rows: Snapshot['streams'], surprises: ReadonlySet<number>): void {
+    const { state, streamRecords, withConsumers } = excerpt;
+    const feedsOf = feedFinder([...excerpt.feedRecords.values()]);
+    this.now = state.now;
+    this.#doubt = surprises.size > 0 ? QUIET_COMMITS : Math.max(0, this.#doubt - 1);
+    for (const [streamId, loaded] of streamRecords) {
+      const isSurprise = surprises.has(streamId);
+      const known = isSurprise ? undefined : this.get(streamId);
+      const { publishers, consumers } = state.stream(streamId);
+      const kept = withConsumers.has(streamId) ? consumers : known?.consumers;
+      this.#streams.set(streamId, {
+        record: { ...(rows.get(streamId) as StreamRecord), digest: loaded.digest },
+        marks: latestMarks(known?.marks, publishers),
+        consumers: kept !== undefined && kept.size <= KNOWN_REFERENCES_MAX ? kept : undefined,
+        feeds: feedsOf(loaded),
+        feedEnd: 0,
+        doubt: isSurprise ? QUIET_COMMITS : known && Math.max(0, (known.doubt ?? 0) - 1),
+      });
+    }
+    for (const { streamId, nextPosition } of state.feeds.values()) {
+      const index = this.get(streamId);
+      if (index !== undefined) index.feedEnd = nextPosition;
+    }
+  }
+
+  /** For a stream whose row this process has changed in a way that it cannot follow. */
+  forget(streamId: number): void {
+    this.#streams.delete(streamId);
+  }
+}
+
+function rowsOf({ record, marks, consumers, feeds }: KnownStream): number {
+  const characters = record.name.length + (record.config.metadata?.length ?? 0);
+  return 1 + marks.size + (consumers?.size ?? 0) + feeds.length + Math.floor(characters / CHARACTERS_PER_ROW);
+}
+
+function latestMarks(known: KnownStream['marks'] | undefined, seen: KnownStream['marks']): KnownStream['marks'] {
+  if (seen.size === 0) return known ?? seen;
+  const earlier = [...(known ?? [])].filter(([reference]) => !seen.has(reference));
+  return new Map([...earlier, ...seen].slice(-KNOWN_REFERENCES_MAX));
+}
+
+/** A stream costs a lookup for each length that a prefix has, not a comparison for each feed. */
+function feedFinder(feeds: readonly FeedRecord[]): (stream: StreamRecord) => FeedRecord[] {
+  const byKey = new Map<string | number, FeedRecord[]>();
+  for (const feed of feeds)
+    for (const key of [feed.stream_id, feed.prefix]) byKey.set(key, [...(byKey.get(key) ?? []), feed]);
+  const lengths = [...new Set(feeds.map(({ prefix }) => prefix.length))];
+  return ({ stream_id, name }) => {
+    const prefixes = lengths.filter((length) => length <= name.length).map((length) => name.slice(0, length));
+    return [stream_id, ...prefixes].flatMap((key) => byKey.get(key) ?? []);
+  };
+}
