@@ -1,5 +1,8 @@
 /** Measures one case once, in a process of its own, with the published bundle. */
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import pg from 'pg';
 import { SeededRandom } from '../../src/base/random.ts';
 import type * as Engine from '../../src/index.ts';
@@ -11,6 +14,7 @@ import {
   type AppendCase,
   type Job,
   type Lengths,
+  OTHER,
   READ_EVENTS,
   type ReadCase,
   RECORD_BYTES,
@@ -28,20 +32,22 @@ interface Writers {
   readonly close: Operation;
 }
 
+const CHECKOUT = join(import.meta.dirname, '..', '..', '..');
 const VALUES = 4_096;
 const NOISE = Buffer.from(new SeededRandom(1).bytes(VALUES * RECORD_BYTES));
 let values = 0;
 let roundTrips = 0;
 
 /** The server ends each answer with ReadyForQuery. A proxy that counted them would add to the latency. */
-function countRoundTrips(): void {
-  const emit = Reflect.get(pg.Connection.prototype, 'emit');
-  pg.Connection.prototype.emit = function (name: string, ...args: unknown[]): boolean {
+function countRoundTrips(checkout: string = CHECKOUT): void {
+  const { Connection } = createRequire(join(checkout, 'package.json'))('pg') as typeof pg;
+  const emit = Reflect.get(Connection.prototype, 'emit');
+  Connection.prototype.emit = function (name: string, ...args: unknown[]): boolean {
     if (name === 'readyForQuery') roundTrips += 1;
     return emit.call(this, name, ...args);
   };
-  const query = Reflect.get(pg.Connection.prototype, 'query');
-  pg.Connection.prototype.query = function (text: string): void {
+  const query = Reflect.get(Connection.prototype, 'query');
+  Connection.prototype.query = function (text: string): void {
     // It leaves in one write with the message before it, so their two answers take one round trip.
     if (this.stream.writableCorked > 0) roundTrips -= 1;
     query.call(this, text);
@@ -53,8 +59,10 @@ function nextValue(): Buffer {
   return NOISE.subarray(start, start + RECORD_BYTES);
 }
 
-async function openStore({ database, schema, bucket }: Site, variant: Variant): Promise<Engine.Store> {
-  const entry = (name: string): Promise<unknown> => import(new URL(`../../bundle/${name}.js`, import.meta.url).href);
+async function openStore(site: Site, variant: Variant): Promise<Engine.Store> {
+  const { database, schema, bucket, checkout = CHECKOUT } = site;
+  const entry = (name: string): Promise<unknown> =>
+    import(pathToFileURL(join(checkout, 'dist', 'bundle', `${name}.js`)).href);
   const { open } = (await entry('index')) as typeof Engine;
   const { postgres } = (await entry('postgres')) as typeof Postgres;
   const { s3 } = (await entry('s3')) as typeof S3;
@@ -122,7 +130,7 @@ async function timeAppends(job: Site & AppendCase & Lengths): Promise<Timed> {
   const { contender, writers } = job;
   const { appends, close } = await (contender === 'INSERT'
     ? inserters(job, writers)
-    : appenders(job, contender, writers));
+    : appenders(job, contender === OTHER ? 'inline: true' : contender, writers));
   await time(appends, job.warmUp);
   return time(appends, job.duration).finally(close);
 }
@@ -142,6 +150,6 @@ async function timeRead(job: Site & ReadCase): Promise<Timed> {
 }
 
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
-countRoundTrips();
 const job = jobOf<Job>();
+countRoundTrips(job.checkout);
 await answer(await ('reader' in job ? timeRead(job) : timeAppends(job)));

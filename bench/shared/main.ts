@@ -21,7 +21,8 @@ async function run({ dir, json, help, ...plan }: SharedOptions): Promise<void> {
   const server = await PostgresServer.start(programs.bin, DURABLE_SETTINGS);
   try {
     const [row] = await server.query<{ server_version: string }>('SHOW server_version');
-    const versions = `${millraceVersion()}, PostgreSQL ${row?.server_version ?? ''}`;
+    const other = plan.against === undefined ? '' : `, other build ${millraceVersion(plan.against)}`;
+    const versions = `${millraceVersion()}${other}, PostgreSQL ${row?.server_version ?? ''}`;
     const results = await measure(server, plan, (text) => process.stderr.write(`${text}\n`));
     process.stdout.write(`${machineText(machine)}\n${versions}\n\n${sharedText(results)}`);
     if (json !== undefined)

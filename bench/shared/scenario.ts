@@ -3,6 +3,8 @@ import type { S3Options } from '../../src/s3.ts';
 import type { PostgresServer } from '../../test/support/postgres-server.ts';
 
 export const RECORD_BYTES = 188;
+/** Milliseconds each way, in the case with a distant database. */
+export const DISTANCE = 1;
 export const READ_EVENTS = 100;
 /** Milliseconds that the bucket takes for a request while reads are measured. For appends, it answers at once. */
 export const READ_DELAY = 20;
@@ -10,7 +12,9 @@ export const READ_DELAY = 20;
 /** Option `diskless` of each store. */
 export const VARIANTS = { default: {}, 'interval: 1': { interval: 1 }, 'inline: true': { inline: true } } as const;
 export type Variant = keyof typeof VARIANTS;
-export type Contender = 'INSERT' | Variant;
+/** Inline commits of the build that `--against` names. */
+export const OTHER = 'other build';
+export type Contender = 'INSERT' | Variant | typeof OTHER;
 export const CONTENDERS: readonly Contender[] = ['INSERT', 'default', 'interval: 1', 'inline: true'];
 /** The default stores the same objects as `interval: 1`, and takes 25 seconds for it. */
 export const READ_VARIANTS: readonly Variant[] = ['interval: 1', 'inline: true'];
@@ -20,11 +24,15 @@ export interface Site {
   readonly database: PostgresServer['options'];
   readonly schema: string;
   readonly bucket: S3Options;
+  /** The built checkout whose bundle is measured. Default: this one. */
+  readonly checkout?: string | undefined;
 }
 
 export interface AppendCase {
   readonly contender: Contender;
   readonly writers: number;
+  /** Milliseconds each way between them and the database. */
+  readonly delay: number;
 }
 
 export interface ReadCase {

@@ -26,18 +26,24 @@ test('the benchmark of shared stores counts round trips and bucket requests', { 
   assert.deepEqual([writer?.ownRequests, cold?.ownRequests], [0, 100]);
 });
 
-test('inline commits are judged beside INSERT, without the requests of merges', () => {
+test('inline commits are judged beside INSERT and another build, without the requests of merges', () => {
   const timed = { from: 0, to: 1_000, operations: 100, p50: 1, p99: 2, roundTrips: 100 };
   const insert: Sample = { ...timed, ownRequests: 0, mergeRequests: 0, otherRequests: 0 };
-  const verdicts = (inline: Partial<Sample>): unknown => {
-    const appends = [1, 64].flatMap((writers) => [
-      { contender: 'INSERT' as const, writers, rounds: [insert] },
-      { contender: 'inline: true' as const, writers, rounds: [{ ...insert, ...inline }] },
+  const verdicts = (near: Partial<Sample>, far: Partial<Sample>): unknown => {
+    const cases = [
+      { writers: 1, delay: 0 },
+      { writers: 1, delay: 1 },
+      { writers: 64, delay: 0 },
+    ];
+    const appends = cases.flatMap((each) => [
+      { ...each, contender: 'INSERT' as const, rounds: [insert] },
+      { ...each, contender: 'other build' as const, rounds: [{ ...insert, p50: 2.2, operations: 76.5 }] },
+      { ...each, contender: 'inline: true' as const, rounds: [{ ...insert, ...(each.delay === 0 ? near : far) }] },
     ]);
     return sharedText({ appends, reads: [] }).match(/\b(met|missed)$/gm);
   };
-  assert.deepEqual(verdicts({ p50: 6, mergeRequests: 3 }), ['met', 'met', 'met']);
-  assert.deepEqual(verdicts({ p50: 6.1, operations: 99, ownRequests: 1 }), ['missed', 'missed', 'missed']);
+  assert.deepEqual(verdicts({ p50: 6, mergeRequests: 3 }, { p50: 1.5 }), Array(6).fill('met'));
+  assert.deepEqual(verdicts({ p50: 6.1, operations: 99, ownRequests: 1 }, { p50: 1.6 }), Array(6).fill('missed'));
 });
 
 test('the benchmark of shared stores names a wrong option', () => {
