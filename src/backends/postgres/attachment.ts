@@ -8,11 +8,11 @@ import type { ClientBase, Connection, QueryConfig, QueryResult } from 'pg';
 import { required } from '../../base/assert.ts';
 
 const SETTING = 'millrace.attachment';
-/** The leading character tells an empty value from a setting that an earlier transaction has left empty. */
-const ATTACH = `SELECT WHERE set_config('${SETTING}', '=' || $1::text, true) IS NULL`;
+/** The leading space tells an empty value from a setting that an earlier transaction has left empty. */
+const ATTACH = `SELECT WHERE set_config('${SETTING}', ' ' || $1::text, true) IS NULL`;
 
-/** The attached text as an SQL expression. */
-export const ATTACHED: string = `substr(nullif(current_setting('${SETTING}'), ''), 2)`;
+/** The attached base64 text, decoded, as an SQL expression. Decoding skips the space. */
+export const ATTACHED: string = `decode(nullif(current_setting('${SETTING}'), ''), 'base64')`;
 
 export interface Attachment {
   /** The statements that begin the transaction. */

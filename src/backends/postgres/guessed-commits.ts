@@ -99,7 +99,7 @@ class Guess extends Loader {
       this.#streams.set(streamId, known);
       this.excerpt.addStream(known.record);
       this.excerpt.lockedStreams.add(streamId);
-      ends.set(streamId, endOf(known.record));
+      ends.set(streamId, endOf(known.record, known.digest));
     }
     const query = `SELECT stream_id, ${END} FROM ${this.tables.streams}
       WHERE stream_id = ANY ($1::text[]::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE`;

@@ -33,7 +33,7 @@ export function attachContent(
   while (content[to] === 0) to += 1;
   session.attach(Buffer.concat([content.subarray(0, from), content.subarray(to)]).toString('base64'));
   const text = `INSERT INTO ${tables.inline_objects}
-    SELECT $1::bigint, $2::bigint, $3::integer, $4::integer, decode(${ATTACHED}, 'base64') WHERE ${HOLDS}`;
+    SELECT $1::bigint, $2::bigint, $3::integer, $4::integer, ${ATTACHED} WHERE ${HOLDS}`;
   return () => session.queue(text, [numberOf(commit.key), numberOf(answeredKey), from, to - from]);
 }
 

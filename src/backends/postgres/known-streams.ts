@@ -25,13 +25,14 @@ export const END: string = `concat_ws(' ', next_offset, epoch, next_position, pu
   (records = 0 AND config -> 'retention' ->> 'deleteWhenEmpty' IS NOT DISTINCT FROM 'true')::int)`;
 
 /** The same of a row in memory. */
-export function endOf({ next_offset, epoch, next_position, publishers, digest, ...row }: LoadedStream): string {
+export function endOf(row: StreamRecord, digest: LoadedStream['digest']): string {
   const isEmptied = row.records === 0 && row.config.retention.deleteWhenEmpty === true;
-  return `${next_offset} ${epoch} ${next_position} ${publishers} ${digest} ${Number(isEmptied)}`;
+  return `${row.next_offset} ${row.epoch} ${row.next_position} ${row.publishers} ${digest} ${Number(isEmptied)}`;
 }
 
 export interface KnownStream {
-  readonly record: LoadedStream;
+  readonly record: StreamRecord;
+  readonly digest: LoadedStream['digest'];
   /** Some of its publishers, the latest last. */
   readonly marks: ReadonlyMap<string, PublisherMark>;
   /** All of them, if a commit has needed them. */
@@ -75,7 +76,7 @@ export class KnownStreams {
     const { stream_id: streamId } = record;
     const known = this.get(streamId);
     if (known === undefined) return false;
-    if (endOf(known.record) !== endOf(record)) return true;
+    if (endOf(known.record, known.digest) !== endOf(record, record.digest)) return true;
     if (known.feedEnd !== (state.feeds.get(streamId)?.nextPosition ?? 0)) return true;
     if (known.consumers === undefined || !withConsumers.has(streamId)) return false;
     const { consumers } = state.stream(streamId);
@@ -98,7 +99,8 @@ export class KnownStreams {
       const { publishers, consumers } = state.stream(streamId);
       const kept = withConsumers.has(streamId) ? consumers : known?.consumers;
       this.#streams.set(streamId, {
-        record: { ...(rows.get(streamId) as StreamRecord), digest: loaded.digest },
+        record: rows.get(streamId) as StreamRecord,
+        digest: loaded.digest ?? known?.digest,
         marks: latestMarks(known?.marks, publishers),
         consumers: kept !== undefined && kept.size <= KNOWN_REFERENCES_MAX ? kept : undefined,
         feeds: feedsOf(loaded),
@@ -130,7 +132,8 @@ function latestMarks(known: KnownStream['marks'] | undefined, seen: KnownStream[
 }
 
 /** A stream costs a lookup for each length that a prefix has, not a comparison for each feed. */
-function feedFinder(feeds: readonly FeedRecord[]): (stream: StreamRecord) => FeedRecord[] {
+function feedFinder(feeds: readonly FeedRecord[]): (stream: StreamRecord) => readonly FeedRecord[] {
+  if (feeds.length === 0) return () => feeds;
   const byKey = new Map<string | number, FeedRecord[]>();
   for (const feed of feeds)
     for (const key of [feed.stream_id, feed.prefix]) byKey.set(key, [...(byKey.get(key) ?? []), feed]);

@@ -26,7 +26,11 @@ export function textOf(value: unknown): string {
   if (typeof value === 'number' || typeof value === 'boolean') return String(value);
   if (types.isUint8Array(value)) return `\\x${Buffer.from(value).toString('hex')}`;
   assert(Array.isArray(value), 'a value is text, a number, a flag, bytes or a list');
-  return `{${value.map(elementOf).join(',')}}`;
+  return `{${(value.every(isNumber) ? value : value.map(elementOf)).join(',')}}`;
+}
+
+function isNumber(value: unknown): boolean {
+  return typeof value === 'number';
 }
 
 function elementOf(value: unknown): string | number | boolean {

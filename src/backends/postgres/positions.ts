@@ -14,6 +14,7 @@ export interface Placement {
  * job never has more output runs than parents, so that there is always room.
  */
 export function placeRuns(keys: readonly string[], known: ReadonlyMap<string, number>, next: number): Placement {
+  if (known.size === 0) return { positions: keys.map((_, index) => next + index), next: next + keys.length };
   const kept = new Set(keys);
   const free: number[] = [];
   for (const [key, position] of known) if (!kept.has(key)) free.push(position);

@@ -34,7 +34,7 @@ export interface StreamRecord {
 export const DIGEST = 'jsonb_hash_extended(config, hashtextextended(name, 0))::text';
 
 export interface LoadedStream extends StreamRecord {
-  readonly digest: string | null;
+  readonly digest?: string | null;
 }
 
 export interface FeedRecord {
@@ -118,20 +118,19 @@ export function addStreamRow(state: State, record: StreamRecord): StreamRow {
   const stream = state.addStream(record.stream_id, record.name, settingsOf(record.config));
   if (record.config.metadata !== undefined) state.setMetadata(stream, record.config.metadata);
   stream.lastRecordAt = record.config.lastRecordAt;
-  return Object.assign(stream, {
-    firstOffset: record.first_offset,
-    nextOffset: record.next_offset,
-    epoch: record.epoch,
-    heldRuns: record.held_runs,
-    heldBytes: record.held_bytes,
-    records: record.records,
-    userBytes: record.user_bytes,
-    trackingBytes: record.tracking_bytes,
-    storedBytes: record.stored_bytes,
-    snapshotRuns: record.snapshot_runs,
-    trackingRuns: record.tracking_runs,
-    publisherCount: record.publishers,
-  });
+  stream.firstOffset = record.first_offset;
+  stream.nextOffset = record.next_offset;
+  stream.epoch = record.epoch;
+  stream.heldRuns = record.held_runs;
+  stream.heldBytes = record.held_bytes;
+  stream.records = record.records;
+  stream.userBytes = record.user_bytes;
+  stream.trackingBytes = record.tracking_bytes;
+  stream.storedBytes = record.stored_bytes;
+  stream.snapshotRuns = record.snapshot_runs;
+  stream.trackingRuns = record.tracking_runs;
+  if (record.publishers > 0) stream.publisherCount = record.publishers;
+  return stream;
 }
 
 /** `heldElsewhere`: held runs that were not loaded, and so have not changed. */

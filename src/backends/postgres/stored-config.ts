@@ -22,19 +22,22 @@ const DELETION_MARK = ' in format version 9';
 /** Takes the place of both under `keyCompaction`. */
 const KEY_TIMES_MARK = ' in format version 10';
 
+/** The streams of a commit often share their config. */
+let latest: { readonly stored: StoredConfig; readonly settings: StreamConfig } | undefined;
+
+/** `settings` hold no metadata. */
 export function storedConfig(
   settings: StreamConfig,
   metadata: string | undefined,
   lastRecordAt?: number,
   deleteAfter: number = Infinity,
 ): StoredConfig {
-  const { metadata: _, ...stored } = settings;
   const deletes = settings.retention.deleteWhenEmpty === true;
   const isTimed = settings.keyCompaction !== undefined;
-  if (!deletes && !isTimed && metadata === undefined) return stored;
+  if (!deletes && !isTimed && metadata === undefined) return settings;
   return {
-    ...stored,
-    compression: stored.compression + (isTimed ? KEY_TIMES_MARK : deletes ? DELETION_MARK : METADATA_MARK),
+    ...settings,
+    compression: settings.compression + (isTimed ? KEY_TIMES_MARK : deletes ? DELETION_MARK : METADATA_MARK),
     ...(metadata === undefined ? {} : { metadata }),
     ...(lastRecordAt === undefined ? {} : { lastRecordAt }),
     ...(deleteAfter === Infinity ? {} : { deleteAfter }),
@@ -42,10 +45,12 @@ export function storedConfig(
 }
 
 /** The config without its metadata. */
-export function settingsOf({ metadata: _, ...stored }: StoredConfig): StreamConfig {
+export function settingsOf(stored: StoredConfig): StreamConfig {
+  if (latest?.stored === stored) return latest.settings;
   const compression = stored.compression
     .replace(METADATA_MARK, '')
     .replace(DELETION_MARK, '')
     .replace(KEY_TIMES_MARK, '') as Compression;
-  return checkConfig({ ...stored, compression });
+  latest = { stored, settings: checkConfig({ ...stored, compression, metadata: undefined }) };
+  return latest.settings;
 }
