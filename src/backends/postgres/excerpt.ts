@@ -132,7 +132,10 @@ export class Excerpt {
     const { liveBytes, liveRuns, liveTrackingBytes } = object;
     const row = addRun(state, object, keptRunOf(record), record.end_offset);
     // The object's own row already counts this run, and those that are not loaded.
-    Object.assign(object, { liveBytes, liveRuns, liveTrackingBytes });
+    object.liveBytes = liveBytes;
+    object.liveRuns = liveRuns;
+    object.liveTrackingBytes = liveTrackingBytes;
+    if (this.lockedStreams.size === 0) return row;
     const positions = this.positions.get(streamId) ?? new Map<string, number>();
     positions.set(runKey(number, record.byte_offset), record.position);
     this.positions.set(streamId, positions);

@@ -7,6 +7,7 @@ import type { KeptRun } from '../../coordinator/runs.ts';
 import { newObjectRow, type JobRow, type ObjectRow, type StreamRow } from '../../coordinator/state/rows.ts';
 import { RUN } from '../../coordinator/state/run-table.ts';
 import { keyOf, type State } from '../../coordinator/state/state.ts';
+import { small } from '../../record/run-columns.ts';
 import { assert, required } from '../../base/assert.ts';
 import { settingsOf, type StoredConfig, storedConfig } from './stored-config.ts';
 
@@ -196,21 +197,21 @@ export function objectRecordOf(object: ObjectRow): ObjectRecord {
 
 export function runRecordOf({ runs }: State, row: number, position: number): RunRecord {
   return {
-    object_number: runs.get(row, RUN.objectNumber),
-    byte_offset: runs.get(row, RUN.byteOffset),
-    stream_id: runs.get(row, RUN.streamId),
+    object_number: small(runs.get(row, RUN.objectNumber)),
+    byte_offset: small(runs.get(row, RUN.byteOffset)),
+    stream_id: small(runs.get(row, RUN.streamId)),
     position,
-    first_offset: runs.get(row, RUN.firstOffset),
-    next_offset: runs.get(row, RUN.nextOffset),
-    end_offset: runs.get(row, RUN.endOffset),
-    records: runs.get(row, RUN.records),
-    user_bytes: runs.get(row, RUN.userBytes),
-    tracking_bytes: runs.get(row, RUN.trackingBytes),
-    first_timestamp: runs.get(row, RUN.firstTimestamp),
-    last_timestamp: runs.get(row, RUN.lastTimestamp),
-    epoch: runs.get(row, RUN.epoch),
-    byte_length: runs.get(row, RUN.byteLength),
-    chunks: runs.get(row, RUN.chunks),
+    first_offset: small(runs.get(row, RUN.firstOffset)),
+    next_offset: small(runs.get(row, RUN.nextOffset)),
+    end_offset: small(runs.get(row, RUN.endOffset)),
+    records: small(runs.get(row, RUN.records)),
+    user_bytes: small(runs.get(row, RUN.userBytes)),
+    tracking_bytes: small(runs.get(row, RUN.trackingBytes)),
+    first_timestamp: small(runs.get(row, RUN.firstTimestamp)),
+    last_timestamp: small(runs.get(row, RUN.lastTimestamp)),
+    epoch: small(runs.get(row, RUN.epoch)),
+    byte_length: small(runs.get(row, RUN.byteLength)),
+    chunks: small(runs.get(row, RUN.chunks)),
     tracking_snapshot: runs.get(row, RUN.snapshot) === 1,
   };
 }
@@ -224,21 +225,21 @@ export function unpackRun({ packed }: { readonly packed: string }): RunRecord {
   const values = JSON.parse(`[${packed}]`) as number[];
   assert(values.every(Number.isSafeInteger), 'integers of the schema are exact as numbers');
   return {
-    object_number: values[0] as number,
-    byte_offset: values[1] as number,
-    stream_id: values[2] as number,
-    position: values[3] as number,
-    first_offset: values[4] as number,
-    next_offset: values[5] as number,
-    end_offset: values[6] as number,
-    records: values[7] as number,
-    user_bytes: values[8] as number,
-    tracking_bytes: values[9] as number,
-    first_timestamp: values[10] as number,
-    last_timestamp: values[11] as number,
-    epoch: values[12] as number,
-    byte_length: values[13] as number,
-    chunks: values[14] as number,
+    object_number: small(values[0] as number),
+    byte_offset: small(values[1] as number),
+    stream_id: small(values[2] as number),
+    position: small(values[3] as number),
+    first_offset: small(values[4] as number),
+    next_offset: small(values[5] as number),
+    end_offset: small(values[6] as number),
+    records: small(values[7] as number),
+    user_bytes: small(values[8] as number),
+    tracking_bytes: small(values[9] as number),
+    first_timestamp: small(values[10] as number),
+    last_timestamp: small(values[11] as number),
+    epoch: small(values[12] as number),
+    byte_length: small(values[13] as number),
+    chunks: small(values[14] as number),
     tracking_snapshot: values[15] === 1,
   };
 }
