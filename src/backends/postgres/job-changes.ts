@@ -9,7 +9,7 @@ import type { State } from '../../coordinator/state/state.ts';
 import type { Random } from '../../base/random.ts';
 import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
-import { forgetFolded, loadFolded } from './folded-runs.ts';
+import { areCurrent, forgetFolded, loadFolded, stretchesOf } from './folded-runs.ts';
 import { ALL_STREAMS, type Loader } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import { checkPinnable, hasGivenWay } from './pinned-streams.ts';
@@ -101,15 +101,17 @@ async function loadForFinish(loader: Loader, commit: CommitJob, pins: boolean): 
   const { excerpt } = loader;
   const inputs = await inputsOf(loader, jobId);
   const streams = checkRange(range) ?? ALL_STREAMS;
+  const stretches = pins && range === undefined && dropped.length === 0 ? await stretchesOf(loader, inputs) : undefined;
   // Streams are locked first, and only then can no run of the inputs die any more: what was found before may be less.
-  const streamIds = (await spansOf(loader, inputs, streams)).map(({ stream_id }) => stream_id);
+  const streamIds = (stretches ?? (await spansOf(loader, inputs, streams))).map(({ stream_id }) => stream_id);
   const objects = [...inputs, ...numbersOf(outputs.map(({ key }) => key))];
   if (pins) {
     await loader.pinStreams(streamIds);
     checkPinnable(excerpt.state);
     // Before the lists: only these locks keep out another job that has, or had, the same inputs.
     await loader.lockObjects(objects);
-    if (range === undefined && dropped.length === 0) judged = await loadFolded(loader, inputs, commit);
+    if (stretches && areCurrent(excerpt.state, inputs, stretches))
+      judged = await loadFolded(loader, inputs, stretches, commit);
     else await loader.loadLists(await spansOf(loader, inputs, streams));
   } else {
     await loader.lockStreams(streamIds);

@@ -7,8 +7,6 @@ export interface Span {
   readonly stream_id: number;
   readonly first: number;
   readonly last: number;
-  /** The runs behind the first one are left out. */
-  readonly onlyFirst?: boolean;
 }
 
 /**
@@ -21,13 +19,13 @@ export function windowQuery({ runs, streams }: Tables, spans: readonly Span[]): 
   const held = 'run.end_offset <= stream.first_offset AND run.first_offset < stream.first_offset';
   const all = (condition: string): string => `SELECT * FROM ${runs} AS run WHERE stream_id = span.id AND ${condition}`;
   const one = (condition: string, order: string): string => `(${all(condition)} ORDER BY ${order} LIMIT 1)`;
-  const values = spans.map(({ stream_id, first, last, onlyFirst }) =>
-    withValues('($1::bigint, $2::bigint, $3::bigint, $4::bigint)', [stream_id, first, last, onlyFirst ? first : last]),
+  const values = spans.map(({ stream_id, first, last }) =>
+    withValues('($1::bigint, $2::bigint, $3::bigint)', [stream_id, first, last]),
   );
   return `
-    SELECT wanted.* FROM (VALUES ${values.join(', ')}) AS span (id, first, last, through)
+    SELECT wanted.* FROM (VALUES ${values.join(', ')}) AS span (id, first, last)
     JOIN ${streams} AS stream ON stream.stream_id = span.id CROSS JOIN LATERAL (
-      ${all('position BETWEEN span.first AND span.through')}
+      ${all('position BETWEEN span.first AND span.last')}
       UNION ${all(held)}
       UNION ${one(`end_offset >= stream.first_offset AND NOT (${held})`, 'end_offset, position')}
       UNION ${one('position < span.first', 'position DESC')}
