@@ -38,20 +38,30 @@ const NOISE = Buffer.from(new SeededRandom(1).bytes(VALUES * RECORD_BYTES));
 let values = 0;
 let roundTrips = 0;
 
-/** The server ends each answer with ReadyForQuery. A proxy that counted them would add to the latency. */
+/**
+ * The server ends its answer to each Query and Sync with ReadyForQuery. Messages that leave before the earlier ones are
+ * answered share their round trip. A proxy that counted them would add to the latency.
+ */
 function countRoundTrips(checkout: string = CHECKOUT): void {
   const { Connection } = createRequire(join(checkout, 'package.json'))('pg') as typeof pg;
-  const emit = Reflect.get(Connection.prototype, 'emit');
-  Connection.prototype.emit = function (name: string, ...args: unknown[]): boolean {
-    if (name === 'readyForQuery') roundTrips += 1;
-    return emit.call(this, name, ...args);
+  const unanswered = new WeakMap<object, number>();
+  const before = (name: 'query' | 'sync' | 'emit', action: (connection: object, argument: unknown) => void): void => {
+    const method = Reflect.get(Connection.prototype, name) as (...args: unknown[]) => unknown;
+    Reflect.set(Connection.prototype, name, function (this: object, ...args: unknown[]): unknown {
+      action(this, args[0]);
+      return method.apply(this, args);
+    });
   };
-  const query = Reflect.get(Connection.prototype, 'query');
-  Connection.prototype.query = function (text: string): void {
-    // It leaves in one write with the message before it, so their two answers take one round trip.
-    if (this.stream.writableCorked > 0) roundTrips -= 1;
-    query.call(this, text);
+  const send = (connection: object): void => {
+    const count = unanswered.get(connection) ?? 0;
+    if (count === 0) roundTrips += 1;
+    unanswered.set(connection, count + 1);
   };
+  before('query', send);
+  before('sync', send);
+  before('emit', (connection, name) => {
+    if (name === 'readyForQuery') unanswered.set(connection, Math.max(0, (unanswered.get(connection) ?? 0) - 1));
+  });
 }
 
 function nextValue(): Buffer {

@@ -1,17 +1,19 @@
 /**
- * SQL for a transaction whose writes travel with the checks of what they assume. A check that fails raises no error,
- * which the server would log with the whole message. It leaves a mark, and every write behind it then changes nothing.
+ * SQL for a transaction whose writes travel with the checks of what they assume. Every transaction that writes begins
+ * with a permit. A check that fails takes it away, and each write behind it then changes nothing. An error would do
+ * that too, but the server would log it with the whole message.
  */
-const MISSED = 'millrace.missed';
+const PERMIT = 'millrace.permit';
 const TIME = 'millrace.time';
 
-/** The condition of each write. It is true in a transaction that assumes nothing. */
-export const HOLDS: string = `(current_setting('${MISSED}', true) IS DISTINCT FROM 'on')`;
+export const GIVE_PERMIT: string = `set_config('${PERMIT}', 'on', true)`;
+/** The condition of each write. */
+export const HOLDS: string = `(current_setting('${PERMIT}') = 'on')`;
 
-/** Returns a row, and leaves the mark, unless the condition is true. Its COMMIT then has nothing to wait for. */
+/** Returns a row, and takes the permit, unless the condition is true. The COMMIT then has nothing to wait for. */
 export function checkOf(condition: string): string {
-  const mark = `concat(set_config('${MISSED}', 'on', true), set_config('synchronous_commit', 'off', true))`;
-  return `SELECT WHERE CASE WHEN ${condition} THEN false ELSE ${mark} <> '' END`;
+  const take = `concat(set_config('${PERMIT}', 'off', true), set_config('synchronous_commit', 'off', true))`;
+  return `SELECT WHERE CASE WHEN ${condition} THEN false ELSE ${take} <> '' END`;
 }
 
 /** A condition: the query's columns `key` and `value` hold exactly the keys in $1 and the values in $2. */

@@ -65,6 +65,7 @@ export async function carryOut<Answer>(
   await session.inSlices(checkLocks(excerpt, changes));
   review?.(changes, after);
   await writeChanges(session, tables, loader.pins ? { ...changes, streams: NO_CHANGE } : changes);
+  await loader.writeContent?.();
   await loader.alsoWrite?.();
   await dropStamps(session, tables, changes.streams.deleted);
   const forgotten = await dropContents(session, tables, objectNumbers);

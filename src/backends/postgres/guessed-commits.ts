@@ -172,6 +172,9 @@ class Guess extends Loader {
     const condition = `(SELECT now >= $3 AND now < least($4, state_at)
       FROM (SELECT state_at, ${notingTime(timeOf(tables))} AS now FROM (${object}) AS object) AS moment)`;
     session.assume(condition, [...excerpt.lockedObjects, this.#key, excerpt.state.now, this.#until]);
+    await this.writeContent?.();
+    this.writeContent = undefined;
+    session.sendAhead();
   }
 
   /** The server places new pages, so a journal's end matters only to a commit that names its index. */

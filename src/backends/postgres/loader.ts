@@ -48,6 +48,8 @@ export class Loader {
   defers = false;
   /** Writes what belongs to the change and is no part of the state, if the command changes anything. */
   alsoWrite: (() => Promise<void>) | undefined;
+  /** The same, of the bytes of an inline object. */
+  writeContent: (() => Promise<void>) | undefined;
   /** The command looks at the feeds that these locked streams are in, or are the indexes of. */
   feedStreams: readonly number[] = [];
   /** Its streams are pinned, not locked. */

@@ -75,9 +75,8 @@ export function commitWithBatches(database: Database, object: BatchCommit): Prom
     await loadForCommit(loader, object, streamIds);
     const tracked = parts.filter(({ offsets }) => offsets !== undefined && offsets.size > 0);
     await loader.loadConsumers(tracked.map(({ streamId }) => streamId));
-    const { session, alsoWrite } = loader;
+    const { session } = loader;
     loader.alsoWrite = async (): Promise<void> => {
-      await alsoWrite?.();
       const applied = object.batches.filter((_, index) => judged?.batches[index]?.refusal === undefined);
       if (session.writesStamps) await database.stamps.write(session, consumersIn(applied.flat()));
     };
@@ -120,7 +119,7 @@ async function loadForCommit(
   otherStreamIds: readonly number[] = [],
 ): Promise<void> {
   const { key, runs, truncations = [], wal } = object;
-  loader.alsoWrite = attachContent(loader.session, loader.tables, object);
+  loader.writeContent = attachContent(loader.session, loader.tables, object);
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
   loader.defers = appendedTo(object, otherStreamIds) !== undefined;
   if (loader.defers) await loader.session.routine();

@@ -6,9 +6,9 @@
 import type { ClientBase, QueryConfig, QueryResult } from 'pg';
 import { assert, AssertionError, required } from '../../base/assert.ts';
 import type { Sliced } from '../../base/slices.ts';
-import { checkOf, HOLDS } from './assumptions.ts';
-import { type Attachment, queryBehind } from './attachment.ts';
+import { checkOf, GIVE_PERMIT, HOLDS } from './assumptions.ts';
 import { withValues } from './literals.ts';
+import { type Attachment, Pipeline } from './pipeline.ts';
 import { unreplicatedError } from './postgres-errors.ts';
 import { BY_KEY, Prepared } from './prepared.ts';
 
@@ -99,6 +99,9 @@ export class Session {
   #queue: Queued[] = [];
   #queuedLength = 0;
   #attachment: Attachment | undefined;
+  #pipeline: Pipeline | undefined;
+  /** Sent, and not waited for yet. */
+  #ahead: Promise<unknown> | undefined;
   #isRoutine = false;
   #assumes = false;
   /** The server knows of the transaction. */
@@ -199,6 +202,13 @@ export class Session {
     if (this.#queue.length > 0) await this.#send('');
   }
 
+  /** Sends the checks without waiting for their answer, so that the server works while the writes are computed. */
+  sendAhead(): void {
+    assert(this.#assumes, 'only a transaction that reads nothing does not wait');
+    this.#pipeline ??= new Pipeline(this.#client);
+    (this.#ahead = this.#send('')).catch(() => undefined);
+  }
+
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
   change(count: number, text: string, values: readonly unknown[] = []): Promise<void> {
     const check = `1 / (count(*) = $${values.length + 1} OR NOT ${HOLDS})::int = 0`;
@@ -221,7 +231,7 @@ export class Session {
    * server's connection that its client leaves in a transaction.
    */
   async beginWrite(): Promise<void> {
-    this.#begin(BEGIN_WRITE, [DURABLY, FENCE]);
+    this.#begin(BEGIN_WRITE, [DURABLY, FENCE, GIVE_PERMIT]);
   }
 
   /** Gives the transaction a text that stays out of the server's log. Its statements read it as `ATTACHED`. */
@@ -310,9 +320,12 @@ export class Session {
     this.#isSent = true;
     // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
     const query: TimedQuery = { text, types: this.#client, ...this.#silence };
-    const sent = this.#attachment ? queryBehind(this.#client, this.#attachment, query) : this.#client.query(query);
-    this.#attachment = undefined;
+    if (this.#attachment !== undefined) this.#pipeline ??= new Pipeline(this.#client);
+    const sent = this.#pipeline?.send(query, this.#attachment) ?? this.#client.query(query);
+    const ahead = this.#ahead;
+    this.#attachment = this.#ahead = undefined;
     const results = [await sent.catch((error: unknown) => this.#explain(error))].flat();
+    if (ahead !== undefined) await ahead;
     for (const { use } of queue) {
       const { rows } = required(results.shift(), 'every statement has a result');
       use?.(rows as never[]);

@@ -25,9 +25,8 @@ const KEY_TIMES_MARK = ' in format version 10';
 /** The streams of a commit often share their config. */
 let latest: { readonly stored: StoredConfig; readonly settings: StreamConfig } | undefined;
 
-/** `settings` hold no metadata. */
 export function storedConfig(
-  settings: StreamConfig,
+  settings: Omit<StreamConfig, 'metadata'>,
   metadata: string | undefined,
   lastRecordAt?: number,
   deleteAfter: number = Infinity,
@@ -47,10 +46,11 @@ export function storedConfig(
 /** The config without its metadata. */
 export function settingsOf(stored: StoredConfig): StreamConfig {
   if (latest?.stored === stored) return latest.settings;
+  const { metadata: _, ...settings } = stored;
   const compression = stored.compression
     .replace(METADATA_MARK, '')
     .replace(DELETION_MARK, '')
     .replace(KEY_TIMES_MARK, '') as Compression;
-  latest = { stored, settings: checkConfig({ ...stored, compression, metadata: undefined }) };
+  latest = { stored, settings: checkConfig({ ...settings, compression }) };
   return latest.settings;
 }
