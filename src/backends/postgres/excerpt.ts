@@ -9,7 +9,7 @@ import { required } from '../../base/assert.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
 import { RUN } from '../../coordinator/state/run-table.ts';
 import { addRun } from '../../coordinator/state/run-links.ts';
-import { newObjectRow, type ObjectRow } from '../../coordinator/state/rows.ts';
+import { newObjectRow, type ObjectRow, type StreamRow } from '../../coordinator/state/rows.ts';
 import { State } from '../../coordinator/state/state.ts';
 import {
   addStreamRow,
@@ -50,12 +50,13 @@ export class Excerpt {
   /** Streams whose lists are loaded. */
   readonly #listed: Set<number> = new Set();
 
-  addStream(record: LoadedStream): void {
+  addStream(record: LoadedStream): StreamRow {
     this.streamRecords.set(record.stream_id, record);
     const stream = addStreamRow(this.state, record);
     this.heldElsewhere.set(stream.streamId, stream.heldRuns);
     stream.heldRuns = 0;
     this.nextPositions.set(stream.streamId, record.next_position);
+    return stream;
   }
 
   addFeed(record: FeedRecord): void {

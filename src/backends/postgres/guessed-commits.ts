@@ -9,6 +9,7 @@ import { EXPIRY_MARKER, PRODUCER_AGE } from '../../record/producer-expiry.ts';
 import { endOfDay } from '../../record/tracking-eviction.ts';
 import type { SlicedCommand } from '../../coordinator/commands/decision.ts';
 import { parseObjectKey } from '../../coordinator/object-key.ts';
+import type { PublisherMark } from '../../coordinator/runs.ts';
 import { advanceTime } from '../../coordinator/state/apply.ts';
 import { newObjectRow } from '../../coordinator/state/rows.ts';
 import { notingTime, yields } from './assumptions.ts';
@@ -81,6 +82,7 @@ class Guess extends Loader {
   readonly #known: KnownStreams;
   readonly #key: string;
   readonly #streams = new Map<number, KnownStream>();
+  readonly #publishers = new Map<number, ReadonlyMap<string, PublisherMark>>();
   /** From this time on, the commit might be judged differently. */
   #until = FAR;
 
@@ -92,18 +94,15 @@ class Guess extends Loader {
   }
 
   override async lockStreamEnds(ids: Iterable<number>): Promise<void> {
-    const ends = new Map<number, string>();
     for (const streamId of storable(ids)) {
       const known = this.#known.get(streamId);
       if (known === undefined) throw MUST_LOAD;
       this.#streams.set(streamId, known);
-      this.excerpt.addStream(known.record);
-      this.excerpt.lockedStreams.add(streamId);
-      ends.set(streamId, endOf(known.record, known.digest));
     }
-    const query = `SELECT stream_id, ${END} FROM ${this.tables.streams}
-      WHERE stream_id = ANY ($1::text[]::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE`;
-    this.#expect(query, ends);
+    const ends = [...this.#streams.values()].map(({ record, digest }) => endOf(record, digest));
+    const condition = `array_to_string(ARRAY(SELECT ${END} FROM ${this.tables.streams}
+      WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE), ',') = $2`;
+    this.session.assume(condition, [[...this.#streams.keys()], ends.join()]);
   }
 
   override async loadPublishers(named: ReadonlyMap<number, ReadonlySet<string>>): Promise<void> {
@@ -111,7 +110,8 @@ class Guess extends Loader {
     const [ids, names]: [number[], string[]] = [[], []];
     for (const [streamId, references] of named) {
       const { marks, record } = this.#stream(streamId);
-      const publishers = this.excerpt.state.stream(streamId).writablePublishers();
+      const publishers = new Map<string, PublisherMark>();
+      this.#publishers.set(streamId, publishers);
       for (const reference of references) {
         ids.push(streamId);
         names.push(reference);
@@ -139,10 +139,7 @@ class Guess extends Loader {
       if (consumers === undefined) throw MUST_LOAD;
       withConsumers.add(streamId);
       found.set(String(streamId), String(record.first_offset));
-      for (const [reference, offset] of consumers) {
-        state.stream(streamId).writableConsumers().set(reference, offset);
-        found.set(`${streamId} ${reference}`, String(offset));
-      }
+      for (const [reference, offset] of consumers) found.set(`${streamId} ${reference}`, String(offset));
     }
     if (found.size === 0) return;
     this.#until = Math.min(this.#until, endOfDay(state.now));
@@ -175,6 +172,18 @@ class Guess extends Loader {
     await this.writeContent?.();
     this.writeContent = undefined;
     session.sendAhead();
+    this.#fill();
+  }
+
+  #fill(): void {
+    const { excerpt } = this;
+    for (const [streamId, { record, consumers }] of this.#streams) {
+      const stream = excerpt.addStream(record);
+      excerpt.lockedStreams.add(streamId);
+      this.#publishers.get(streamId)?.forEach((mark, reference) => stream.writablePublishers().set(reference, mark));
+      if (excerpt.withConsumers.has(streamId))
+        consumers?.forEach((offset, reference) => stream.writableConsumers().set(reference, offset));
+    }
   }
 
   /** The server places new pages, so a journal's end matters only to a commit that names its index. */

@@ -21,13 +21,13 @@ export const QUIET_COMMITS = 8;
  * All that a commit takes from a stream's row, as SQL. Its totals are not part of it, because a commit only adds to
  * them: merges and trims may come between two commits.
  */
-export const END: string = `concat_ws(' ', next_offset, epoch, next_position, publishers, ${DIGEST},
+export const END: string = `concat_ws(' ', stream_id, next_offset, epoch, next_position, publishers, ${DIGEST},
   (records = 0 AND config -> 'retention' ->> 'deleteWhenEmpty' IS NOT DISTINCT FROM 'true')::int)`;
 
 /** The same of a row in memory. */
 export function endOf(row: StreamRecord, digest: LoadedStream['digest']): string {
   const isEmptied = row.records === 0 && row.config.retention.deleteWhenEmpty === true;
-  return `${row.next_offset} ${row.epoch} ${row.next_position} ${row.publishers} ${digest} ${Number(isEmptied)}`;
+  return `${row.stream_id} ${row.next_offset} ${row.epoch} ${row.next_position} ${row.publishers} ${digest} ${Number(isEmptied)}`;
 }
 
 export interface KnownStream {

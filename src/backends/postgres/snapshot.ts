@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.ts';
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { RUN } from '../../coordinator/state/run-table.ts';
 import { NO_ROW } from '../../coordinator/state/run-table.ts';
+import type { StreamRow } from '../../coordinator/state/rows.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { runKey, type Excerpt } from './excerpt.ts';
 import {
@@ -45,9 +46,10 @@ export type Changes = Readonly<Record<StateTable, TableChange>>;
 
 export function* snapshotOf(excerpt: Excerpt): Sliced<Snapshot> {
   const { state } = excerpt;
+  const streams = yield* mapped(state.streams.values(), 0.25, (stream) => stream);
   return {
     counters: countersOf(state),
-    streams: yield* streamsOf(excerpt),
+    streams: yield* streamsOf(excerpt, streams),
     objects: new Map(
       yield* mapped(state.objects, ROW_WORK, ([number, object]) => [number, objectRecordOf(object)] as const),
     ),
@@ -65,15 +67,15 @@ export function* snapshotOf(excerpt: Excerpt): Sliced<Snapshot> {
         return [String(lane), { lane, slot_sequence: slotSequence, block_sequence: blockSequence }];
       }),
     ),
-    consumer_offsets: yield* consumersOf(state),
-    publisher_marks: yield* publishersOf(state),
+    consumer_offsets: yield* consumersOf(streams),
+    publisher_marks: yield* publishersOf(streams),
   };
 }
 
-function* consumersOf(state: State): Sliced<Rows> {
+function* consumersOf(streams: readonly StreamRow[]): Sliced<Rows> {
   const rows: Rows = new Map();
-  for (const { streamId, consumers } of state.streams.values()) {
-    yield 0.25 + ROW_WORK * consumers.size;
+  for (const { streamId, consumers } of streams.filter((stream) => stream.consumers.size > 0)) {
+    yield ROW_WORK * consumers.size;
     for (const [reference, offset] of consumers) {
       const record: ConsumerRecord = { stream_id: streamId, reference, stored_offset: offset };
       rows.set(`${streamId}:${reference}`, record);
@@ -82,10 +84,10 @@ function* consumersOf(state: State): Sliced<Rows> {
   return rows;
 }
 
-function* publishersOf(state: State): Sliced<Rows> {
+function* publishersOf(streams: readonly StreamRow[]): Sliced<Rows> {
   const rows: Rows = new Map();
-  for (const { streamId, publishers } of state.streams.values()) {
-    yield 0.25 + ROW_WORK * publishers.size;
+  for (const { streamId, publishers } of streams.filter((stream) => stream.publishers.size > 0)) {
+    yield ROW_WORK * publishers.size;
     for (const [reference, { publishingId, offset }] of publishers) {
       const mark = { publishing_id: publishingId, marked_offset: offset };
       const record: PublisherRecord = { stream_id: streamId, reference, ...mark };
@@ -103,14 +105,13 @@ function countersOf({ nextStreamId, nextObjectNumber, nextJobId }: State): Rows 
   ]);
 }
 
-function* streamsOf({ state, nextPositions, heldElsewhere }: Excerpt): Sliced<Rows> {
+function* streamsOf({ nextPositions, heldElsewhere }: Excerpt, streams: readonly StreamRow[]): Sliced<Rows> {
   const rows: Rows = new Map();
-  for (const stream of state.streams.values()) {
+  yield* visit(streams, ROW_WORK, (stream) => {
     const { streamId } = stream;
     const held = heldElsewhere.get(streamId) ?? 0;
     rows.set(streamId, streamRecordOf(stream, nextPositions.get(streamId) ?? 1, held));
-    yield ROW_WORK;
-  }
+  });
   return rows;
 }
 
