@@ -8,6 +8,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import type * as Engine from '../../src/index.ts';
 import type * as Postgres from '../../src/postgres.ts';
 import type * as S3 from '../../src/s3.ts';
+import { countRoundTrips } from '../../test/support/round-trips.ts';
 import { answer, jobOf } from '../processes.ts';
 import { percentile } from '../statistics.ts';
 import {
@@ -32,45 +33,19 @@ interface Writers {
   readonly close: Operation;
 }
 
-const CHECKOUT = join(import.meta.dirname, '..', '..', '..');
 const VALUES = 4_096;
 const NOISE = Buffer.from(new SeededRandom(1).bytes(VALUES * RECORD_BYTES));
 let values = 0;
-let roundTrips = 0;
-
-/**
- * The server ends its answer to each Query and Sync with ReadyForQuery. Messages that leave before the earlier ones are
- * answered share their round trip. A proxy that counted them would add to the latency.
- */
-function countRoundTrips(checkout: string = CHECKOUT): void {
-  const { Connection } = createRequire(join(checkout, 'package.json'))('pg') as typeof pg;
-  const unanswered = new WeakMap<object, number>();
-  const before = (name: 'query' | 'sync' | 'emit', action: (connection: object, argument: unknown) => void): void => {
-    const method = Reflect.get(Connection.prototype, name) as (...args: unknown[]) => unknown;
-    Reflect.set(Connection.prototype, name, function (this: object, ...args: unknown[]): unknown {
-      action(this, args[0]);
-      return method.apply(this, args);
-    });
-  };
-  const send = (connection: object): void => {
-    const count = unanswered.get(connection) ?? 0;
-    if (count === 0) roundTrips += 1;
-    unanswered.set(connection, count + 1);
-  };
-  before('query', send);
-  before('sync', send);
-  before('emit', (connection, name) => {
-    if (name === 'readyForQuery') unanswered.set(connection, Math.max(0, (unanswered.get(connection) ?? 0) - 1));
-  });
-}
+const job = jobOf<Job>();
+const checkout = job.checkout ?? join(import.meta.dirname, '..', '..', '..');
+const trips = countRoundTrips(createRequire(join(checkout, 'package.json'))('pg') as typeof pg);
 
 function nextValue(): Buffer {
   const start = (values++ % VALUES) * RECORD_BYTES;
   return NOISE.subarray(start, start + RECORD_BYTES);
 }
 
-async function openStore(site: Site, variant: Variant): Promise<Engine.Store> {
-  const { database, schema, bucket, checkout = CHECKOUT } = site;
+async function openStore({ database, schema, bucket }: Site, variant: Variant): Promise<Engine.Store> {
   const entry = (name: string): Promise<unknown> =>
     import(pathToFileURL(join(checkout, 'dist', 'bundle', `${name}.js`)).href);
   const { open } = (await entry('index')) as typeof Engine;
@@ -112,7 +87,7 @@ async function inserters({ database, schema }: Site, writers: number): Promise<W
 /** Repeats the operations side by side, each at least once. */
 async function time(operations: readonly Operation[], duration: number): Promise<Timed> {
   const latencies: number[] = [];
-  roundTrips = 0;
+  trips.count = 0;
   const from = sharedNow();
   const end = performance.now() + duration;
   await Promise.all(
@@ -132,7 +107,7 @@ async function time(operations: readonly Operation[], duration: number): Promise
     operations: samples.length,
     p50: percentile(samples, 0.5),
     p99: percentile(samples, 0.99),
-    roundTrips,
+    roundTrips: trips.count,
   };
 }
 
@@ -160,6 +135,4 @@ async function timeRead(job: Site & ReadCase): Promise<Timed> {
 }
 
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
-const job = jobOf<Job>();
-countRoundTrips(job.checkout);
 await answer(await ('reader' in job ? timeRead(job) : timeAppends(job)));

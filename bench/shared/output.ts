@@ -25,6 +25,7 @@ interface Target extends Omit<AppendCase, 'contender'> {
   readonly beside: Contender;
 }
 
+const READ_TITLE = `A read of ${READ_EVENTS} recent events, at ${READ_DELAY} ms per request. Counts are per read.`;
 const COUNTS = ['roundTrips', 'ownRequests', 'mergeRequests', 'otherRequests'] as const;
 const COUNT_HEADING = ['SQL round trips', 'bucket: own', 'merges', 'other'];
 
@@ -59,11 +60,10 @@ export function sharedText(results: Results): string {
     cell(rounds, p50, 'ms'),
     ...counts(rounds),
   ]);
-  const readTitle = `A read of ${READ_EVENTS} recent events, at ${READ_DELAY} ms per bucket request. Counts are per read.`;
   return [
     `Conditional appends of ${RECORD_BYTES} B. Counts are per append, and round trips include background work.`,
     table(['', 'writers', 'delay', 'p50', 'p99', 'rate', ...COUNT_HEADING], appends),
-    ...(reads.length === 0 ? [] : [readTitle, table(['', 'reader', 'time', ...COUNT_HEADING], reads)]),
+    ...(reads.length === 0 ? [] : [READ_TITLE, table(['', 'reader', 'time', ...COUNT_HEADING], reads)]),
     table(['inline: true', 'measured', 'target', 'verdict'], targets(results)),
   ].join('\n');
 }

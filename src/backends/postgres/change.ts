@@ -14,6 +14,7 @@ import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
 import { dropStamps } from './offset-stamps.ts';
 import { writePinned } from './pinned-streams.ts';
+import type { Session } from './session.ts';
 import { type Changes, changesBetween, NO_CHANGE, type Snapshot, snapshotOf } from './snapshot.ts';
 import { checkLocks, writeChanges } from './write-changes.ts';
 
@@ -27,14 +28,23 @@ export function change<Answer>(
   judge: SlicedCommand<Answer>,
   priority?: Priority,
 ): Promise<Answer> {
-  return database.transaction((session) => carryOut(new Loader(session, database.tables), load, judge), priority);
+  return database.transaction((session) => loadAndChange(database, session, load, judge), priority);
 }
 
 /** A change that maintenance tries again and again: when there is nothing to do, nothing is written or promised. */
 export function maintain<Answer>(database: Database, load: Load, judge: SlicedCommand<Answer>): Promise<Answer> {
   return database.transaction(async (session) => {
-    return { ...(await carryOut(new Loader(session, database.tables), load, judge)), isTentative: true };
+    return { ...(await loadAndChange(database, session, load, judge)), isTentative: true };
   });
+}
+
+function loadAndChange<Answer>(
+  { tables, known }: Database,
+  session: Session,
+  load: Load,
+  judge: SlicedCommand<Answer>,
+): Promise<Outcome<Answer>> {
+  return carryOut(new Loader(session, tables), load, judge, (changes) => known.outdate(changes));
 }
 
 /** `review` sees what is about to be written, and may throw. */
@@ -42,7 +52,7 @@ export async function carryOut<Answer>(
   loader: Loader,
   load: Load,
   judge: SlicedCommand<Answer>,
-  review?: (changes: Changes, after: Snapshot) => void,
+  review: (changes: Changes, after: Snapshot) => void,
 ): Promise<Outcome<Answer>> {
   const { session, tables, excerpt } = loader;
   await load(loader);
@@ -63,7 +73,7 @@ export async function carryOut<Answer>(
   const after = await session.inSlices(snapshotOf(excerpt));
   const changes = await session.inSlices(changesBetween(before, after));
   await session.inSlices(checkLocks(excerpt, changes));
-  review?.(changes, after);
+  review(changes, after);
   await writeChanges(session, tables, loader.pins ? { ...changes, streams: NO_CHANGE } : changes);
   await loader.writeContent?.();
   await loader.alsoWrite?.();

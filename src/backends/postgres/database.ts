@@ -139,7 +139,7 @@ export class Database {
     return doubt === undefined ? [] : [doubt];
   }
 
-  /** Runs `work` as one transaction, possibly several times. A `guess` does the same unseen, and is tried once before. */
+  /** Runs `work` as one transaction, possibly several times. A `guess` at the same change is tried once first. */
   transaction<Answer>(
     work: Work<Outcome<Answer>>,
     priority: Priority = 'usual',

@@ -32,7 +32,8 @@ export interface Stretch extends Span, Sums {
 /** It needs no lock, and so keeps the time short for which a job pins its streams. */
 export function stretchesOf({ session, tables }: Loader, inputs: readonly number[]): Promise<Stretch[]> {
   const { runs, streams } = tables;
-  const between = `SELECT count(*) FROM ${runs} WHERE stream_id = stretch.stream_id AND position BETWEEN first AND last`;
+  const between = `SELECT count(*) FROM ${runs}
+    WHERE stream_id = stretch.stream_id AND position BETWEEN first AND last`;
   const text = `
     SELECT stream_id, first, last, count, first_offset, end_offset, records, user_bytes, last_timestamp, byte_length,
       (SELECT epoch FROM ${streams} WHERE stream_id = stretch.stream_id),

@@ -18,7 +18,7 @@ import type { Database, Outcome } from './database.ts';
 import { timeOf } from './keep-time.ts';
 import { END, endOf, type KnownStream, type KnownStreams } from './known-streams.ts';
 import { FAR, feedsQuery, Loader, storable } from './loader.ts';
-import { objectRecordOf, type ObjectRecord, type PublisherRecord, type StreamRecord } from './records.ts';
+import { objectRecordOf, type ObjectRecord, type PublisherRecord } from './records.ts';
 import { FEEDS_VERSION } from './schema-version.ts';
 import type { Session } from './session.ts';
 import type { Changes, Snapshot } from './snapshot.ts';
@@ -49,8 +49,7 @@ export async function commitChange<Answer>(
       approve?.(changes);
       learn = (): void => {
         if (streamIds !== undefined) known.learn(excerpt, streams, surprises);
-        for (const { stream_id, config } of changes.streams.updated as readonly Partial<StreamRecord>[])
-          if (streamIds === undefined || config) known.forget(stream_id as number);
+        known.outdate(changes, streamIds !== undefined);
       };
     });
   };
@@ -196,7 +195,8 @@ class Guess extends Loader {
         found.set(stream_id, `${this.#streams.has(stream_id) ? end : ''} ${prefix}`);
       }
     }
-    const query = `SELECT stream_id, concat(CASE WHEN stream_id = ANY ($3::bigint[]) THEN next_position END, ' ', prefix)
+    const query = `
+      SELECT stream_id, concat(CASE WHEN stream_id = ANY ($3::bigint[]) THEN next_position END, ' ', prefix)
       FROM (${feedsQuery(this.tables, '$3')}) AS feed`;
     this.#expect(query, found, [...this.#streams.keys()]);
   }

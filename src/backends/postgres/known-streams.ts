@@ -7,7 +7,7 @@ import { lru } from '../../base/lru.ts';
 import type { PublisherMark } from '../../coordinator/runs.ts';
 import type { Excerpt } from './excerpt.ts';
 import { DIGEST, type FeedRecord, type LoadedStream, type StreamRecord } from './records.ts';
-import type { Snapshot } from './snapshot.ts';
+import type { Changes, Snapshot, StreamUpdate } from './snapshot.ts';
 
 /** Streams, publishers and consumers together. Metadata counts by its length. */
 export const KNOWN_ROWS_MAX = 16_384;
@@ -27,7 +27,8 @@ export const END: string = `concat_ws(' ', stream_id, next_offset, epoch, next_p
 /** The same of a row in memory. */
 export function endOf(row: StreamRecord, digest: LoadedStream['digest']): string {
   const isEmptied = row.records === 0 && row.config.retention.deleteWhenEmpty === true;
-  return `${row.stream_id} ${row.next_offset} ${row.epoch} ${row.next_position} ${row.publishers} ${digest} ${Number(isEmptied)}`;
+  const { stream_id, next_offset, epoch, next_position, publishers } = row;
+  return `${stream_id} ${next_offset} ${epoch} ${next_position} ${publishers} ${digest} ${Number(isEmptied)}`;
 }
 
 export interface KnownStream {
@@ -36,7 +37,7 @@ export interface KnownStream {
   /** Some of its publishers, the latest last. */
   readonly marks: ReadonlyMap<string, PublisherMark>;
   /** All of them, if a commit has needed them. */
-  readonly consumers: ReadonlyMap<string, number> | undefined;
+  consumers: ReadonlyMap<string, number> | undefined;
   /** Those that it is in, or is the index of. */
   readonly feeds: readonly FeedRecord[];
   /** Of an index: where its journal ends. */
@@ -114,9 +115,21 @@ export class KnownStreams {
     }
   }
 
-  /** For a stream whose row this process has changed in a way that it cannot follow. */
-  forget(streamId: number): void {
-    this.#streams.delete(streamId);
+  /** Forgets what a change of this process has outdated. `isLearned`: `learn` has seen the streams' new ends. */
+  outdate({ streams, consumer_offsets: consumers }: Changes, isLearned: boolean = false): void {
+    const hasChanged = (column: string): boolean => !isLearned && streams.changedColumns?.has(column) === true;
+    const movesEnds = hasChanged('next_position') || hasChanged('epoch');
+    for (const { stream_id, config } of streams.updated as readonly StreamUpdate[])
+      if (movesEnds || config !== null) this.#streams.delete(stream_id);
+    for (const { stream_id } of streams.deleted as readonly StreamRecord[]) this.#streams.delete(stream_id);
+    if (isLearned) return;
+    const trimmed = hasChanged('first_offset') ? streams.updated : [];
+    for (const rows of [trimmed, consumers.inserted, consumers.updated, consumers.deleted]) {
+      for (const { stream_id } of rows as readonly Pick<StreamRecord, 'stream_id'>[]) {
+        const known = this.get(stream_id);
+        if (known !== undefined) known.consumers = undefined;
+      }
+    }
   }
 }
 

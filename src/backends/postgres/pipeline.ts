@@ -2,11 +2,11 @@
  * Sends messages without waiting for the answers to earlier ones, which the driver does not.
  *
  * A message can have a value attached that stays out of its statements, whose text the server logs with every error. It
- * is bound as a parameter and kept in a setting until the transaction ends. That happens before any lock is taken, since
- * the server has no timeout for a client that freezes between the messages of a statement with parameters.
+ * is bound as a parameter and kept in a setting until the transaction ends. That happens before any lock is taken,
+ * since the server has no timeout for a client that freezes between the messages of a statement with parameters.
  */
 import pg from 'pg';
-import type { Client, ClientBase, QueryConfig, QueryResult } from 'pg';
+import type { ClientBase, Connection, QueryConfig, QueryResult } from 'pg';
 import { failureKind } from './postgres-errors.ts';
 
 const SETTING = 'millrace.attachment';
@@ -41,7 +41,7 @@ export class Pipeline {
 
   /** A failure is also that of all messages that were sent behind it, because it is the cause of theirs. */
   send(query: QueryConfig, attachment?: Attachment): Promise<QueryResult> {
-    const { connection } = this.#client as Client;
+    const connection = Reflect.get(this.#client, 'connection') as Connection;
     connection.stream.cork();
     if (attachment !== undefined) {
       for (const text of [...attachment.begin, ATTACH]) {

@@ -1,6 +1,6 @@
 /**
- * The coordinator of a store that any number of processes share. Everything is in PostgreSQL: what this remembers
- * only saves round trips. Each operation is one short transaction, or several where a long one would keep others waiting.
+ * The coordinator of a store that any number of processes share. Everything is in PostgreSQL: what this remembers only
+ * saves round trips. Each operation is one short transaction, or several where a long one would keep others waiting.
  */
 import { systemClock, type Clock } from '../../base/clock.ts';
 import { systemRandom, type Random } from '../../base/random.ts';

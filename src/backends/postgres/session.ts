@@ -192,7 +192,7 @@ export class Session {
     this.#queue.push({ text: BY_KEY, values: [] });
   }
 
-  /** Queues a check. From here on the transaction only writes, and only if all its checks hold: see `assumptions.ts`. */
+  /** Queues a check. From here on the transaction only writes, and only if all hold: see `assumptions.ts`. */
   assume(condition: string, values: readonly unknown[]): void {
     this.#assumes = true;
     this.#queue.push({ text: checkOf(condition), values, use: (rows) => void (this.hasMissed ||= rows.length > 0) });

@@ -35,6 +35,9 @@ export const TOTALS: readonly string[] = [
 type Rows = Map<string | number, object>;
 export type Snapshot = Readonly<Record<StateTable, Rows>>;
 
+/** With the differences of its totals, and null for a config that stays as it is. */
+export type StreamUpdate = Omit<StreamRecord, 'config'> & { readonly config: StreamRecord['config'] | null };
+
 export interface TableChange {
   readonly inserted: readonly object[];
   readonly updated: readonly object[];
@@ -152,8 +155,7 @@ export function* changesBetween(before: Snapshot, after: Snapshot): Sliced<Chang
   return { ...changes, streams: { ...changes.streams, updated } };
 }
 
-/** With the differences of its totals, and null for a config that stays as it is. */
-function streamUpdate(old: StreamRecord, record: StreamRecord): object {
+function streamUpdate(old: StreamRecord, record: StreamRecord): StreamUpdate {
   const update = { ...record, config: isSame(old.config, record.config) ? null : record.config };
   for (const name of TOTALS as 'records'[]) update[name] -= old[name];
   return update;

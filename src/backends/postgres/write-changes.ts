@@ -117,7 +117,7 @@ function statementOf(tables: Tables, { verb, table, columns }: Write, isSingle: 
   return `UPDATE ${tables[table]} AS old SET ${list} FROM (${source}) AS new WHERE ${matching}`;
 }
 
-/** `changesBetween` says what an updated stream holds. */
+/** An updated stream is a `StreamUpdate`. */
 function newValue(table: StateTable, column: string): string {
   if (table === 'streams' && column === 'config') return 'coalesce(new.config, old.config)';
   if (table === 'streams' && TOTALS.includes(column)) return `old.${column} + new.${column}`;
