@@ -58,7 +58,7 @@ export async function commitChange<Answer>(
   const answer = await database.transaction(
     (session) => attempt(new Loader(session, tables)),
     'urgent',
-    streamIds?.every((streamId) => known.trusts(streamId)) === true ? guess : undefined,
+    streamIds !== undefined && known.trusts(streamIds) ? guess : undefined,
   );
   learn?.();
   return answer;

@@ -57,10 +57,12 @@ export class KnownStreams {
     return this.#streams.peek(streamId);
   }
 
-  /** Whether the stream is probably as it is remembered. */
-  trusts(streamId: number): boolean {
-    const known = this.get(streamId);
-    return known !== undefined && (known.doubt ?? this.#doubt) === 0;
+  /** Whether the streams are probably as they are remembered. */
+  trusts(streamIds: readonly number[]): boolean {
+    return streamIds.every((streamId) => {
+      const known = this.get(streamId);
+      return known !== undefined && (known.doubt ?? this.#doubt) === 0;
+    });
   }
 
   /**

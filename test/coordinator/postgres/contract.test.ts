@@ -1,5 +1,8 @@
-import { after, before, describe, test } from 'node:test';
+import assert from 'node:assert/strict';
+import { after, before, describe, mock, test } from 'node:test';
 import fc from 'fast-check';
+import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
+import { Session } from '../../../src/backends/postgres/session.ts';
 import { coordinatorContract } from '../../../src/testing/coordinator-contract.ts';
 import { shortOrLong } from '../../support/length.ts';
 import { overtakenContract } from '../../support/overtaken-contract.ts';
@@ -38,8 +41,21 @@ if ('missing' in postgres) {
       server = await PostgresServer.start(postgres.bin);
     });
     after(() => server.stop());
-    coordinatorContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
-    optionalCalls((clock, times) => openForContract(server, clock, times));
+    for (const isGuessed of [true, false]) {
+      describe(isGuessed ? 'with commits judged from memory' : 'with commits that load their rows', () => {
+        let guesses: { callCount(): number };
+        before(() => {
+          mock.method(KnownStreams.prototype, 'trusts', () => isGuessed);
+          guesses = mock.method(Session.prototype, 'sendAhead').mock;
+        });
+        after(() => {
+          assert.equal(guesses.callCount() > 0, isGuessed);
+          mock.restoreAll();
+        });
+        coordinatorContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
+        optionalCalls((clock, times) => openForContract(server, clock, times));
+      });
+    }
     streamFilters((clock, times) => openForContract(server, clock, times));
     overtakenContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
   });

@@ -1,6 +1,7 @@
 /** Lost connections, lost replies, crashes of the server: a commit takes effect once or not at all, and it is known. */
 import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
+import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
 import {
@@ -113,35 +114,41 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
     assert.equal((await allRuns(witness, streamId)).length, 1);
   });
 
-  test('a connection lost at any message leaves all or nothing of a commit, and asking again ends it', async () => {
-    const streamId = await makeStream(witness, 'a');
-    const relative = [sampleRun(streamId, 0, 1)];
-    const first = await reserveKey(witness);
-    proxy.plan(() => 'pass');
-    await coordinator.commitObject(sampleCommit(first, relative, { relative: true }));
-    const messages = proxy.count;
-    assert.equal(messages, 2, 'one message locks and loads, and one writes and commits');
-    let commits = 1;
-    let rejected = 0;
-    for (const fate of ['cutBefore', 'cutAfter'] as const) {
-      for (let at = 0; at < messages; at += 1) {
-        const commit = sampleCommit(await reserveKey(witness), relative, { relative: true });
-        onceAt(fate, (_, index) => index === at);
-        try {
-          await coordinator.commitObject(commit);
-        } catch (error) {
-          assert.ok(isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE'), String(error));
-          rejected += 1;
-          await coordinator.commitObject(commit);
+  for (const isGuessed of [false, true]) {
+    const kind = isGuessed ? 'that is judged from memory' : 'that loads its rows';
+    test(`a connection lost at any message leaves all or nothing of a commit ${kind}`, async (t) => {
+      t.mock.method(KnownStreams.prototype, 'trusts', () => isGuessed);
+      const streamId = await makeStream(witness, 'a');
+      const relative = [sampleRun(streamId, 0, 1)];
+      await coordinator.commitObject(sampleCommit(await reserveKey(witness), relative, { relative: true }));
+      let commits = 1;
+      let rejected = 0;
+      for (const fate of ['cutBefore', 'cutAfter'] as const) {
+        for (const at of [0, 1]) {
+          // After a repetition, the first of these finds that the stream has moved on.
+          for (let count = 0; count < 2; count += 1) {
+            proxy.plan(() => 'pass');
+            await coordinator.commitObject(sampleCommit(await reserveKey(witness), relative, { relative: true }));
+          }
+          assert.equal(proxy.count, 2, 'one message locks, and one writes and commits');
+          const commit = sampleCommit(await reserveKey(witness), relative, { relative: true });
+          onceAt(fate, (_, index) => index === at);
+          try {
+            await coordinator.commitObject(commit);
+          } catch (error) {
+            assert.ok(isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE'), String(error));
+            rejected += 1;
+            await coordinator.commitObject(commit);
+          }
+          commits += 3;
+          assert.equal((await witness.streamTotals(streamId)).nextOffset, commits, `${fate} at message ${at}`);
         }
-        commits += 1;
-        assert.equal((await witness.streamTotals(streamId)).nextOffset, commits, `${fate} at message ${at}`);
       }
-    }
-    assert.equal(rejected, 2, 'a loss before the COMMIT is reported');
-    assert.equal((await allRuns(witness, streamId)).length, commits);
-    assert.deepEqual(await witness.verify(), []);
-  });
+      assert.equal(rejected, isGuessed ? 0 : 2, 'a loss is reported, unless the COMMIT has left and is asked about');
+      assert.equal((await allRuns(witness, streamId)).length, commits);
+      assert.deepEqual(await witness.verify(), []);
+    });
+  }
 
   test('a crash of the server ends commits in an outcome that holds, and then the coordinator goes on', async () => {
     const streamIds = await Promise.all(['a', 'b', 'c', 'd'].map((name) => makeStream(witness, name)));

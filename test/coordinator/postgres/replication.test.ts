@@ -45,6 +45,10 @@ const CASES: Readonly<Record<string, Case>> = {
     const commit = sampleCommit(await reserveKey(first), [sampleRun(streamId, 5, 1)]);
     return again(first, (coordinator) => coordinator.commitObject(commit));
   },
+  'a commit that is judged from memory': async (first, streamId) => {
+    const commit = sampleCommit(await reserveKey(first), [sampleRun(streamId, 5, 1)]);
+    return (coordinator) => coordinator.commitObject(commit);
+  },
   'a job commit': async (first, _, key) => {
     const job = (await first.claimJob('w', { kind: 'rewrite', inputKeys: [key], hints: {} }, 600_000))!;
     const outputs = [mergedOutput(job, await reserveKey(first))];
