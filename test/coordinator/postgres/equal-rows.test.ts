@@ -63,6 +63,8 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       ids.push((await usual.createStream(`s${index}`, PLAIN)).stream.streamId);
     let feedId = (await usual.declareFeed('first', 's1')).streamId;
     let publishingId = 0;
+    /** The next commit still names them. */
+    const deleted: number[] = [];
     let keys: string[] = [];
     const pick = <Item>(items: readonly Item[]): Item => items[random.below(items.length)]!;
     const runOf = (streamId: number): CommitRun => {
@@ -73,7 +75,7 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       return { ...run, publishers: [claim] };
     };
     const commit = async (who: typeof usual): Promise<unknown> => {
-      const runs = ids.filter(() => random.below(3) > 0).map(runOf);
+      const runs = [...ids.filter(() => random.below(3) > 0), ...deleted.splice(0)].map(runOf);
       if (keys.length === 0) keys = [...(await usual.reserveInline(1)).keys].slice(0, 20);
       const isInline = random.below(2) === 0;
       const key = isInline ? keys.shift()! : (await who.reserveObjects(1)).keys[0]!;
@@ -114,8 +116,8 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       async (who) => {
         const index = random.below(STREAMS);
         await who.deleteStream(ids[index]!);
-        ids.push((await who.createStream(`s${index}-${now}`, PLAIN)).stream.streamId);
-        ids.splice(random.below(2) === 0 ? index : ids.length, 1);
+        deleted.push(ids[index]!);
+        ids[index] = (await who.createStream(`s${index}-${now}`, PLAIN)).stream.streamId;
       },
     ];
     const dump = TABLES.map((name) => `ARRAY(SELECT row::text FROM ${schema}.${name} AS row ORDER BY 1) AS ${name}`);
@@ -126,7 +128,7 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       now += random.below(25) === 0 ? 0.6 * DAY : 1 + random.below(50);
       await client.query(`UPDATE ${schema}.test_clock SET now = ${now}`);
       const act = random.below(5) === 0 ? pick(rare) : commit;
-      const answer = await act(random.below(6) === 0 ? other : usual).catch((error: unknown) => {
+      const answer = await act(random.below(act === commit ? 15 : 2) === 0 ? other : usual).catch((error: unknown) => {
         assert.ok(isMillraceError(error), String(error));
         keys = [];
         return error.message;
@@ -154,7 +156,6 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       const missed = guesses.mock.calls.filter((call) => (call.this as Session).hasMissed).length;
       const counts = { missed, held: guesses.mock.callCount() - missed, folds: folds() };
       assert.ok(counts.missed > 10 && counts.held > 10 && counts.folds > 0, JSON.stringify(counts));
-      t.diagnostic(JSON.stringify(counts));
       assert.doesNotMatch(server.log, /ERROR|WARNING/);
     });
   }
