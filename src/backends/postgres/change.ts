@@ -8,7 +8,6 @@ import type { State } from '../../coordinator/state/state.ts';
 import { noteOf } from './change-notes.ts';
 import type { Priority } from './connection-queue.ts';
 import type { Database, Outcome } from './database.ts';
-import { dropContents } from './inline-rows.ts';
 import { writeJournals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
@@ -78,7 +77,7 @@ export async function carryOut<Answer>(
   await loader.writeContent?.();
   await loader.alsoWrite?.();
   await dropStamps(session, tables, changes.streams.deleted);
-  const forgotten = await dropContents(session, tables, objectNumbers);
+  const forgotten = objectNumbers.length === 0 ? [] : await loader.dropContents(objectNumbers);
   await writeJournals(loader, events);
   if (loader.pins) await writePinned(loader, before.streams, changes.streams);
   if (!renewsLease(excerpt.state, events))

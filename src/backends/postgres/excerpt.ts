@@ -41,8 +41,9 @@ export class Excerpt {
   readonly nextPositions: Map<number, number> = new Map();
   /** Held runs of streams whose held runs are not loaded. */
   readonly heldElsewhere: Map<number, number> = new Map();
-  /** As they were loaded. Other commits may have continued a journal since. */
+  /** As they were loaded. */
   readonly streamRecords: Map<number, LoadedStream> = new Map();
+  /** The same. Other commits may have continued a journal since. */
   readonly feedRecords: Map<number, FeedRecord> = new Map();
   /** Streams whose consumers are loaded. */
   readonly withConsumers: Set<number> = new Set();

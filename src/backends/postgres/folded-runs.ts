@@ -87,8 +87,15 @@ export async function loadFolded(
 /** By stream id, for each readable stretch that the stream's only output run names as its parents. */
 function* standIns(state: State, stretches: readonly Stretch[], commit: CommitJob): Sliced<Map<number, RunRecord>> {
   const only = new Map<number, JobRun | undefined>();
-  for (const { runs } of commit.outputs)
-    yield* visit(runs, 1, (run) => only.set(run.streamId, only.has(run.streamId) ? undefined : run));
+  let unnamed = stretches.reduce((sum, { count }) => sum + count, 0);
+  for (const { runs } of commit.outputs) {
+    yield* visit(runs, 1, (run) => {
+      only.set(run.streamId, only.has(run.streamId) ? undefined : run);
+      unnamed -= run.parents.length;
+    });
+  }
+  // Another output might name a run that is folded away, which would pass for one that has died.
+  if (unnamed !== 0) return new Map();
   const numbers = new Map<string, number | undefined>();
   const numberOf = (key: string): number | undefined =>
     numbers.get(key) ?? numbers.set(key, parseObjectKey(key)?.number).get(key);

@@ -8,69 +8,71 @@ import { PUBLISHERS_MAX } from '../../limits/limits.ts';
 import { EXPIRY_MARKER, PRODUCER_AGE } from '../../record/producer-expiry.ts';
 import { endOfDay } from '../../record/tracking-eviction.ts';
 import type { SlicedCommand } from '../../coordinator/commands/decision.ts';
+import type { ObjectCommit } from '../../coordinator/coordinator.ts';
+import type { WithContent } from '../../coordinator/inline-objects.ts';
 import { parseObjectKey } from '../../coordinator/object-key.ts';
 import type { PublisherMark } from '../../coordinator/runs.ts';
 import { advanceTime } from '../../coordinator/state/apply.ts';
 import { newObjectRow } from '../../coordinator/state/rows.ts';
 import { notingTime, yields } from './assumptions.ts';
-import { carryOut, type Load } from './change.ts';
+import { carryOut, change, type Load } from './change.ts';
 import type { Database, Outcome } from './database.ts';
+import { dropping } from './inline-rows.ts';
 import { timeOf } from './keep-time.ts';
 import { END, endOf, type KnownStream, type KnownStreams } from './known-streams.ts';
 import { FAR, feedsQuery, Loader, storable } from './loader.ts';
-import { objectRecordOf, type ObjectRecord, type PublisherRecord } from './records.ts';
+import { objectRecordOf, type PublisherRecord } from './records.ts';
 import { FEEDS_VERSION } from './schema-version.ts';
 import type { Session } from './session.ts';
-import type { Changes, Snapshot } from './snapshot.ts';
+import type { Changes } from './snapshot.ts';
 
 /** Never reaches a caller. */
 const MUST_LOAD = new MillraceError('ERR_MILLRACE_CONFLICT', 'this commit must load its rows');
 
-/** As `change`, for the commit of the object `key`. `streamIds`: all its streams, if it only appends to them. */
+type Commit = Pick<ObjectCommit, 'key'> & WithContent;
+
+/** As `change`, for the commit of an object. `streamIds`: all its streams, if it only appends to them. */
 export async function commitChange<Answer>(
   database: Database,
-  key: string,
+  commit: Commit,
   streamIds: readonly number[] | undefined,
   load: Load,
   judge: SlicedCommand<Answer>,
 ): Promise<Answer> {
+  if (streamIds === undefined) return change(database, load, judge, 'urgent');
   const { tables, known } = database;
-  let guessing: Session | undefined;
+  let guess: Guess | undefined;
   let learn: (() => void) | undefined;
-  const attempt = (loader: Loader, approve?: (changes: Changes) => void): Promise<Outcome<Answer>> => {
-    const { excerpt } = loader;
-    let surprises = new Set<number>();
-    learn = undefined;
-    const watched: SlicedCommand<Answer> = (state) => {
-      if (streamIds !== undefined && !approve) surprises = known.surprises(excerpt, guessing?.hasMissed === true);
-      return judge(state);
-    };
-    return carryOut(loader, load, watched, (changes: Changes, { streams }: Snapshot) => {
-      approve?.(changes);
-      learn = (): void => {
-        if (streamIds !== undefined) known.learn(excerpt, streams, surprises);
-        known.outdate(changes, streamIds !== undefined);
-      };
+  const guessing = (session: Session): Promise<Outcome<Answer>> => {
+    const { excerpt } = (guess = new Guess(session, database, commit));
+    return carryOut(guess, load, judge, (changes, after) => {
+      checkTimeless(changes);
+      learn = (): void => known.learn(excerpt, after.streams, changes, new Set());
     });
   };
-  const guess = (session: Session): Promise<Outcome<Answer>> =>
-    attempt(new Guess((guessing = session), database, key), checkTimeless);
-  const answer = await database.transaction(
-    (session) => attempt(new Loader(session, tables)),
-    'urgent',
-    streamIds !== undefined && known.trusts(streamIds) ? guess : undefined,
-  );
+  const loading = (session: Session): Promise<Outcome<Answer>> => {
+    const loader = new Loader(session, tables);
+    let surprises: Set<number>;
+    const watched: SlicedCommand<Answer> = (state) => {
+      surprises = known.surprises(loader.excerpt, streamIds, guess?.isSent === true);
+      return judge(state);
+    };
+    learn = undefined;
+    return carryOut(loader, load, watched, (changes, after) => {
+      learn = (): void => known.learn(loader.excerpt, after.streams, changes, surprises);
+    });
+  };
+  const answer = await database.transaction(loading, 'urgent', known.trusts(streamIds) ? guessing : undefined);
   learn?.();
   return answer;
 }
 
 /** A guess is judged at an earlier time than its own. Only the times of its object and of feeds can be set later. */
 function checkTimeless({ streams, objects, publisher_marks: marks }: Changes): void {
-  const isDated = ({ state, rewrite_by }: ObjectRecord): boolean => state !== 'committed' || rewrite_by !== null;
   const isMarker = ({ reference }: PublisherRecord): boolean => reference === EXPIRY_MARKER;
   if (
     streams.changedColumns?.has('config') === true ||
-    (objects.updated as readonly ObjectRecord[]).some(isDated) ||
+    objects.changedColumns?.has('rewrite_by') === true ||
     ([...marks.inserted, ...marks.updated] as PublisherRecord[]).some(isMarker)
   )
     throw MUST_LOAD;
@@ -78,17 +80,19 @@ function checkTimeless({ streams, objects, publisher_marks: marks }: Changes): v
 
 /** Fills the excerpt from memory. In place of each query it queues a check, which takes the same locks. */
 class Guess extends Loader {
+  /** It has cost a round trip, whatever becomes of it. */
+  isSent = false;
   readonly #known: KnownStreams;
-  readonly #key: string;
+  readonly #commit: Commit;
   readonly #streams = new Map<number, KnownStream>();
   readonly #publishers = new Map<number, ReadonlyMap<string, PublisherMark>>();
   /** From this time on, the commit might be judged differently. */
   #until = FAR;
 
-  constructor(session: Session, { tables, known }: Database, key: string) {
+  constructor(session: Session, { tables, known }: Database, commit: Commit) {
     super(session, tables);
     this.#known = known;
-    this.#key = key;
+    this.#commit = commit;
     advanceTime(this.excerpt.state, known.now);
   }
 
@@ -98,7 +102,7 @@ class Guess extends Loader {
       if (known === undefined) throw MUST_LOAD;
       this.#streams.set(streamId, known);
     }
-    const ends = [...this.#streams.values()].map(({ record, digest }) => endOf(record, digest));
+    const ends = [...this.#streams.values()].map(({ record }) => endOf(record));
     const condition = `array_to_string(ARRAY(SELECT ${END} FROM ${this.tables.streams}
       WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE), ',') = $2`;
     this.session.assume(condition, [[...this.#streams.keys()], ends.join()]);
@@ -151,7 +155,7 @@ class Guess extends Loader {
 
   /** `complete` locks the object. */
   override async lockObjects(): Promise<void> {
-    const parts = parseObjectKey(this.#key);
+    const parts = parseObjectKey(this.#commit.key);
     if (parts === undefined) throw MUST_LOAD;
     this.excerpt.addObject(objectRecordOf(newObjectRow(parts.number, parts.nonce, FAR)));
     this.excerpt.lockedObjects.add(parts.number);
@@ -167,11 +171,18 @@ class Guess extends Loader {
       WHERE number = $1 AND key = $2 AND state = 'reserved' FOR UPDATE`;
     const condition = `(SELECT now >= $3 AND now < least($4, state_at)
       FROM (SELECT state_at, ${notingTime(timeOf(tables))} AS now FROM (${object}) AS object) AS moment)`;
-    session.assume(condition, [...excerpt.lockedObjects, this.#key, excerpt.state.now, this.#until]);
+    session.assume(condition, [...excerpt.lockedObjects, this.#commit.key, excerpt.state.now, this.#until]);
     await this.writeContent?.();
     this.writeContent = undefined;
     session.sendAhead();
+    this.isSent = true;
     this.#fill();
+  }
+
+  /** Only its own object can have gone, and with it at most the tombstone of the commit before. */
+  override async dropContents(numbers: readonly number[]): Promise<number[]> {
+    await this.session.queue(dropping(this.tables), [numbers]);
+    return [parseObjectKey(this.#commit.inline?.answeredKey ?? '')?.number ?? 0];
   }
 
   #fill(): void {

@@ -40,24 +40,21 @@ export function attachContent(
 /**
  * Deletes the bytes of objects that are gone. A tombstone serves only to answer a repeated commit, so it goes too once
  * a later commit has said that the answer arrived. An empty answer notes that for an object which still lives.
- * Returns the numbers of the deleted tombstones.
+ * The statement takes their numbers, and returns those of the deleted tombstones.
  */
-export async function dropContents(session: Session, tables: Tables, numbers: readonly number[]): Promise<number[]> {
-  if (numbers.length === 0) return [];
-  const { inline_objects, objects } = tables;
-  const text = `
-    WITH dropped AS (DELETE FROM ${inline_objects} WHERE number = ANY ($1::bigint[]) RETURNING answered),
+export function dropping({ inline_objects, objects }: Tables): string {
+  return `
+    WITH dropped AS (DELETE FROM ${inline_objects} WHERE number = ANY ($1::bigint[]) AND ${HOLDS} RETURNING answered),
     settled AS (
       SELECT number, state FROM ${objects} WHERE number = ANY (ARRAY(
         SELECT answered FROM dropped
         UNION ALL SELECT number FROM ${objects} WHERE number = ANY ($1::bigint[]) AND answer = '{}'
-      )) AND number % ${ANCHOR_SPACING} <> 0 FOR UPDATE SKIP LOCKED
+      )) AND number % ${ANCHOR_SPACING} <> 0 AND ${HOLDS} FOR UPDATE SKIP LOCKED
     ), noted AS (
       UPDATE ${objects} SET answer = '{}' WHERE number = ANY (ARRAY(SELECT number FROM settled WHERE state <> 'gone'))
     )
     DELETE FROM ${objects} WHERE number = ANY (ARRAY(SELECT number FROM settled WHERE state = 'gone'))
     RETURNING number`;
-  return (await session.rows<{ number: number }>(text, [numbers])).map(({ number }) => number);
 }
 
 export async function readInline(database: Database, keys: readonly string[]): Promise<Map<string, Uint8Array>> {

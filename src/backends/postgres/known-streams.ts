@@ -25,15 +25,14 @@ export const END: string = `concat_ws(' ', stream_id, next_offset, epoch, next_p
   (records = 0 AND config -> 'retention' ->> 'deleteWhenEmpty' IS NOT DISTINCT FROM 'true')::int)`;
 
 /** The same of a row in memory. */
-export function endOf(row: StreamRecord, digest: LoadedStream['digest']): string {
+export function endOf(row: LoadedStream): string {
   const isEmptied = row.records === 0 && row.config.retention.deleteWhenEmpty === true;
-  const { stream_id, next_offset, epoch, next_position, publishers } = row;
+  const { stream_id, next_offset, epoch, next_position, publishers, digest } = row;
   return `${stream_id} ${next_offset} ${epoch} ${next_position} ${publishers} ${digest} ${Number(isEmptied)}`;
 }
 
 export interface KnownStream {
-  readonly record: StreamRecord;
-  readonly digest: LoadedStream['digest'];
+  readonly record: LoadedStream;
   /** Some of its publishers, the latest last. */
   readonly marks: ReadonlyMap<string, PublisherMark>;
   /** All of them, if a commit has needed them. */
@@ -66,20 +65,22 @@ export class KnownStreams {
   }
 
   /**
-   * Call it before a commit is judged. Returns the streams that are not as they are remembered. If a guess has failed
-   * and none of them explains that, it returns all, so that guesses cannot fail again and again.
+   * Call it before a loaded commit is judged. Returns the streams that are not as they are remembered, and forgets the
+   * deleted ones. If none explains why a guess has failed, it returns all, so that guesses cannot fail again and again.
    */
-  surprises(excerpt: Excerpt, hasMissed: boolean): Set<number> {
-    const records = [...excerpt.streamRecords.values()];
-    const changed = records.filter((record) => this.#differs(excerpt, record));
-    return new Set((hasMissed && changed.length === 0 ? records : changed).map(({ stream_id }) => stream_id));
+  surprises(excerpt: Excerpt, streamIds: readonly number[], hasMissed: boolean): Set<number> {
+    const changed = streamIds.filter((streamId) => {
+      const record = excerpt.streamRecords.get(streamId);
+      return record === undefined ? this.#streams.delete(streamId) : this.#differs(excerpt, record);
+    });
+    return new Set(hasMissed && changed.length === 0 ? streamIds : changed);
   }
 
   #differs({ state, withConsumers }: Excerpt, record: LoadedStream): boolean {
     const { stream_id: streamId } = record;
     const known = this.get(streamId);
     if (known === undefined) return false;
-    if (endOf(known.record, known.digest) !== endOf(record, record.digest)) return true;
+    if (endOf(known.record) !== endOf(record)) return true;
     if (known.feedEnd !== (state.feeds.get(streamId)?.nextPosition ?? 0)) return true;
     if (known.consumers === undefined || !withConsumers.has(streamId)) return false;
     const { consumers } = state.stream(streamId);
@@ -91,7 +92,7 @@ export class KnownStreams {
   }
 
   /** Call it once the commit has succeeded. `rows` are the streams as it has left them. */
-  learn(excerpt: Excerpt, rows: Snapshot['streams'], surprises: ReadonlySet<number>): void {
+  learn(excerpt: Excerpt, rows: Snapshot['streams'], { streams }: Changes, surprises: ReadonlySet<number>): void {
     const { state, streamRecords, withConsumers } = excerpt;
     const feedsOf = feedFinder([...excerpt.feedRecords.values()]);
     this.now = state.now;
@@ -102,8 +103,8 @@ export class KnownStreams {
       const { publishers, consumers } = state.stream(streamId);
       const kept = withConsumers.has(streamId) ? consumers : known?.consumers;
       this.#streams.set(streamId, {
-        record: rows.get(streamId) as StreamRecord,
-        digest: loaded.digest ?? known?.digest,
+        // A spread would give each row a hidden class of its own.
+        record: Object.assign(rows.get(streamId) as StreamRecord, { digest: loaded.digest }),
         marks: latestMarks(known?.marks, publishers),
         consumers: kept !== undefined && kept.size <= KNOWN_REFERENCES_MAX ? kept : undefined,
         feeds: feedsOf(loaded),
@@ -115,16 +116,18 @@ export class KnownStreams {
       const index = this.get(streamId);
       if (index !== undefined) index.feedEnd = nextPosition;
     }
+    // Only the server can tell the digest of a new config.
+    for (const { stream_id, config } of streams.updated as readonly StreamUpdate[])
+      if (config !== null) this.#streams.delete(stream_id);
   }
 
-  /** Forgets what a change of this process has outdated. `isLearned`: `learn` has seen the streams' new ends. */
-  outdate({ streams, consumer_offsets: consumers }: Changes, isLearned: boolean = false): void {
-    const hasChanged = (column: string): boolean => !isLearned && streams.changedColumns?.has(column) === true;
+  /** Forgets what any other change of this process has outdated. */
+  outdate({ streams, consumer_offsets: consumers }: Changes): void {
+    const hasChanged = (column: string): boolean => streams.changedColumns?.has(column) === true;
     const movesEnds = hasChanged('next_position') || hasChanged('epoch');
     for (const { stream_id, config } of streams.updated as readonly StreamUpdate[])
       if (movesEnds || config !== null) this.#streams.delete(stream_id);
     for (const { stream_id } of streams.deleted as readonly StreamRecord[]) this.#streams.delete(stream_id);
-    if (isLearned) return;
     const trimmed = hasChanged('first_offset') ? streams.updated : [];
     for (const rows of [trimmed, consumers.inserted, consumers.updated, consumers.deleted]) {
       for (const { stream_id } of rows as readonly Pick<StreamRecord, 'stream_id'>[]) {

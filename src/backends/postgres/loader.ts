@@ -8,6 +8,7 @@ import type { StreamRange } from '../../coordinator/job.ts';
 import { advanceTime } from '../../coordinator/state/apply.ts';
 import type { JobRow } from '../../coordinator/state/rows.ts';
 import { Excerpt } from './excerpt.ts';
+import { dropping } from './inline-rows.ts';
 import { readTime } from './keep-time.ts';
 import {
   DIGEST,
@@ -307,6 +308,12 @@ export class Loader {
     // That round trip may have been the first to tell of a schema with feeds.
     if (!hadFeeds && session.schemaVersion >= FEEDS_VERSION) await this.#loadFeeds();
     await session.flush();
+  }
+
+  /** Deletes the bytes of inline objects. Returns at least the numbers of the other objects that this changes. */
+  async dropContents(numbers: readonly number[]): Promise<number[]> {
+    const rows = await this.session.rows<{ number: number }>(dropping(this.tables), [numbers]);
+    return rows.map(({ number }) => number);
   }
 
   async #loadFeeds(): Promise<void> {

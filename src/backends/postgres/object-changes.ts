@@ -60,7 +60,7 @@ export function reserve(
 export function commit(database: Database, object: ObjectCommit): Promise<CommitAnswer> {
   return commitChange(
     database,
-    object.key,
+    object,
     appendedTo(object),
     (loader) => loadForCommit(loader, object),
     (state) => commitObjectSliced(state, object),
@@ -86,7 +86,7 @@ export function commitWithBatches(database: Database, object: BatchCommit): Prom
     judged = decision.answer;
     return decision;
   }
-  return commitChange(database, object.key, appendedTo(object, streamIds), load, judge);
+  return commitChange(database, object, appendedTo(object, streamIds), load, judge);
 }
 
 /** The streams of the usual commit, which only appends, and few enough runs for one statement. Else `undefined`. */

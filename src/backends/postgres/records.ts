@@ -35,7 +35,7 @@ export interface StreamRecord {
 export const DIGEST = 'jsonb_hash_extended(config, hashtextextended(name, 0))::text';
 
 export interface LoadedStream extends StreamRecord {
-  readonly digest?: string | null;
+  readonly digest: string | null;
 }
 
 export interface FeedRecord {

@@ -5,6 +5,7 @@
  */
 import type { ClientBase, QueryConfig, QueryResult } from 'pg';
 import { assert, AssertionError, required } from '../../base/assert.ts';
+import { setImmediate } from '../../base/event-loop.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { checkOf, GIVE_PERMIT, HOLDS } from './assumptions.ts';
 import { withValues } from './literals.ts';
@@ -21,7 +22,6 @@ export const PAGE_ROWS = 2048;
 const SLICE_WORK = 8192;
 /** The queue is sent when it has so many characters for each row that a statement may carry. */
 const QUEUED_PER_ROW = 64;
-const PAUSE = 'SELECT';
 const DIVISION_BY_ZERO = '22012';
 const NOT_PREPARED = '26000';
 
@@ -161,7 +161,9 @@ export class Session {
     for (let step = work.next(); ; step = work.next()) {
       if (step.done === true) return step.value;
       this.#work += step.value;
-      if (this.#work >= SLICE_WORK) await this.script(PAUSE);
+      if (this.#work < SLICE_WORK) continue;
+      this.#queue.push({ text: 'SELECT' });
+      await this.#passOn();
     }
   }
 
@@ -175,7 +177,7 @@ export class Session {
     assert(!this.#assumes || text.includes(HOLDS), 'what follows an assumption depends on it');
     this.#queue.push({ text, values, use });
     for (const value of values) this.#queuedLength += String(value).length;
-    if (this.#queuedLength >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.flush();
+    if (this.#queuedLength >= this.limits.rowsAtOnce * QUEUED_PER_ROW) await this.#passOn();
   }
 
   /**
@@ -202,7 +204,7 @@ export class Session {
     if (this.#queue.length > 0) await this.#send('');
   }
 
-  /** Sends the checks without waiting for their answer, so that the server works while the writes are computed. */
+  /** Sends the queue without waiting for its answer, so that the server works while the rest is computed. */
   sendAhead(): void {
     assert(this.#assumes, 'only a transaction that reads nothing does not wait');
     this.#pipeline ??= new Pipeline(this.#client);
@@ -269,6 +271,13 @@ export class Session {
     this.stage = 'none';
   }
 
+  /** Sends the queue, and lets the event loop run. */
+  async #passOn(): Promise<void> {
+    if (!this.#assumes) return this.flush();
+    this.sendAhead();
+    await new Promise<void>((resolve) => setImmediate(resolve));
+  }
+
   #begin(begin: readonly string[], settings: readonly string[]): void {
     const { idle } = this.limits;
     // A server that cannot get a large result off to a frozen client is not idle, and heeds no statement timeout.
@@ -285,7 +294,7 @@ export class Session {
   /** Statements of one message are one transaction, so that a lone statement still takes one round trip. */
   async #run(text: string): Promise<QueryResult> {
     if (this.stage === 'none') this.#queueSettings([]);
-    else assert(!this.#assumes || text === PAUSE, 'a transaction that assumes reads nothing');
+    else assert(!this.#assumes, 'a transaction that assumes reads nothing');
     return lastOf(await this.#send(text));
   }
 
@@ -324,8 +333,9 @@ export class Session {
     const sent = this.#pipeline?.send(query, this.#attachment) ?? this.#client.query(query);
     const ahead = this.#ahead;
     this.#attachment = this.#ahead = undefined;
+    // The failure of an earlier message is the cause of this one's.
+    if (ahead !== undefined) await Promise.allSettled([sent]).then(() => ahead);
     const results = [await sent.catch((error: unknown) => this.#explain(error))].flat();
-    if (ahead !== undefined) await ahead;
     for (const { use } of queue) {
       const { rows } = required(results.shift(), 'every statement has a result');
       use?.(rows as never[]);

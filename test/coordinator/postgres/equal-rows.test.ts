@@ -63,6 +63,7 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       ids.push((await usual.createStream(`s${index}`, PLAIN)).stream.streamId);
     let feedId = (await usual.declareFeed('first', 's1')).streamId;
     let publishingId = 0;
+    let answeredKey: string | undefined;
     /** The next commit still names them. */
     const deleted: number[] = [];
     let keys: string[] = [];
@@ -79,7 +80,8 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       if (keys.length === 0) keys = [...(await usual.reserveInline(1)).keys].slice(0, 20);
       const isInline = random.below(2) === 0;
       const key = isInline ? keys.shift()! : (await who.reserveObjects(1)).keys[0]!;
-      const content = isInline ? { inline: { content: random.bytes(600) } } : {};
+      const content = isInline ? { inline: { content: random.bytes(600), answeredKey } } : {};
+      if (isInline) answeredKey = key;
       if (runs.length > 0 && random.below(2) === 0)
         return who.commitObject({ ...sampleCommit(key, runs, { relative: true }), ...content });
       const batches = runs.map(({ streamId }, run) => [

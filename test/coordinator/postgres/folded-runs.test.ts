@@ -65,6 +65,10 @@ describe('a folded merge', { skip: 'missing' in found && found.missing }, () => 
   const WRONG: Readonly<Record<string, (run: JobRun) => JobRun>> = {
     'leaves out a parent': (run) => ({ ...run, parents: run.parents.toSpliced(1, 1) }),
     'swaps two parents': (run) => ({ ...run, parents: run.parents.with(1, run.parents[2]!).with(2, run.parents[1]!) }),
+    'names a parent of another stream too': (run) => {
+      const other = { ...run.parents[1]!, byteOffset: 64 };
+      return run.streamId === 2 ? { ...run, parents: [...run.parents, other] } : run;
+    },
     'starts late': (run) => ({ ...run, firstOffset: 1, records: run.records - 1 }),
     'ends early': (run) => ({ ...run, nextOffset: run.nextOffset - 1, records: run.records - 1 }),
   };

@@ -4,6 +4,7 @@ import { after, before, describe, test, type TestContext } from 'node:test';
 import pg from 'pg';
 import { KNOWN_REFERENCES_MAX, KNOWN_ROWS_MAX, QUIET_COMMITS } from '../../../src/backends/postgres/known-streams.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
+import { Session } from '../../../src/backends/postgres/session.ts';
 import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { CommitRun } from '../../../src/coordinator/coordinator.ts';
 import {
@@ -117,6 +118,54 @@ describe('the round trips of a commit', { skip: 'missing' in found && found.miss
     }
     assert.deepEqual(counts, [2, 1, 1]);
     assert.deepEqual([...(await one.coordinator.readInline(keys.slice(0, 3))).values()], [content, content, content]);
+  });
+
+  for (const isInline of [false, true]) {
+    test(`a refused batch, and one without records, take one${isInline ? ' inline' : ''}`, async (t) => {
+      const { one } = await start(t);
+      await one.coordinator.enableInline();
+      await one.store(1, ['reader']);
+      const keys = [...(await one.coordinator[isInline ? 'reserveInline' : 'reserveObjects'](2)).keys];
+      const content = isInline ? { inline: { content: new Uint8Array(196).fill(7) } } : {};
+      for (const commit of [
+        sampleBatches(keys[0]!, [sampleRun(1, 0, 1)], [[{ streamId: 1, run: 0, expectedOffset: 0 }]]),
+        sampleBatches(keys[1]!, [], [[{ streamId: 1, offsets: new Map([['other', 0]]) }]]),
+      ])
+        assert.equal(await one.counted(() => one.coordinator.commitBatches({ ...commit, ...content })), 1);
+      assert.deepEqual([await one.coordinator.verify(), (await one.coordinator.readInline(keys)).size], [[], 0]);
+    });
+  }
+
+  test('a commit to 2,000 streams takes one', async (t) => {
+    const { one } = await start(t);
+    const ids = await Promise.all(times(2_000, 0).map((_, index) => makeStream(one.coordinator, `s${index}`)));
+    await one.append(...ids);
+    assert.equal(await one.append(...ids), 1);
+    assert.deepEqual(await one.coordinator.verify(), []);
+  });
+
+  test('a stream that another process has deleted is forgotten, and slows no other', async (t) => {
+    const { one, other } = await start(t);
+    await repeat(2, () => one.append(1, 2));
+    await other.coordinator.deleteStream(2);
+    assert.deepEqual([await one.append(1, 2), await one.append(1, 2), await one.append(1)], [3, 2, 1]);
+  });
+
+  test('an answer that arrives after a change of the config does not bring the old one back', async (t) => {
+    const { one } = await start(t);
+    await repeat(2, () => one.store(1, ['reader']));
+    const commit = t.mock.method(Session.prototype, 'commit', async function (this: Session) {
+      commit.mock.restore();
+      await this.commit();
+      await one.coordinator.configureStream(1, () => ({ ...PLAIN, deletionDeadline: 60_000 }));
+      await one.counted((key) => one.coordinator.commitBatches(sampleBatches(key, [], [[{ streamId: 1 }]])));
+    });
+    await one.append(1);
+    const parts = [{ streamId: 1, run: 0, expectedOffset: 0 }];
+    const runs = [sampleRun(1, 0, 1), sampleRun(1, 0, 1)];
+    await one.counted((key) => one.coordinator.commitBatches(sampleBatches(key, runs, [parts])));
+    const objects = await one.coordinator.listObjects({ state: 'committed' });
+    assert.notEqual(objects.at(-1)?.rewriteBy, undefined);
   });
 
   test('two processes that take turns need two, as if they remembered nothing', async (t) => {
