@@ -162,8 +162,7 @@ export class Session {
       if (step.done === true) return step.value;
       this.#work += step.value;
       if (this.#work < SLICE_WORK) continue;
-      this.#queue.push({ text: 'SELECT' });
-      await this.#passOn();
+      await this.#passOn('SELECT');
     }
   }
 
@@ -205,10 +204,10 @@ export class Session {
   }
 
   /** Sends the queue without waiting for its answer, so that the server works while the rest is computed. */
-  sendAhead(): void {
+  sendAhead(last: string = ''): void {
     assert(this.#assumes, 'only a transaction that reads nothing does not wait');
     this.#pipeline ??= new Pipeline(this.#client);
-    (this.#ahead = this.#send('')).catch(() => undefined);
+    (this.#ahead = this.#send(last)).catch(() => undefined);
   }
 
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
@@ -271,10 +270,10 @@ export class Session {
     this.stage = 'none';
   }
 
-  /** Sends the queue, and lets the event loop run. */
-  async #passOn(): Promise<void> {
-    if (!this.#assumes) return this.flush();
-    this.sendAhead();
+  /** Sends the queue and `last`, and lets the event loop run. */
+  async #passOn(last: string = ''): Promise<void> {
+    if (!this.#assumes) return void (await this.#send(last));
+    this.sendAhead(last);
     await new Promise<void>((resolve) => setImmediate(resolve));
   }
 

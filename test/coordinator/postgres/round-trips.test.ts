@@ -20,6 +20,7 @@ import {
 import { atEnd } from '../../support/at-end.ts';
 import { findPgBouncer, startPgBouncer } from '../../support/pgbouncer.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
+import { PostgresProxy } from '../../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { countRoundTrips } from '../../support/round-trips.ts';
 
@@ -136,11 +137,25 @@ describe('the round trips of a commit', { skip: 'missing' in found && found.miss
     });
   }
 
-  test('a commit to 2,000 streams takes one', async (t) => {
-    const { one } = await start(t);
+  test('a commit to 2,000 streams is sent whole before any answer', async (t) => {
+    const proxy = new PostgresProxy(server.options.port);
+    await proxy.listen();
+    atEnd(t, () => proxy.close());
+    const { one } = await start(t, { port: proxy.port, statementTimeout: 60_000 });
     const ids = await Promise.all(times(2_000, 0).map((_, index) => makeStream(one.coordinator, `s${index}`)));
     await one.append(...ids);
-    assert.equal(await one.append(...ids), 1);
+    let messages = 0;
+    await one.counted((key) => {
+      proxy.plan(({ text, index }) => {
+        if (messages > 0) return 'pass';
+        if (!text.endsWith('COMMIT\0')) return 'silence';
+        messages = index + 1;
+        return 'cutBefore';
+      });
+      const runs = ids.map((streamId) => sampleRun(streamId, 0, 1));
+      return one.coordinator.commitObject(sampleCommit(key, runs, { relative: true }));
+    });
+    assert.ok(messages > 2);
     assert.deepEqual(await one.coordinator.verify(), []);
   });
 
