@@ -32,10 +32,14 @@ export function keepTime(session: Session, { clock, changes }: Tables, now: numb
   return session.queue(text, [now, ...TOPICS.map((topic) => note[topic])], check);
 }
 
-/** The coordinator's time: the server's, unless that has gone back. */
+/**
+ * The coordinator's time: the server's, unless that has gone back. The guard is asked again, because a dump may have
+ * been restored while the transaction waited for its locks.
+ */
 export async function readTime(session: Session, tables: Tables): Promise<number> {
   let now = 1;
-  await session.queue<{ now: number }>(`SELECT ${timeOf(tables)} AS now`, [], ([row]) => (now = row?.now ?? now));
+  const columns = [`${timeOf(tables)} AS now`, session.guard?.column() ?? 'NULL'];
+  await session.queue<{ now: number }>(`SELECT ${columns.join()}`, [], ([row]) => (now = row?.now ?? now));
   await session.flush();
   return now;
 }

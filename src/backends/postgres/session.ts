@@ -272,7 +272,7 @@ export class Session {
 
   /** Sends the queue and `last`, and lets the event loop run. */
   async #passOn(last: string = ''): Promise<void> {
-    if (!this.#assumes) return void (await this.#send(last));
+    if (!this.#assumes) return last === '' ? this.flush() : void (await this.script(last));
     this.sendAhead(last);
     await new Promise<void>((resolve) => setImmediate(resolve));
   }

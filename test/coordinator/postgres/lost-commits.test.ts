@@ -4,6 +4,7 @@ import { after, before, describe, test, type TestContext } from 'node:test';
 import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { SIGHTINGS_MAX } from '../../../src/backends/postgres/history.ts';
+import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { open } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
@@ -14,6 +15,7 @@ import {
   sampleCommit,
   sampleRun,
 } from '../../../src/testing/coordinator/samples.ts';
+import { until } from '../../support/child-processes.ts';
 import { findPgBouncer, startPgBouncer } from '../../support/pgbouncer.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
@@ -81,6 +83,27 @@ describe('PostgreSQL that loses commits', { skip }, () => {
     if ('bin' in postgres) server = await PostgresServer.start(postgres.bin);
   });
   after(() => server.stop());
+
+  for (const isGuessed of [false, true]) {
+    test(`a commit that waits for a restore is refused${isGuessed ? ', also from memory' : ''}`, async (t) => {
+      t.mock.method(KnownStreams.prototype, 'trusts', () => isGuessed);
+      const { schema, first, backUp } = await prepare(t);
+      const { keys } = await first.reserveObjects(2);
+      const restore = await backUp();
+      await append(first, keys[0]);
+      const client = await server.connect();
+      t.after(() => client.end());
+      // The restore has begun, and waits for this lock.
+      await client.query(`BEGIN; LOCK ${schema}.runs_copy`);
+      const waiting = (count: number) =>
+        until('a wait', async () => (await client.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === count);
+      const restoring = restore();
+      await waiting(1);
+      const refused = assert.rejects(append(first, keys[1]), ROLLED_BACK);
+      await waiting(2);
+      await Promise.all([client.query('COMMIT'), restoring, refused]);
+    });
+  }
 
   test('whoever saw an undone record is refused, even after it was committed again and trimmed', async (t) => {
     const { schema, join, first, backUp } = await prepare(t);
