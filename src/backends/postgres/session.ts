@@ -272,9 +272,10 @@ export class Session {
 
   /** Sends the queue and `last`, and lets the event loop run. */
   async #passOn(last: string = ''): Promise<void> {
-    if (!this.#assumes) return last === '' ? this.flush() : void (await this.script(last));
-    this.sendAhead(last);
-    await new Promise<void>((resolve) => setImmediate(resolve));
+    if (this.#assumes) {
+      this.sendAhead(last);
+      await new Promise<void>((resolve) => setImmediate(resolve));
+    } else await (last === '' ? this.flush() : this.script(last));
   }
 
   #begin(begin: readonly string[], settings: readonly string[]): void {
