@@ -199,7 +199,8 @@ const BIRTH_FAULTS: readonly FaultRule[] = [
   { operation: 'write', path: '/STORE', action: 'EIO' },
   { operation: 'sync', path: '/STORE', action: 'EIO' },
   { operation: 'rename', path: '/STORE', action: 'EIO' },
-  { operation: 'open', path: '/LOCK', action: 'EACCES' },
+  // A lock file that cannot be created is opened as an existing one.
+  { operation: 'open', path: '/LOCK', last: 2, action: 'EACCES' },
   { operation: 'open', path: '/manifest/', action: 'EACCES' },
 ];
 
