@@ -95,6 +95,9 @@ suite('bans', () => {
   test('no unfinished work, machine paths or switched-off checks', () => expectNone(textBanViolations(texts)));
   test('time and randomness come through their interfaces', () => expectNone(callBanViolations(engine)));
   test('the library recognizes values of other realms', () => expectNone(realmViolations(engine)));
+  test("no exported variables, which Vite's transform reads only once", () => {
+    expectNone(engine.filter(({ text }) => /^export (let|var) /m.test(text)).map(({ path }) => path));
+  });
   test('no default exports', () => expectNone(defaultExportViolations(sources)));
   test('no test is switched off without a reason', () => {
     expectNone(switchedOffTests(sources.filter(({ path }) => path.startsWith('test/'))));

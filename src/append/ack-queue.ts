@@ -3,7 +3,7 @@
  * resolving functions, and reactions run in the order in which they were added, which is log order.
  */
 import { assert } from '../base/assert.ts';
-import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
+import { capture, captured } from '../base/promise-ends.ts';
 
 type Resolve = (offset: number) => void;
 type Reject = (error: unknown) => void;
@@ -18,8 +18,8 @@ interface Callbacks {
 /** The appends whose last byte is in one block. */
 class BlockAcks {
   readonly #durable = new Promise<number>(capture);
-  readonly resolve: Resolve = capturedResolve;
-  readonly reject: Reject = capturedReject;
+  readonly resolve: Resolve = captured.resolve;
+  readonly reject: Reject = captured.reject;
   /** Only where an offset does not follow the one before: the number of the append, and its offset. */
   readonly #jumps: number[] = [];
   #added = 0;

@@ -4,7 +4,7 @@
  * went.
  */
 import { assert, AssertionError } from '../base/assert.ts';
-import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
+import { capture, captured } from '../base/promise-ends.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import { type Durability, type DurabilityObserver, DurableWaits, type GroupSplit, isDuplicate } from './durability.ts';
@@ -62,7 +62,7 @@ export class CommitDurability implements Durability {
 
   add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number> {
     const promise = new Promise<number>(capture);
-    this.push(capturedResolve, capturedReject, streamId, offset, splits);
+    this.push(captured.resolve, captured.reject, streamId, offset, splits);
     return promise;
   }
 

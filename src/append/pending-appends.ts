@@ -3,7 +3,7 @@
  * that replaces the trimmed records. Appends that the ring or its queue can answer for are not counted here.
  */
 import { queueMicrotask } from '../base/event-loop.ts';
-import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
+import { capture, captured } from '../base/promise-ends.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 
 /** A stream's id, or its name. */
@@ -66,7 +66,7 @@ export class PendingAppends {
   settled(stream: StreamKey): Promise<unknown> | undefined {
     if (!this.#groups.has(stream)) return undefined;
     const promise = new Promise<number>(capture);
-    this.#openGroup(stream).trim = { resolve: capturedResolve, reject: capturedReject };
+    this.#openGroup(stream).trim = { resolve: captured.resolve, reject: captured.reject };
     // The trim may look at it only when its turn has come.
     promise.catch(() => undefined);
     return promise;

@@ -1,6 +1,6 @@
 /** What found the ring full, and what came after it: everything enters the log in the order of its call. */
 import { onAbort } from '../base/abort-listeners.ts';
-import { capture, capturedReject, capturedResolve } from '../base/promise-ends.ts';
+import { capture, captured } from '../base/promise-ends.ts';
 import { aborted } from '../errors/aborted.ts';
 
 export interface Settle {
@@ -23,8 +23,8 @@ export interface Turn {
 /** What waits for its turn is its promise's two ends too: under pressure every append waits. */
 export abstract class Waiting implements Settle {
   readonly promise: Promise<number> = new Promise<number>(capture);
-  readonly resolve: (offset: number) => void = capturedResolve;
-  readonly reject: (error: unknown) => void = capturedReject;
+  readonly resolve: (offset: number) => void = captured.resolve;
+  readonly reject: (error: unknown) => void = captured.reject;
   /** Of the values that are kept meanwhile. */
   readonly bytes: number;
 

@@ -3,11 +3,15 @@
  * functions of all. Whoever calls `new Promise<number>(capture)` takes them at once.
  */
 
-/** Of the promise that was made last with `capture`. */
-export let capturedResolve: (value: number) => void;
-export let capturedReject: (error: unknown) => void;
+interface Ends {
+  resolve: (value: number) => void;
+  reject: (error: unknown) => void;
+}
 
-export function capture(resolve: (value: number) => void, reject: (error: unknown) => void): void {
-  capturedResolve = resolve;
-  capturedReject = reject;
+/** Of the promise that was made last with `capture`. Not exported variables, which Vite's transform reads only once. */
+export const captured: Ends = { resolve: () => undefined, reject: () => undefined };
+
+export function capture(resolve: Ends['resolve'], reject: Ends['reject']): void {
+  captured.resolve = resolve;
+  captured.reject = reject;
 }
