@@ -43,7 +43,7 @@ export function loadCommand(): Command {
   withResults(command.optionsGroup('Results:'));
   command
     .optionsGroup('Your own records:')
-    .option('--payload-file <file>', 'send the records of this file, again and again; - is standard input');
+    .option('--records, --payload-file <file>', 'send the records of this file, again and again; - is standard input');
   return withFormatOptions(command)
     .optionsGroup('Only for a directory:')
     .option('--eager-compaction', 'merge segments after seconds instead of minutes')
@@ -54,7 +54,7 @@ export function loadCommand(): Command {
       'after',
       examples(
         'millrace load ./data-load --rate 50000 --seconds 30 --report load.html',
-        "millrace load http://127.0.0.1:6455 --payload-file events.ndjson --threshold 'p99<50ms' --verify --remove",
+        "millrace load http://127.0.0.1:6455 --records events.ndjson --threshold 'p99<50ms' --verify --remove",
         "millrace load http://127.0.0.1:6455 --find-max --threshold 'p99<50ms' --remove",
         'millrace load ./data-load --profile ramp --rate 500000 --batch 256',
         'millrace load ./data-load --streams 1000 --producers 16 --publishers --followers 4',

@@ -11,8 +11,8 @@ export function parseDirectory(text: string): string {
   // An error of the argument would repeat it, and a URL may hold a password.
   if (/^https?:/i.test(text)) {
     throw usageError(
-      'a directory path is required, not a URL: only ingest, batch, read, ls, info, offsets, configure, trim ' +
-        'and load take the URL of a server',
+      'a directory path is required, not a URL: only ingest, batch, read, export, ls, info, offsets, feeds, ' +
+        'configure, trim, delete and load take the URL of a server',
     );
   }
   throw usageError(

@@ -75,3 +75,10 @@ test('a pipe that is too long to repeat says so when it ends', async (t) => {
   assert.equal(code, 2);
   assert.match(stderr, /too long to repeat from memory: use a regular file/);
 });
+
+test('--records is another name for --payload-file', async (t) => {
+  const args = ['--records', fileOf(t, 'abc\n'), '--rate', '10', '--seconds', '1', '--warm-up', '0', '--json'];
+  const { stdout } = await runCli(['load', new StoreFolder(t).dir, ...args]);
+  const { settings } = JSON.parse(stdout) as { settings: { records: string; recordBytes: number } };
+  assert.deepEqual([settings.records, settings.recordBytes], ['file', 3]);
+});
