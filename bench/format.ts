@@ -47,6 +47,22 @@ export function formatValue(value: number, unit: Unit): string {
   }
 }
 
+/** As `formatValue`, to two digits: `1.2M/s`, `460 MB/s`, `0.12 ms`. */
+export function formatRough(value: number, unit: Unit): string {
+  return formatValue(value, unit).replace(/[\d,.]+/, (digits) => twoDigits(Number(digits.replaceAll(',', ''))));
+}
+
+/** `1.3x (1.2-1.5)`, to two digits. One round has no range, and says so. */
+export function formatRatio(ratio: number, rounds: Spread | undefined): string {
+  const range = rounds === undefined ? 'one round' : `${twoDigits(rounds.min)}-${twoDigits(rounds.max)}`;
+  return `${twoDigits(ratio)}x (${range})`;
+}
+
+function twoDigits(value: number): string {
+  const rounded = Number(value.toPrecision(2));
+  return rounded >= 10 || rounded === 0 ? rounded.toLocaleString('en-US') : rounded.toPrecision(2);
+}
+
 /** What a target or a check talks about: a ratio has no unit. */
 export function formatSubject(value: number, subject: Subject, unit: Unit): string {
   if (subject === 'ratio') return `${value.toFixed(2)}x`;

@@ -123,4 +123,6 @@ export function makeDirectory(path: string): string {
 /** The folder of the benchmarks in the checkout, where runs that are compared with are kept. */
 export const SOURCES: string = join(import.meta.dirname, '..', '..', 'bench');
 export const SAVED_RESULTS: string = join(SOURCES, 'results.json');
+/** Of the last run of `bench:peers` from the current directory. */
+export const lastPeerResults = (): string => join(workingDirectory(undefined), 'millrace-peers.json');
 export const COMMITTED_PEER_RESULTS: string = join(SOURCES, 'peers', 'results.json');

@@ -16,6 +16,12 @@ export function spreadOf(samples: readonly number[]): Spread {
   return { min: sorted[0]!, median: (low + high) / 2, max: sorted[sorted.length - 1]! };
 }
 
+/** Of the ratios within each round, whose two runs are neighbours. `undefined` unless both have two rounds or more. */
+export function ratioSpread(own: readonly number[], other: readonly number[]): Spread | undefined {
+  const ratios = own.slice(0, other.length).map((value, round) => value / other[round]!);
+  return ratios.length < 2 ? undefined : spreadOf(ratios);
+}
+
 /** The smallest sample that at least `share` (0 to 1) of all samples do not exceed. Sorts `samples` in place. */
 export function percentile(samples: Float64Array, share: number): number {
   if (samples.length === 0) throw new RangeError('a percentile needs at least one sample');

@@ -12,7 +12,7 @@ import { endLeftServers } from '../peers/servers/server.ts';
 import { runChild } from '../processes.ts';
 import { millraceVersion } from '../provenance.ts';
 import { makeScratch } from '../scratch.ts';
-import { spreadOf } from '../statistics.ts';
+import { rotated, spreadOf } from '../statistics.ts';
 import type { Unit } from '../workload.ts';
 import type { BacklogJob } from './backlog.ts';
 import type { Job, Sample } from './child.ts';
@@ -150,7 +150,8 @@ async function run(): Promise<void> {
   print(`${rounds} x ${plan.seconds} s each, ${plan.inFlight} enqueues in flight, concurrency ${plan.concurrency}\n`);
   const samples: Samples = { millrace: [], bullmq: [], plainjob: [] };
   for (let round = 0; round < rounds; round += 1)
-    for (const side of SIDES) samples[side].push(await sample('consume/child.js', { ...plan, side }));
+    for (const side of rotated(SIDES, round + 1))
+      samples[side].push(await sample('consume/child.js', { ...plan, side }));
   report(samples);
   await compareBacklogs(plan, rounds);
 }

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { parseCount, workingDirectory } from '../options.ts';
 import { makeScratch } from '../scratch.ts';
-import { spreadOf } from '../statistics.ts';
+import { rotated, spreadOf } from '../statistics.ts';
 import { type BrokerKind, withBroker } from './brokers.ts';
 import { buildTools, CLIENT_SOURCE } from './client.ts';
 import { type Audience, deliveryCost } from './delivery.ts';
@@ -72,52 +72,49 @@ async function measure(dir: string): Promise<void> {
 async function measureDelivering(dir: string): Promise<void> {
   const cost = (audience: Audience): Promise<number> => deliveryCost(dir, audience, values.quick ? 100 : 1_000);
   for (const { name, own, baseline, target } of DELIVERIES) {
-    const rounds = await repeat(async () => [await cost(own), await cost(baseline)] as const);
-    const column = (index: 0 | 1): number[] => rounds.map((round) => round[index]);
-    compare(`${name}, CPU ns/record, against one`, column(0), column(1), '<=', target);
+    compare(`${name}, CPU ns/record, against one`, ...(await inTurns(own, baseline, cost)), '<=', target);
   }
 }
 
 async function measureProducing(dir: string): Promise<void> {
   for (const { name, bytes, count } of SIZES) {
-    const rounds = await repeat(() => produce(dir, count / divisor, bytes));
-    const column = (key: keyof Round): number[] => rounds.map((round) => round[key]);
-    compare(`produce ${name}, records/s, against appendMany`, column('rate'), column('appendRate'), '>=', RATE_TARGET);
-    compare(`produce ${name}, CPU ns/record, against appendMany`, column('cpu'), column('appendCpu'), '<=', CPU_TARGET);
+    const sides = await inTurns(produce, append, (side) => side(dir, count / divisor, bytes));
+    const columns = (key: keyof Produced): [number[], number[]] => [
+      sides[0].map((round) => round[key]),
+      sides[1].map((round) => round[key]),
+    ];
+    compare(`produce ${name}, records/s, against appendMany`, ...columns('rate'), '>=', RATE_TARGET);
+    compare(`produce ${name}, CPU ns/record, against appendMany`, ...columns('cpu'), '<=', CPU_TARGET);
   }
 }
 
 async function measureConsuming(dir: string): Promise<void> {
   for (const { name, bytes } of SIZES) {
-    const rates = await consume('listener', dir, bytes);
-    compare(
-      `consume ${name}, records/s, against the mock`,
-      rates,
-      await consume('mock', dir, bytes),
-      '>=',
-      RATE_TARGET,
-    );
+    const rates = await inTurns<BrokerKind, number>('listener', 'mock', (kind) => consume(kind, dir, bytes));
+    compare(`consume ${name}, records/s, against the mock`, ...rates, '>=', RATE_TARGET);
   }
 }
 
-type Round = Record<'rate' | 'appendRate' | 'cpu' | 'appendCpu', number>;
+type Produced = Record<'rate' | 'cpu', number>;
 
-async function produce(dir: string, count: number, bytes: number): Promise<Round> {
-  const listener = await withBroker('listener', dir, producedPartitions, async ({ client, cpuAfter }) => {
+function produce(dir: string, count: number, bytes: number): Promise<Produced> {
+  return withBroker('listener', dir, producedPartitions, async ({ client, cpuAfter }) => {
     await client.produce(WARM_UP_COUNT, bytes);
     const before = await cpuAfter();
     const rate = await client.produce(count, bytes);
     return { rate, cpu: ((await cpuAfter()) - before) / count };
   });
-  const appended = await withBroker('listener', dir, producedPartitions, async ({ cpuAfter }) => {
-    const [before, start] = [await cpuAfter(WARM_UP_COUNT, bytes), performance.now()];
-    const appendCpu = ((await cpuAfter(count, bytes)) - before) / count;
-    return { appendCpu, appendRate: (1_000 * count) / (performance.now() - start) };
-  });
-  return { ...listener, ...appended };
 }
 
-function consume(kind: BrokerKind, dir: string, bytes: number): Promise<number[]> {
+function append(dir: string, count: number, bytes: number): Promise<Produced> {
+  return withBroker('listener', dir, producedPartitions, async ({ cpuAfter }) => {
+    const [before, start] = [await cpuAfter(WARM_UP_COUNT, bytes), performance.now()];
+    const cpu = ((await cpuAfter(count, bytes)) - before) / count;
+    return { cpu, rate: (1_000 * count) / (performance.now() - start) };
+  });
+}
+
+function consume(kind: BrokerKind, dir: string, bytes: number): Promise<number> {
   const partitions = PARTITIONS / divisor;
   const each = Math.floor(PARTITION_BYTES / bytes);
   return withBroker(kind, dir, partitions, async ({ client, cpuAfter }) => {
@@ -126,13 +123,15 @@ function consume(kind: BrokerKind, dir: string, bytes: number): Promise<number[]
     }
     if (kind === 'listener') await cpuAfter();
     await client.consume(partitions, partitions * each);
-    return repeat(() => client.consume(partitions, partitions * each));
+    return client.consume(partitions, partitions * each);
   });
 }
 
-async function repeat<T>(run: () => Promise<T>): Promise<T[]> {
-  const results: T[] = [];
-  while (results.length < runs) results.push(await run());
+/** The results of each side, by round. */
+async function inTurns<Side, T>(own: Side, baseline: Side, run: (side: Side) => Promise<T>): Promise<[T[], T[]]> {
+  const results: [T[], T[]] = [[], []];
+  for (let round = 1; round <= runs; round += 1)
+    for (const index of rotated([0, 1] as const, round)) results[index].push(await run(index === 0 ? own : baseline));
   return results;
 }
 

@@ -1,6 +1,6 @@
 /** What millrace has to reach beside the best engine that makes the same promise, and beside the reference. */
-import { figureLabel, formatValue } from '../format.ts';
-import { spreadOf } from '../statistics.ts';
+import { figureLabel, formatRatio, formatValue } from '../format.ts';
+import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
 import { type PairedRatio, pairedRatio } from './pairs.ts';
 import { AGAINST } from './peer.ts';
@@ -25,6 +25,8 @@ export interface JudgedBudget extends Budget {
   /** Medians over the rounds; `best` is the engine that millrace is compared with. */
   readonly millrace?: number;
   readonly best?: { readonly peer: string; readonly value: number };
+  /** Of their ratios within the rounds. */
+  readonly rounds?: Spread | undefined;
   /** Against the reference, this decides in place of the medians. */
   readonly paired?: PairedRatio;
   readonly verdict: 'met' | 'missed' | 'not measured';
@@ -141,9 +143,9 @@ export function budgetCells(budget: JudgedBudget): string[] {
   ];
 }
 
-function ratioText({ millrace, best, paired, limit }: JudgedBudget): string {
+function ratioText({ millrace, best, rounds: range, paired, limit }: JudgedBudget): string {
   if (millrace === undefined || best === undefined) return '-';
-  if (paired === undefined || paired.rounds === 1) return `${(millrace / best.value).toFixed(2)}x`;
+  if (paired === undefined || paired.rounds === 1) return formatRatio(millrace / best.value, range);
   const { ratio, low, high, rounds } = paired;
   const doubt = low <= limit && limit <= high ? ', in doubt' : '';
   return `${ratio.toFixed(2)}x (${low.toFixed(2)}-${high.toFixed(2)}, ${rounds} rounds${doubt})`;
@@ -173,12 +175,15 @@ function judge(
     .filter(({ peer }) => (budget.rival === undefined ? rivals.has(peer) : peer === budget.rival))
     .sort((left, right) => sign * (left.value - right.value));
   const paired = pairsOf(budget, rows);
+  const samplesOf = (name: string | undefined, figure: string): readonly number[] =>
+    rows.find(({ peer }) => peer === name)?.samples[figure] ?? [];
   const judged: JudgedBudget = {
     ...budget,
     unit,
     ...(millrace === undefined ? {} : { millrace }),
     ...(best === undefined ? {} : { best }),
     ...(paired === undefined ? {} : { paired }),
+    rounds: ratioSpread(samplesOf(JUDGED, budget.figure), samplesOf(best?.peer, budget.rivalFigure ?? budget.figure)),
     verdict: 'not measured',
   };
   const divisor = budget.absolute === true ? 1 : best?.value;

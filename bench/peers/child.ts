@@ -3,15 +3,16 @@ import { FastClock } from '../fast-clock.ts';
 import { answer, jobOf } from '../processes.ts';
 import { KIB } from '../../src/limits/limits.ts';
 import { allPeers } from './adapters.ts';
-import { type Corpus, poolOf } from './corpora.ts';
+import { type Corpus, poolOf, readPool } from './corpora.ts';
 import { diskBytes } from './disk.ts';
+import { Followers } from './following.ts';
 import { measureHttp } from './http/measure.ts';
 import { Producer } from './ingest.ts';
 import { messagePool, type Shape } from './messages.ts';
 import { OpenLoop } from './open-loop.ts';
 import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
 import { processorSeconds } from './processor.ts';
-import { getMany, getOneByOne, scanAll } from './reading.ts';
+import { bytesOf, getMany, getOneByOne, scanAll } from './reading.ts';
 import type { RunLength } from './run-length.ts';
 import { measureService, measureTrickle } from './services/measure.ts';
 import type { ServiceName } from './services/service.ts';
@@ -19,10 +20,21 @@ import { measureShortReads } from './services/short-reads.ts';
 
 export interface PeerJob {
   readonly peer: string;
-  readonly step: 'ingest' | 'open loop' | 'load' | 'load and die' | 'read' | 'reopen' | 'short reads' | ServiceName;
+  readonly step:
+    | 'ingest'
+    | 'follow'
+    | 'open loop'
+    | 'load'
+    | 'load and die'
+    | 'read'
+    | 'reopen'
+    | 'short reads'
+    | ServiceName;
   readonly dir: string;
   readonly against: string | undefined;
   readonly corpus: Corpus;
+  /** The file of a pool, in place of the corpus. */
+  readonly pool?: string | undefined;
   readonly shape: Shape | undefined;
   readonly recordBytes: number;
   readonly window: number;
@@ -64,6 +76,7 @@ function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<Pe
   }
   const steps = {
     ingest,
+    follow,
     'open loop': openLoop,
     load,
     'load and die': loadAndDie,
@@ -84,16 +97,27 @@ async function shortReads({ openStore }: Peer, { dir, streams, reads }: PeerJob)
 }
 
 function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<PeerValues> {
-  const { corpus, shape, recordBytes } = job;
-  if (shape === undefined) return ingestPool(poolOf(corpus, recordBytes), open, groups, job);
+  const { shape, recordBytes } = job;
+  if (shape === undefined) return ingestPool(poolFor(job), open, groups, job);
   return ingestPool(messagePool(recordBytes), (options) => openText!(options, shape), groups, job);
 }
 
+function follow({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+  const followers = new Followers(job.streams);
+  return ingestPool(poolFor(job), (options) => followers.open(open, options), groups, job, followers);
+}
+
+function poolFor({ pool, corpus, recordBytes }: PeerJob): Buffer[] {
+  return pool === undefined ? poolOf(corpus, recordBytes) : readPool(pool);
+}
+
+/** With `followers`, a run lasts until they have read all of it. */
 async function ingestPool<Value>(
   pool: readonly Value[],
   open: (options: PeerOptions) => Promise<PeerWriter<Value>>,
   groups: Peer['groups'],
   job: PeerJob,
+  followers?: Followers,
 ): Promise<PeerValues> {
   const producer = new Producer(pool);
   const log = await open({ ...job, ...producer.answers });
@@ -104,8 +128,12 @@ async function ingestPool<Value>(
     walBytes = log.walBytes?.();
     await producer.run(log, warmUp);
   } while (job.awaitsGrowth === true && log.walBytes?.() !== walBytes);
+  await followers?.caughtUp();
   const processorBefore = processorSeconds(log);
-  const { records, seconds, p50, p99 } = await producer.run(log, { ...limits, ...job.timed });
+  const { records, seconds: appending, p50, p99 } = await producer.run(log, { ...limits, ...job.timed });
+  const appended = performance.now();
+  const delays = await followers?.caughtUp();
+  const seconds = appending + (performance.now() - appended) / 1_000;
   const processor = processorSeconds(log) - processorBefore;
   const peakBytes = process.resourceUsage().maxRSS * KIB + (log.server?.peakBytes() ?? 0);
   await log.close();
@@ -113,6 +141,8 @@ async function ingestPool<Value>(
     rate: records / seconds,
     'ack p50': p50,
     'ack p99': p99,
+    'follower p50': delays?.p50 ?? NaN,
+    'follower p99': delays?.p99 ?? NaN,
     'processor time a million records': processor / (records / MILLION),
     'peak memory': peakBytes,
     records,
@@ -123,7 +153,7 @@ async function ingestPool<Value>(
 async function openLoop({ open }: Peer, job: PeerJob): Promise<PeerValues> {
   const offered = job.rate!;
   const length = job.timed?.enough?.seconds ?? job.seconds;
-  const producer = new OpenLoop(poolOf(job.corpus, job.recordBytes));
+  const producer = new OpenLoop(poolFor(job));
   const log = await open({ ...job, ...producer.answers });
   await producer.run(log, offered, length * WARM_UP_SHARE);
   const { records, seconds, p50, p99 } = await producer.run(log, offered, length);
@@ -134,7 +164,7 @@ async function openLoop({ open }: Peer, job: PeerJob): Promise<PeerValues> {
 async function load(peer: Peer, job: PeerJob): Promise<PeerValues> {
   const { log, records } = await fill(peer, job);
   await log.close();
-  return { records, 'disk bytes a user byte': diskBytes(job.dir) / (records * job.recordBytes) };
+  return { records, 'disk bytes a user byte': diskBytes(job.dir) / bytesOf(poolFor(job), records) };
 }
 
 /** Everything is acknowledged, nothing is closed, and the process is gone. */
@@ -146,26 +176,24 @@ async function loadAndDie(peer: Peer, job: PeerJob): Promise<PeerValues> {
   return new Promise(() => undefined);
 }
 
-async function fill(
-  { open, groups }: Peer,
-  { dir, corpus, recordBytes, ...rest }: PeerJob,
-): Promise<{ log: PeerLog; records: number }> {
-  const producer = new Producer(poolOf(corpus, recordBytes));
-  const log = await open({ dir, recordBytes, ...rest, ...producer.answers });
-  const { records } = await producer.run(log, { ...rest, groups });
+async function fill({ open, groups }: Peer, job: PeerJob): Promise<{ log: PeerLog; records: number }> {
+  const producer = new Producer(poolFor(job));
+  const log = await open({ ...job, ...producer.answers });
+  const { records } = await producer.run(log, { ...job, groups });
   return { log, records };
 }
 
 async function read({ open }: Peer, job: PeerJob): Promise<PeerValues> {
-  const { records, recordBytes, reads } = job;
+  const { records, reads } = job;
+  const pool = poolFor(job);
   const log = await open({ ...job, ...new Producer([]).answers });
   const found = await log.count();
   if (found !== records) throw new Error(`found ${found} records, expected ${records}`);
   // Once to compile the code and to fill the page cache.
-  await scanAll(log, records, recordBytes);
-  const scanned = await scanAll(log, records, recordBytes, job.timed);
-  const gets = await getMany(log, records, reads, recordBytes);
-  const { p50, p99 } = await getOneByOne(log, records, reads, recordBytes);
+  await scanAll(log, records, pool);
+  const scanned = await scanAll(log, records, pool, job.timed);
+  const gets = await getMany(log, records, reads, pool);
+  const { p50, p99 } = await getOneByOne(log, records, reads, pool);
   await log.close();
   return known({
     scan: scanned.records / scanned.seconds,
@@ -178,8 +206,8 @@ async function read({ open }: Peer, job: PeerJob): Promise<PeerValues> {
 
 /** From nothing to a log that has given its last record and taken another one. */
 async function reopen({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
-  const { corpus, streams, recordBytes } = job;
-  const producer = new Producer(poolOf(corpus, recordBytes));
+  const { streams } = job;
+  const producer = new Producer(poolFor(job));
   const begun = performance.now();
   const log = await open({ ...job, ...producer.answers });
   const found = await log.count();

@@ -1,44 +1,79 @@
 /** `npm run bench:peers`: every peer does the same work, in rounds, each run in a process of its own. */
 import { mkdtempSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { machineFacts, requireDisk } from '../../src/products/command/machine.ts';
-import { makeDirectory } from '../options.ts';
+import { COMMITTED_PEER_RESULTS, lastPeerResults, makeDirectory } from '../options.ts';
 import { commandOf, millraceVersion } from '../provenance.ts';
 import { writeResults } from '../results.ts';
 import { summariseSteal } from '../steal.ts';
 import { allPeers } from './adapters.ts';
 import { CHECKOUT } from './adapters/millrace.ts';
+import { writePool } from './corpora.ts';
 import { workloadAbsence } from './http/workloads.ts';
 import { chosen, parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
+import { ownWorkloads } from './own-workloads.ts';
 import { ensurePackages, installedVersion } from './packages.ts';
 import { AGAINST, type Peer } from './peer.ts';
+import { readRecordFile } from './record-file.ts';
 import { buildRelease, LAST_RELEASE } from './release.ts';
 import { type AbsentPeer, PEER_RESULTS_VERSION, type PeerDescription, type PeerResults } from './results.ts';
 import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
-import { ingestSeconds, lengthText, takesPart, workloadsFor } from './workloads.ts';
+import { ingestSeconds, lengthText, type PeerWorkload, takesPart, workloadsFor } from './workloads.ts';
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
+const say = (text: string): void => void process.stderr.write(`npm run bench:peers: ${text}\n`);
 
 try {
   const options = parsePeerOptions(process.argv.slice(2));
   if (options.help) process.stdout.write(PEER_HELP);
-  else await comparePeers(withReference(options), interruption());
+  else await run(withReference(options));
 } catch (error) {
-  process.stderr.write(`npm run bench:peers: ${error instanceof Error ? error.message : String(error)}\n`);
+  say(error instanceof Error ? error.message : String(error));
   process.exitCode = EXIT_USAGE;
 }
 
 function withReference(options: PeerBenchOptions): PeerBenchOptions {
-  if (!options.judged || options.against !== undefined) return options;
-  const say = (text: string): void => void process.stderr.write(`npm run bench:peers: ${text}\n`);
+  if (!options.judged || options.publish || options.against !== undefined) return options;
   return { ...options, against: buildRelease(CHECKOUT, LAST_RELEASE, makeDirectory(options.dir), say) };
 }
 
-async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Promise<void> {
-  const wanted = workloadsFor(options);
+async function run(options: PeerBenchOptions): Promise<void> {
+  const file = options.records === undefined ? undefined : await readRecordFile(options.records, say);
+  const signal = interruption();
+  const dir = mkdtempSync(join(makeDirectory(options.dir), 'millrace-peers-'));
+  try {
+    requireDisk(dir);
+    const pool = join(dir, 'records');
+    if (file !== undefined) writePool(pool, file.records);
+    const wanted = workloadsFor(options, file && ownWorkloads(pool, file.meanBytes));
+    const results = { ...(await comparePeers(options, wanted, dir, signal)), records: file?.summary };
+    process.stdout.write(peerResultsText(results));
+    save(results, options);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+function save(results: PeerResults, { json, publish }: PeerBenchOptions): void {
+  makeDirectory(dirname(lastPeerResults()));
+  writeResults(lastPeerResults(), results);
+  say(`saved in ${lastPeerResults()}, which npm run bench:report shows as a page`);
+  if (json !== undefined) writeResults(json, results);
+  const hasFailed = results.workloads.some(({ rows }) => rows.some(({ failure }) => failure !== undefined));
+  if (hasFailed) process.exitCode = EXIT_FAILED;
+  if (publish && hasFailed) say('not published, because a run has failed');
+  else if (publish) writeResults(COMMITTED_PEER_RESULTS, results);
+}
+
+async function comparePeers(
+  options: PeerBenchOptions,
+  wanted: readonly PeerWorkload[],
+  dir: string,
+  signal: AbortSignal,
+): Promise<PeerResults> {
   const workloads = wanted.filter((workload) => workloadAbsence(workload) === undefined);
   const all = allPeers(options.against);
   const named = chosen(all, options.peers);
@@ -50,39 +85,29 @@ async function comparePeers(options: PeerBenchOptions, signal: AbortSignal): Pro
     ...wanted.map((workload) => ({ name: workload.name, reason: workloadAbsence(workload) })),
     ...asked.map(({ name, program }) => ({ name, reason: absenceOf(program) })),
   ].filter((item): item is AbsentPeer => item.reason !== undefined);
-  for (const { name, reason } of absent) process.stderr.write(`npm run bench:peers: skipping ${name}: ${reason}\n`);
+  for (const { name, reason } of absent) say(`skipping ${name}: ${reason}`);
+  if (options.publish && absent.length > 0) throw new Error('--publish needs every workload and engine');
   const peers = asked.filter(({ name }) => absent.every((peer) => peer.name !== name));
   const started = new Date();
-  const dir = mkdtempSync(join(makeDirectory(options.dir), 'millrace-peers-'));
-  try {
-    requireDisk(dir);
-    const descriptions = peers.map((peer) => describe(peer, options));
-    const rows = await runRounds(options, peers, workloads, dir, signal);
-    const results: PeerResults = {
-      version: PEER_RESULTS_VERSION,
-      kind: 'peers',
-      startedAt: started.toISOString(),
-      command: commandOf('bench:peers', process.argv.slice(2)),
-      quick: options.quick,
-      machine: machineFacts(dir),
-      steal: summariseSteal(
-        [...rows].flatMap(([workload, its]) =>
-          its.map(({ peer, steal }) => ({ name: `${workload} (${peer})`, steal })),
-        ),
-      ),
-      seconds: ingestSeconds(options),
-      lengths: lengthText(options),
-      minutes: (Date.now() - started.getTime()) / 60_000,
-      peers: descriptions,
-      absent,
-      workloads: workloads.map(({ name, what, figures }) => ({ name, what, figures, rows: rows.get(name)! })),
-    };
-    process.stdout.write(peerResultsText(results));
-    if (options.json !== undefined) writeResults(options.json, results);
-    if ([...rows.values()].flat().some(({ failure }) => failure !== undefined)) process.exitCode = EXIT_FAILED;
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
+  const descriptions = peers.map((peer) => describe(peer, options));
+  const rows = await runRounds(options, peers, workloads, dir, signal);
+  return {
+    version: PEER_RESULTS_VERSION,
+    kind: 'peers',
+    startedAt: started.toISOString(),
+    command: commandOf('bench:peers', process.argv.slice(2)),
+    quick: options.quick,
+    machine: machineFacts(dir),
+    steal: summariseSteal(
+      [...rows].flatMap(([workload, its]) => its.map(({ peer, steal }) => ({ name: `${workload} (${peer})`, steal }))),
+    ),
+    seconds: ingestSeconds(options),
+    lengths: lengthText(options),
+    minutes: (Date.now() - started.getTime()) / 60_000,
+    peers: descriptions,
+    absent,
+    workloads: workloads.map(({ name, what, figures }) => ({ name, what, figures, rows: rows.get(name)! })),
+  };
 }
 
 function describe(

@@ -8,6 +8,10 @@ import { entryIn } from './adapters/millrace.ts';
 export interface PeerBenchOptions {
   readonly quick: boolean;
   readonly json: string | undefined;
+  /** The file of the user's own records. */
+  readonly records: string | undefined;
+  /** The results replace the published ones. */
+  readonly publish: boolean;
   /** Parts of names of workloads, and of peers; none means all. */
   readonly only: readonly string[];
   readonly peers: readonly string[];
@@ -39,10 +43,14 @@ export interface PeerBenchOptions {
 export const PEER_HELP = `usage: npm run bench:peers -- [options]
 
 Compares millrace with other storage engines and a raw-disk baseline, using the same records, in-flight limits and
-machine. Rounds are interleaved, and each run has its own process.
+machine. The engines take turns in rotating order, and each run has its own process. The results are saved for
+npm run bench:report.
 
+  --records <file>  run five short workloads with the lines of this file, beside SQLite and lmdb, in about three
+                    minutes; the defaults are then --seconds 2 --repeats 0 --ballast 0
   --quick           smoke test with tiny sizes; its figures are meaningless
-  --rounds <n>      rounds (default 3, quick 1); the trickle, and engines that acknowledge before syncing, run only one
+  --rounds <n>      rounds (default 3, quick 1); without --publish, the trickle and engines that acknowledge
+                    before syncing run only one
   --peer-rounds <n> run engines other than millrace in at most this many rounds (default all)
   --repeats <n>     repeat an engine's round with over 5% steal time at most this often (default 2, quick 0)
   --judged          run only the judged workloads, each with the engines that can decide it, unless --peers is given
@@ -63,7 +71,9 @@ machine. Rounds are interleaved, and each run has its own process.
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
   --ballast <size>  fill up to this much free memory before each run (default 64GB, quick 0)
   --dir <path>      working directory, on a real disk (default .data in the current directory)
-  --json <file>     write the results as JSON
+  --json <file>     also write the results to this file
+  --publish         run all judged workloads for at least three rounds, with no time limit and no other build, and
+                    replace the published results in bench/peers/results.json
 `;
 
 const ROUNDS_DEFAULT = 3;
@@ -92,27 +102,43 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
       ballast: { type: 'string' },
       dir: { type: 'string' },
       json: { type: 'string' },
+      records: { type: 'string' },
+      publish: { type: 'boolean', default: false },
       help: { type: 'boolean', short: 'h', default: false },
     },
   });
-  const { quick } = values;
+  const { quick, publish, records } = values;
+  const refuse = (flag: keyof typeof values, others: readonly (keyof typeof values)[]): void => {
+    const given = (name: keyof typeof values): boolean => args.some((word) => word.split('=')[0] === `--${name}`);
+    const other = given(flag) ? others.find(given) : undefined;
+    if (other !== undefined) throw new Error(`--${flag} must not be combined with --${other}`);
+  };
+  refuse('records', ['judged', 'publish', 'cap', 'settle']);
+  refuse('publish', ['quick', 'only', 'skip', 'peers', 'peer-rounds', 'seconds', 'minutes', 'against']);
+  if (publish && Number(values.rounds) < ROUNDS_DEFAULT)
+    throw new Error(`--publish needs ${ROUNDS_DEFAULT} rounds or more`);
+  if (records === '') throw new Error('--records must name a file');
+  const isShort = quick || records !== undefined;
   return {
     quick,
     json: values.json,
+    // npm runs a script in the root of its package.
+    records: records === undefined ? undefined : resolve(process.env['INIT_CWD'] ?? '.', records),
+    publish,
     only: split(values.only),
     skip: split(values.skip),
     peers: split(values.peers),
     rounds: values.rounds === undefined ? (quick ? ROUNDS_QUICK : ROUNDS_DEFAULT) : parseCount('rounds', values.rounds),
     peerRounds: values['peer-rounds'] === undefined ? Infinity : parseCount('peer-rounds', values['peer-rounds']),
-    repeats: parseRepeats(values.repeats, quick),
-    judged: values.judged,
+    repeats: parseRepeats(values.repeats, isShort),
+    judged: values.judged || publish,
     against: parseCheckout(values.against),
     seconds: parsePositive('seconds', values.seconds),
     capSeconds: parsePositive('cap', values.cap) ?? CAP_SECONDS_DEFAULT,
-    minutes: parsePositive('minutes', values.minutes) ?? MINUTES_DEFAULT,
+    minutes: parsePositive('minutes', values.minutes) ?? (publish ? Infinity : MINUTES_DEFAULT),
     settleMinutes: parsePositive('settle', values.settle) ?? 0,
     dir: workingDirectory(values.dir),
-    ballastBytes: parseSize('ballast', values.ballast, quick ? 0 : BALLAST_DEFAULT),
+    ballastBytes: parseSize('ballast', values.ballast, isShort ? 0 : BALLAST_DEFAULT),
     help: values.help,
   };
 }

@@ -1,11 +1,23 @@
 /** A comparison for people. */
 import { table } from '../../src/products/command/text.ts';
 import { machineText } from '../../src/products/command/machine.ts';
-import { figureLabel, formatSpread, formatValue, peerLabel } from '../format.ts';
+import { figureLabel, formatRatio, formatRough, formatSpread, formatValue, peerLabel } from '../format.ts';
+import { comparisons } from '../report/comparisons.ts';
 import { spreadOf } from '../statistics.ts';
 import { stealText } from '../steal.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
 import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
+
+const COMPARED = [
+  'rate',
+  'ack p99',
+  'follower p99',
+  'processor time a million records',
+  'peak memory',
+  'scan',
+  'get p50',
+  'disk bytes a user byte',
+];
 
 export function peerResultsText(results: PeerResults): string {
   const { peers, absent, workloads, machine, quick, minutes } = results;
@@ -18,7 +30,8 @@ export function peerResultsText(results: PeerResults): string {
     ...absent.map(({ name, reason }) => `skipped ${name}: ${reason}`),
     ...workloads.map((workload) => workloadText(workload, peers)),
     ...budgetsText(results),
-    'Median and range over the rounds. * marks engines that acknowledge before syncing: one round, not compared.',
+    ...(results.records === undefined ? [] : [ratiosText(results), results.records]),
+    'Median and range over the rounds. * marks engines that acknowledge before syncing, which are not compared.',
     lengthsOf(results),
     `${minutes.toFixed(1)} minutes in total.`,
     `Command: ${results.command}`,
@@ -26,6 +39,20 @@ export function peerResultsText(results: PeerResults): string {
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');
+}
+
+/** The user's records have no targets. */
+function ratiosText(results: PeerResults): string {
+  const rows = results.workloads.flatMap((workload) =>
+    COMPARED.flatMap((name) => comparisons({ ...results, workloads: [workload] }, [name])).map((one) => [
+      `${one.workload}: ${figureLabel(one.name)}`,
+      formatRough(one.value, one.unit),
+      one.peer,
+      formatRatio(one.ratio, one.rounds),
+      one.verdict,
+    ]),
+  );
+  return table(['figure', 'millrace', 'best peer', 'ratio (range of the rounds)', 'result'], rows);
 }
 
 function budgetsText(results: PeerResults): string[] {

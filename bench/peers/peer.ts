@@ -80,6 +80,10 @@ export interface PeerLog extends PeerWriter<Buffer> {
   get(index: number): Uint8Array | undefined | Promise<Uint8Array | undefined>;
   /** Calls `visit` with every record in order. */
   scan(visit: (value: Uint8Array) => void): Promise<void>;
+  /** From now until it is closed, calls `visit` with each durable record of every stream, from the first. */
+  follow?(visit: (stream: number, value: Uint8Array) => void): void;
+  /** Calls `visit` with the records of a stream from `from` to before `to`. */
+  range?(stream: number, from: number, to: number, visit: (value: Uint8Array) => void): void;
 }
 
 /** For logs that cannot be read. */

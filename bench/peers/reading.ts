@@ -8,6 +8,9 @@ import { isOver, type RunLength } from './run-length.ts';
 const STRIDE = 7_368_787;
 const WINDOW = 64;
 
+/** The log holds these records, again and again. */
+type Pool = readonly Uint8Array[];
+
 export interface Scanned {
   readonly records: number;
   readonly seconds: number;
@@ -15,44 +18,40 @@ export interface Scanned {
 }
 
 /** Reads every record, in whole passes until `length` is over, or once. Throws unless all are there. */
-export async function scanAll(
-  log: PeerLog,
-  records: number,
-  recordBytes: number,
-  length?: RunLength,
-): Promise<Scanned> {
+export async function scanAll(log: PeerLog, records: number, pool: Pool, length?: RunLength): Promise<Scanned> {
   const processorBefore = processorSeconds(log);
   const begun = performance.now();
   let scanned = 0;
   let seconds: number;
   do {
-    await scanOnce(log, records, recordBytes);
+    await scanOnce(log, records, pool);
     scanned += records;
     seconds = (performance.now() - begun) / 1_000;
   } while (length !== undefined && !isOver(length, scanned, seconds));
   return { records: scanned, seconds, processorSeconds: processorSeconds(log) - processorBefore };
 }
 
-async function scanOnce(log: PeerLog, records: number, recordBytes: number): Promise<void> {
+async function scanOnce(log: PeerLog, records: number, pool: Pool): Promise<void> {
   let found = 0;
   let bytes = 0;
   await log.scan((value) => {
     found += 1;
     bytes += value.length;
   });
-  if (found !== records || bytes !== records * recordBytes) {
+  if (found !== records || bytes !== bytesOf(pool, records)) {
     throw new Error(`the scan found ${found} records with ${bytes} bytes after ${records} records were written`);
   }
 }
 
 /** Records a second, 64 at a time; peers that answer at once are asked one after the other. */
-export async function getMany(log: PeerLog, records: number, reads: number, recordBytes: number): Promise<number> {
+export async function getMany(log: PeerLog, records: number, reads: number, pool: Pool): Promise<number> {
   const begun = performance.now();
   let next = 0;
   const reader = async (): Promise<void> => {
     while (next < reads) {
-      const answer = log.get(indexOf(next++, records));
-      requireRecord(answer instanceof Promise ? await answer : answer, recordBytes);
+      const index = indexOf(next++, records);
+      const answer = log.get(index);
+      requireRecord(answer instanceof Promise ? await answer : answer, pool, index);
     }
   };
   await Promise.all(Array.from({ length: WINDOW }, reader));
@@ -64,22 +63,31 @@ export async function getOneByOne(
   log: PeerLog,
   records: number,
   reads: number,
-  recordBytes: number,
+  pool: Pool,
 ): Promise<{ p50: number; p99: number }> {
   const times = new Float64Array(reads);
   for (let read = 0; read < reads; read += 1) {
+    const index = indexOf(read + reads, records);
     const begun = performance.now();
-    const answer = log.get(indexOf(read + reads, records));
-    requireRecord(answer instanceof Promise ? await answer : answer, recordBytes);
+    const answer = log.get(index);
+    requireRecord(answer instanceof Promise ? await answer : answer, pool, index);
     times[read] = (performance.now() - begun) * 1_000;
   }
   return { p50: percentile(times, 0.5), p99: percentile(times, 0.99) };
+}
+
+export function bytesOf(pool: Pool, records: number): number {
+  return pool.reduce(
+    (sum, { length }, index) => sum + length * Math.ceil(Math.max(0, records - index) / pool.length),
+    0,
+  );
 }
 
 function indexOf(read: number, records: number): number {
   return (read * STRIDE) % records;
 }
 
-function requireRecord(value: Uint8Array | undefined, recordBytes: number): void {
-  if (value?.length !== recordBytes) throw new Error(`a record was read with ${value?.length ?? 'no'} bytes`);
+function requireRecord(value: Uint8Array | undefined, pool: Pool, index: number): void {
+  if (value?.length !== pool[index % pool.length]!.length)
+    throw new Error(`a record was read with ${value?.length ?? 'no'} bytes`);
 }

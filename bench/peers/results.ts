@@ -51,6 +51,8 @@ export interface PeerResults {
   readonly seconds: number;
   /** How long the runs were, as sentences. */
   readonly lengths?: string;
+  /** Which records of the user's it took, as sentences. */
+  readonly records?: string | undefined;
   /** Of the whole comparison. */
   readonly minutes: number;
   readonly peers: readonly PeerDescription[];

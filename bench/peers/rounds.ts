@@ -5,6 +5,7 @@ import { Ballast } from '../ballast.ts';
 import { figureLabel, peerLabel } from '../format.ts';
 import { makeDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
+import { rotated } from '../statistics.ts';
 import { quietRound, type Steal } from '../steal.ts';
 import { isOwn, judgeBudgets, JUDGED } from './budgets.ts';
 import type { PeerJob, PeerValues } from './child.ts';
@@ -89,9 +90,15 @@ async function settle(all: readonly Run[], context: Context): Promise<void> {
   }
 }
 
-/** A run inherits warm memory and the disk's backlog from the one before it, so no engine is always first. */
-function inOrder(runs: readonly Run[], round: number): readonly Run[] {
-  return round % 2 === 1 ? runs : [...runs].reverse();
+/** The engines of each workload take turns at going first. */
+function inOrder(runs: readonly Run[], round: number): Run[] {
+  const workloads = [...new Set(runs.map(({ workload }) => workload))];
+  return workloads.flatMap((one) =>
+    rotated(
+      runs.filter(({ workload }) => workload === one),
+      round,
+    ),
+  );
 }
 
 async function takeRounds(first: readonly Run[], minutes: number, context: Context): Promise<void> {

@@ -13,7 +13,7 @@ import type { RunLength } from './run-length.ts';
 import type { ServiceName } from './services/service.ts';
 import { SERVICE_WORKLOADS } from './services/workloads.ts';
 
-export type PeerWorkloadKind = 'ingest' | 'open loop' | 'read' | 'reopen' | 'short reads' | ServiceName;
+export type PeerWorkloadKind = 'ingest' | 'follow' | 'open loop' | 'read' | 'reopen' | 'short reads' | ServiceName;
 
 export interface PeerWorkload {
   readonly name: string;
@@ -21,6 +21,8 @@ export interface PeerWorkload {
   readonly kind: PeerWorkloadKind;
   /** Default `json`. */
   readonly corpus?: Corpus;
+  /** The file of a pool, in place of the corpus. `recordBytes` is then the mean size. */
+  readonly pool?: string;
   /** Records are messages, not buffers. Only `alone` goes to several streams. */
   readonly shape?: Shape;
   readonly recordBytes: number;
@@ -36,7 +38,7 @@ export interface PeerWorkload {
 }
 
 const RECORDS: Figure = { name: 'records', unit: 'records', better: 'higher' };
-const INGEST_FIGURES: readonly Figure[] = [
+export const INGEST_FIGURES: readonly Figure[] = [
   { name: 'rate', unit: 'records/s', better: 'higher' },
   { name: 'ack p50', unit: 'ms', better: 'lower' },
   { name: 'ack p99', unit: 'ms', better: 'lower' },
@@ -52,7 +54,7 @@ const OPEN_LOOP_FIGURES: readonly Figure[] = [
   { name: 'ack p99', unit: 'ms', better: 'lower' },
   RECORDS,
 ];
-const READ_FIGURES: readonly Figure[] = [
+export const READ_FIGURES: readonly Figure[] = [
   { name: 'scan', unit: 'records/s', better: 'higher' },
   { name: 'scan processor time a million records', unit: 'seconds', better: 'lower' },
   { name: 'gets', unit: 'operations/s', better: 'higher' },
@@ -86,6 +88,7 @@ const LOAD_SHARE = 4;
 
 /** Of an ingest that is not judged. */
 const SECONDS = 1;
+const SECONDS_OWN = 2;
 const SECONDS_QUICK = 0.15;
 /** A judged run lasts at least this long, and moves these bytes or these records. */
 const JUDGED_MIN = { seconds: 5, bytes: 1e9, records: 5e6 };
@@ -225,8 +228,11 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
 ];
 
 /** Those asked for, and the one that an open loop among them needs. */
-export function workloadsFor({ judged, only, skip }: PeerBenchOptions): PeerWorkload[] {
-  const offered = PEER_WORKLOADS.filter(({ name }) => !judged || JUDGED_WORKLOADS.has(name));
+export function workloadsFor(
+  { judged, only, skip }: PeerBenchOptions,
+  all: readonly PeerWorkload[] = PEER_WORKLOADS,
+): PeerWorkload[] {
+  const offered = all.filter(({ name }) => !judged || JUDGED_WORKLOADS.has(name));
   const asked = chosen(offered, only).filter(({ name }) => !skip.some((part) => name.includes(part)));
   const paced = asked.some(({ kind }) => kind === 'open loop');
   return offered.filter((workload) => asked.includes(workload) || (paced && workload.name === PACED_BY));
@@ -242,7 +248,10 @@ export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBench
   if (shape !== undefined && peer.openText === undefined) return false;
   if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
-  if (!options.judged || options.peers.length > 0 || peer.name === 'millrace' || peer.name === AGAINST) return true;
+  if (peer.name === 'millrace' || peer.name === AGAINST) return true;
+  if (options.records !== undefined)
+    return RIVALS.includes(peer.name) || (options.peers.length > 0 && kind !== 'follow');
+  if (!options.judged || options.peers.length > 0) return true;
   return JUDGED_WORKLOADS.get(name)?.includes(peer.name) ?? false;
 }
 
@@ -260,16 +269,17 @@ export function jobFor(
     against: options.against,
     dir,
     corpus,
+    pool: workload.pool,
     shape: workload.shape,
     recordBytes,
     window,
     streams,
     conditional,
-    records: Math.floor((bytes * share) / recordBytes),
+    records: Math.max(1, Math.floor((bytes * share) / recordBytes)),
     seconds: secondsFor(peer, workload, options),
     timed: judgedLength(peer, workload, options),
-    awaitsGrowth: window < WIDE && !options.quick,
-    reads: Math.floor(READS * share),
+    awaitsGrowth: window < WIDE && !options.quick && workload.pool === undefined,
+    reads: Math.ceil(Math.min(READS, READ_BYTES / recordBytes) * share),
   };
 }
 
@@ -280,18 +290,25 @@ function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOption
   }
   if (SERVICE_WORKLOADS.includes(workload))
     return options.seconds ?? (isOwn(peer.name) ? UNLIMITED : options.capSeconds);
-  return ingestSeconds(options) * (workload.kind === 'ingest' || workload.kind === 'open loop' ? 1 : LOAD_SHARE);
+  return (
+    ingestSeconds(options) *
+    (['read', 'reopen'].includes(workload.kind) && workload.pool === undefined ? LOAD_SHARE : 1)
+  );
 }
 
 /** An engine that acknowledges early is beside the comparison, not in it. One trickle takes minutes. */
-export function roundsFor(peer: Peer, { kind }: PeerWorkload, { rounds, peerRounds }: PeerBenchOptions): number {
-  if (!peer.durable || kind === 'trickle') return 1;
+export function roundsFor(
+  peer: Peer,
+  { kind }: PeerWorkload,
+  { rounds, peerRounds, publish }: PeerBenchOptions,
+): number {
+  if (!publish && (!peer.durable || kind === 'trickle')) return 1;
   return isOwn(peer.name) ? rounds : Math.min(rounds, peerRounds);
 }
 
 /** The time limit of an ingest that is not judged. */
-export function ingestSeconds({ seconds, quick }: PeerBenchOptions): number {
-  return seconds ?? (quick ? SECONDS_QUICK : SECONDS);
+export function ingestSeconds({ seconds, quick, records }: PeerBenchOptions): number {
+  return seconds ?? (quick ? SECONDS_QUICK : records === undefined ? SECONDS : SECONDS_OWN);
 }
 
 function judgedLength(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): RunLength | undefined {
@@ -309,6 +326,7 @@ function judgedLength(peer: Peer, workload: PeerWorkload, options: PeerBenchOpti
 /** How long the runs were, for the output. */
 export function lengthText(options: PeerBenchOptions): string {
   const limit = `at most ${ingestSeconds(options)} s`;
+  if (options.records !== undefined) return `Appends are timed for ${limit}, after a warm-up of half of that.`;
   if (options.quick || options.seconds !== undefined) return `Ingests last ${limit}, not the length that targets need.`;
   const { seconds, bytes, records } = JUDGED_MIN;
   return (

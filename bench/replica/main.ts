@@ -9,7 +9,7 @@ import { runChild } from '../processes.ts';
 import { millraceVersion } from '../provenance.ts';
 import { makeScratch } from '../scratch.ts';
 import { startBucket } from '../shared/bucket.ts';
-import { spreadOf } from '../statistics.ts';
+import { rotated, spreadOf } from '../statistics.ts';
 import type { Job, Sample } from './child.ts';
 
 const HELP = `usage: npm run bench:replica -- [options]
@@ -83,7 +83,7 @@ async function run(): Promise<void> {
   print(`${machineText(machineFacts(plan.dir))}\n${millraceVersion()}, ${corpus} records`);
   const samples: Record<Side, Sample[]> = { none: [], directory: [], bucket: [] };
   for (let round = 0; round < rounds; round += 1)
-    for (const side of SIDES) samples[side].push(await sample(side, plan));
+    for (const side of rotated(SIDES, round + 1)) samples[side].push(await sample(side, plan));
   for (const side of SIDES) report(side, samples[side], samples.none);
 }
 

@@ -1,7 +1,7 @@
 /** Each figure of millrace beside that of the best durable peer. */
 import { isOwn, JUDGED } from '../peers/budgets.ts';
 import type { PeerResults } from '../peers/results.ts';
-import { spreadOf } from '../statistics.ts';
+import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure } from '../workload.ts';
 
 export interface Comparison extends Figure {
@@ -11,6 +11,10 @@ export interface Comparison extends Figure {
   readonly peer: string;
   /** `value` divided by the peer's median. */
   readonly ratio: number;
+  /** Of the ratios within the rounds, if there were several. */
+  readonly rounds: Spread | undefined;
+  /** A tie is a ratio whose rounds lie on both sides of 1. */
+  readonly verdict: 'win' | 'loss' | 'tie';
   /** The ratio, inverted where lower is better. It is below 1 where millrace loses. */
   readonly advantage: number;
 }
@@ -21,14 +25,18 @@ export function comparisons({ peers, workloads }: PeerResults, names: readonly s
   const found: Comparison[] = [];
   for (const { name: workload, figures, rows } of workloads) {
     for (const figure of figures.filter(({ name }) => names.includes(name))) {
-      const medianOf = (peer: string): number => {
-        const samples = rows.find((row) => row.peer === peer)?.samples[figure.name] ?? [];
-        return samples.length === 0 ? NaN : spreadOf(samples).median;
-      };
+      const samplesOf = (peer: string): readonly number[] =>
+        rows.find((row) => row.peer === peer)?.samples[figure.name] ?? [];
+      const medianOf = (peer: string): number =>
+        samplesOf(peer).length === 0 ? NaN : spreadOf(samplesOf(peer)).median;
       const value = medianOf(JUDGED);
       const all = rivals.map(({ name: peer }): Comparison => {
         const ratio = value / medianOf(peer);
-        return { ...figure, workload, value, peer, ratio, advantage: figure.better === 'higher' ? ratio : 1 / ratio };
+        const advantage = figure.better === 'higher' ? ratio : 1 / ratio;
+        const rounds = ratioSpread(samplesOf(JUDGED), samplesOf(peer));
+        const isTie = (rounds?.min ?? ratio) <= 1 && (rounds?.max ?? ratio) >= 1;
+        const verdict = isTie ? 'tie' : advantage < 1 ? 'loss' : 'win';
+        return { ...figure, workload, value, peer, ratio, rounds, verdict, advantage };
       });
       const [hardest] = all.filter(({ ratio }) => !Number.isNaN(ratio)).sort(worstFirst);
       if (hardest !== undefined) found.push(hardest);

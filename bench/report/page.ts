@@ -2,7 +2,7 @@
 import { machineText } from '../../src/products/command/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 import { htmlPage } from '../../src/products/report/page.ts';
-import { formatValue, peerLabel } from '../format.ts';
+import { formatRatio, formatRough, peerLabel } from '../format.ts';
 import { isOwn, judgeBudgets, JUDGED } from '../peers/budgets.ts';
 import { AGAINST } from '../peers/peer.ts';
 import { lengthsOf, type PeerResults } from '../peers/results.ts';
@@ -15,6 +15,7 @@ type Measures = Readonly<Record<string, readonly string[]>>;
 const WRITES: Measures = {
   'Write rate': ['rate'],
   'Write p99': ['p99', 'ack p99'],
+  'Follower p99': ['follower p99'],
   'CPU time per write': ['CPU time per operation', 'processor time a million records'],
   'Peak memory': ['peak memory'],
 };
@@ -23,21 +24,25 @@ const STYLE = `
 .met { font-weight: 600; } small { display: block; color: var(--soft); font-size: 0.75rem; font-weight: 400; }
 table { width: 100%; } pre { white-space: pre-wrap; }`;
 
-export function reportPage(results: PeerResults): string {
-  const { peers, machine, command, startedAt, steal } = results;
+export function reportPage(results: PeerResults, isPublished: boolean = false): string {
+  const { peers, machine, command, startedAt, steal, records } = results;
   const build = peers.find(({ name }) => name === JUDGED)?.versions ?? JUDGED;
   const rivals = peers.filter(({ name, durable }) => durable && !isOwn(name));
   const targets = judgeBudgets(results).filter(({ rival }) => rival !== AGAINST);
   const met = targets.filter(({ verdict }) => verdict === 'met');
   const body = [
+    `<p>This is ${isPublished ? 'the published run' : 'your run'} of ${escape(startedAt.slice(0, 10))}.`,
+    `${escape(records ?? '')}</p>`,
     `<p>Each ratio divides the median of ${escape(build)} by that of the peer that is best in that figure.`,
+    'The range of the rounds follows it, and where that includes 1, the result is a tie.',
     'All sync before they acknowledge. Higher is better for rates, and lower for the rest.</p>',
     headline(results),
     ...warnings(results).map((text) => `<p class="missed">${escape(text)}</p>`),
     section('Writes', WRITES, results),
     section('Reads and recovery', READS, results),
     '<h2>The run</h2>',
-    `<p>millrace met ${met.length} of its ${targets.length} targets. ${escape(lengthsOf(results))}</p>`,
+    `<p>${targets.length === 0 ? '' : `millrace met ${met.length} of its ${targets.length} targets.`}`,
+    `${escape(lengthsOf(results))}</p>`,
     `<p>Peers: ${escape(rivals.map(({ versions }) => versions).join(', '))}.</p>`,
     `<pre>${escape([machineText(machine), `Started ${startedAt}`, stealText(steal), command].join('\n'))}</pre>`,
   ];
@@ -48,7 +53,7 @@ function headline(results: PeerResults): string {
   const rows = measured({ ...WRITES, ...READS }, results).map(({ title, all }): Cell[] => [
     title,
     ...[all[0]!, all.at(-1)!].map((one) => ratioCell(one, one.workload)),
-    `${all.filter(({ advantage }) => advantage < 1).length} of ${all.length}`,
+    `${all.filter(({ verdict }) => verdict === 'loss').length} of ${all.length}`,
   ]);
   if (rows.length === 0) return '<p class="missed">No workload has figures for both millrace and a peer.</p>';
   return htmlTable(['Figure', 'Worst', 'Best', 'Workloads lost'], rows);
@@ -64,7 +69,7 @@ function section(heading: string, measures: Measures, results: PeerResults): str
       const one = all.find(({ workload }) => workload === name);
       if (one === undefined) return '-';
       // Seconds per million records equal microseconds per record.
-      const value = formatValue(one.value, one.unit === 'seconds' ? 'us' : one.unit);
+      const value = formatRough(one.value, one.unit === 'seconds' ? 'us' : one.unit);
       return ratioCell(one, `against ${one.peer}`, `${value}, `);
     });
     return [{ html: `${escape(name)}<small class="prose">${escape(what)}</small>` }, ...cells];
@@ -79,9 +84,10 @@ function measured(measures: Measures, results: PeerResults): { title: string; al
     .filter(({ all }) => all.length > 0);
 }
 
-function ratioCell({ ratio, advantage }: Comparison, note: string, prefix = ''): Cell {
-  const [style, word] = advantage < 1 ? ['missed', 'loss'] : ['met', advantage > 1 ? 'win' : 'tie'];
-  return { html: `${prefix}<span class="${style}">${ratio.toFixed(2)}x ${word}</span><small>${escape(note)}</small>` };
+function ratioCell({ ratio, rounds, verdict }: Comparison, note: string, prefix = ''): Cell {
+  const style = { win: 'met', loss: 'missed', tie: '' }[verdict];
+  const text = `${formatRatio(ratio, rounds)} ${verdict}`;
+  return { html: `${prefix}<span class="${style}">${text}</span><small>${escape(note)}</small>` };
 }
 
 function warnings({ quick, steal, absent, workloads }: PeerResults): string[] {

@@ -6,13 +6,15 @@ import { parseArgs } from 'node:util';
 import { makeDirectory, parseCount, workingDirectory } from '../options.ts';
 import { buildRelease, LAST_RELEASE } from '../peers/release.ts';
 import { makeScratch } from '../scratch.ts';
-import { spreadOf } from '../statistics.ts';
+import { formatRatio } from '../format.ts';
+import { ratioSpread, rotated, spreadOf } from '../statistics.ts';
 import { processorTicks, stealBetween } from '../steal.ts';
 import { BuildRuns, PRODUCED_PASSES } from './build-runs.ts';
 import type { Cost } from './cost.ts';
 import { CORPORA, type Corpus, type Inputs, writeInputs } from './inputs.ts';
 import { peerCost, PEERS, type PeerTask } from './peer-runs.ts';
 
+const RATIO_COLUMNS = [2, 8];
 const HELP = `usage: npm run bench:text -- [options]
 
 Measures CSV, JSON lines, Parquet and LZ4 batches of Kafka on their way in and out, on generated events and on real
@@ -125,40 +127,49 @@ async function measureCorpus(
 
 type Subject = readonly [name: string, run: () => Cost | undefined | Promise<Cost>];
 
-async function mediansOf(subjects: readonly Subject[]): Promise<Map<string, Cost>> {
+interface Medians extends Cost {
+  readonly all: readonly Cost[];
+}
+
+async function mediansOf(subjects: readonly Subject[]): Promise<Map<string, Medians>> {
   const costs = new Map<string, Cost[]>();
   for (let round = 0; round < rounds; round += 1) {
-    for (let turn = 0; turn < subjects.length; turn += 1) {
-      const [name, run] = subjects[(round + turn) % subjects.length]!;
+    for (const [name, run] of rotated(subjects, round + 1)) {
       const cost = await run();
       if (cost !== undefined) costs.set(name, [...(costs.get(name) ?? []), cost]);
     }
   }
   const median = (all: Cost[], part: keyof Cost): number => spreadOf(all.map((cost) => cost[part])).median;
-  return new Map([...costs].map(([name, all]) => [name, { cpu: median(all, 'cpu'), wall: median(all, 'wall') }]));
+  return new Map([...costs].map(([name, all]) => [name, { cpu: median(all, 'cpu'), wall: median(all, 'wall'), all }]));
 }
 
-function report({ name, limit, target, peers }: Case, costs: Map<string, Cost>, records: number | undefined): void {
+function report({ name, limit, target, peers }: Case, costs: Map<string, Medians>, records: number | undefined): void {
   const [own, release] = [costs.get('own')!, costs.get(RELEASE)];
   const time = (seconds: number): string =>
     records === undefined ? `${seconds.toFixed(2)} s` : `${((1e6 * seconds) / records).toFixed(2)} µs`;
   const judged = (ratio: number, most: number | undefined): string =>
     most === undefined ? '' : `${most} ${ratio <= most ? 'met' : 'MISSED'}`;
+  const ranged = (other: Medians, part: keyof Cost): string => {
+    const [ours = [], theirs = []] = [own, other].map(({ all }) => all.map((cost) => cost[part]));
+    return formatRatio(own[part] / other[part], ratioSpread(ours, theirs));
+  };
   const ratio = own.cpu / (release?.cpu ?? NaN);
   if (ratio > (limit ?? Infinity)) process.exitCode = 1;
   const beside =
     release === undefined
       ? ['', '', '', '']
-      : [time(release.cpu), ratio.toFixed(2), judged(ratio, limit), judged(ratio, target)];
+      : [time(release.cpu), ranged(release, 'cpu'), judged(ratio, limit), judged(ratio, target)];
   const [best] = [...costs]
     .filter(([subject]) => PEERS.some((peer) => peer.name === subject))
     .sort((a, b) => a[1].wall - b[1].wall);
   const toPeer = own.wall / (best?.[1].wall ?? NaN);
   const peer =
-    best && peers ? [best[0], time(best[1].wall), toPeer.toFixed(2), judged(toPeer, PEER_TARGETS[peers])] : [];
+    best && peers ? [best[0], time(best[1].wall), ranged(best[1], 'wall'), judged(toPeer, PEER_TARGETS[peers])] : [];
   print(name, time(own.cpu), ...beside, time(own.wall), ...peer);
 }
 
 function print(name: string, ...cells: string[]): void {
-  say(`${name.padEnd(21)}${cells.map((cell) => cell.padStart(12)).join('')}`);
+  say(
+    `${name.padEnd(21)}${cells.map((cell, index) => cell.padStart(RATIO_COLUMNS.includes(index) ? 20 : 12)).join('')}`,
+  );
 }

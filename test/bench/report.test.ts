@@ -1,10 +1,14 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { resultsText } from '../../bench/output.ts';
 import { peerResultsText } from '../../bench/peers/output.ts';
 import { AGAINST } from '../../bench/peers/peer.ts';
 import { reportPage } from '../../bench/report/page.ts';
 import { PEER_RESULTS_VERSION, type PeerResults, type PeerWorkloadResult } from '../../bench/peers/results.ts';
+import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { figure, resultsOf } from './fixture.ts';
 
 function workload(name: string, rate: number[], p99: number[]): PeerWorkloadResult {
@@ -19,7 +23,7 @@ function workload(name: string, rate: number[], p99: number[]): PeerWorkloadResu
       { peer: 'millrace', samples: { rate, p99 } },
       { peer: AGAINST, samples: { rate: [777], p99: [0.777] } },
       { peer: 'unsynced', samples: { rate: [999] }, failure: 'it <crashed>' },
-      { peer: 'fast', samples: { rate: [10], p99: [8] } },
+      { peer: 'fast', samples: { rate: [10, 10, 10], p99: [8] } },
       { peer: 'steady', samples: { rate: [2], p99: [4] } },
     ],
   };
@@ -44,7 +48,7 @@ const peers: PeerResults = {
     })),
   ],
   workloads: [
-    workload('ingest-1k-4096', [10, 20, 90], [12]),
+    workload('ingest-1k-4096', [11, 20, 90], [12]),
     workload('untargeted', [5], [1]),
     workload('empty', [], []),
   ],
@@ -59,12 +63,37 @@ suite('the report', () => {
   });
 
   test('leads with the worst and the best of each figure, whether or not it has a target', () => {
-    assert.match(headline, /Write rate 0.50x loss untargeted 2.00x win ingest-1k-4096 1 of 2/);
-    assert.match(headline, /Write p99 3.00x loss ingest-1k-4096 0.25x win untargeted 1 of 2/);
+    assert.match(headline, /Write rate 0.50x \(one round\) loss untargeted 2.0x \(1.1-9.0\) win ingest-1k-4096 1 of 2/);
+    assert.match(
+      headline,
+      /Write p99 3.0x \(one round\) loss ingest-1k-4096 0.25x \(one round\) win untargeted 1 of 2/,
+    );
   });
 
   test('lists the worst rate first, and compares each figure with its best durable peer', () => {
-    assert.match(writes, /untargeted .* 0.50x loss against fast .* 0.25x win against steady ingest-1k-4096/);
+    assert.match(
+      writes,
+      /untargeted .* 0.50x \(one round\) loss against fast .* 0.25x .* win against steady ingest-1k-4096/,
+    );
+  });
+
+  test('calls a ratio a tie if its rounds lie on both sides of 1, and has two digits', () => {
+    const tied = reportPage({ ...peers, workloads: [workload('tied', [9, 12.34, 13], [])] });
+    assert.match(tied.replaceAll(/<[^>]+>/g, ''), /12\/s, 1\.2x \(0\.90-1\.3\) tie/);
+  });
+
+  test("shows the last run from the user's directory, and the published one otherwise or on request", (t) => {
+    const directory = temporaryDirectory();
+    t.after(() => directory.remove());
+    const report = (...args: string[]): string => {
+      const entry = join(import.meta.dirname, '..', '..', 'bench', 'report.js');
+      const path = execFileSync(process.execPath, [entry, ...args], { cwd: directory.path, stdio: 'pipe' });
+      return readFileSync(String(path).trim(), 'utf8');
+    };
+    assert.match(report(), /This is the published run/);
+    writeFileSync(join(directory.path, '.data', 'millrace-peers.json'), JSON.stringify(peers));
+    assert.match(report(), /This is your run.*new commit/s);
+    assert.match(report('--published'), /This is the published run/);
   });
 
   test('shows one commit', () => {

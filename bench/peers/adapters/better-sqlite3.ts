@@ -64,6 +64,10 @@ export const betterSqlite3: Peer = {
     const newest = database.prepare('SELECT max(sequence) AS sequence, NULL AS value FROM records');
     const one = database.prepare('SELECT sequence, value FROM records WHERE sequence = ?');
     const every = database.prepare('SELECT sequence, value FROM records ORDER BY sequence');
+    const ofStream = streams === 1 ? '? = 0' : 'stream = ?';
+    const some = database.prepare(
+      `SELECT value FROM records WHERE ${ofStream} AND sequence >= ? AND sequence < ? ORDER BY sequence`,
+    );
     const countAll = (): number => (newest.get()?.sequence ?? -1) + 1;
     const next = new Array<number>(streams).fill(0);
     next[0] = countAll();
@@ -83,6 +87,9 @@ export const betterSqlite3: Peer = {
       get: (index) => one.get(index)?.value,
       scan: async (visit) => {
         for (const { value } of every.iterate()) visit(value);
+      },
+      range: (stream, from, to, visit) => {
+        for (const { value } of some.iterate(stream, from, to)) visit(value);
       },
       close: async () => {
         database.close();

@@ -59,6 +59,10 @@ export const lmdb: Peer = {
       scan: async (visit) => {
         for (const { value } of database.getRange(all())) visit(value);
       },
+      range: (stream, from, to, visit) => {
+        const start = stream * STREAM_SPAN;
+        for (const { value } of database.getRange({ start: start + from, end: start + to })) visit(value);
+      },
       close: () => database.close(),
     };
   },

@@ -1,4 +1,5 @@
 /** millrace itself: with a promise for each record, and with a promise for each group. */
+import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../../src/index.ts';
@@ -93,6 +94,12 @@ async function openStreams(
 async function openStore(checkout: string, options: PeerOptions, append: Append): Promise<PeerLog> {
   const { store, streams } = await openStreams(checkout, options);
   const first = streams[0]!;
+  const closing = new AbortController();
+  const follow = async (stream: number, visit: (stream: number, value: Uint8Array) => void): Promise<void> => {
+    for await (const batch of streams[stream]!.readBatches({ follow: true, signal: closing.signal })) {
+      for (let index = 0; index < batch.length; index += 1) visit(stream, batch.record(index).value!);
+    }
+  };
   return {
     append: (options.conditional === true ? appendExpected : append)(streams, options),
     walBytes: () => diskBytes(join(options.dir, 'wal')),
@@ -103,7 +110,15 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
         for (let index = 0; index < batch.length; index += 1) visit(batch.record(index).value!);
       }
     },
-    close: () => store.close(),
+    follow: (visit) => {
+      setMaxListeners(0, closing.signal);
+      for (const stream of streams.keys())
+        follow(stream, visit).catch((error: unknown) => closing.signal.aborted || options.failed(error));
+    },
+    close: () => {
+      closing.abort();
+      return store.close();
+    },
   };
 }
 

@@ -4,6 +4,7 @@ import { closeSync, fsyncSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeDirectory } from '../../options.ts';
 import type { PeerValues } from '../child.ts';
+import { rotated } from '../../statistics.ts';
 import type { FootprintJob, Step } from './child.ts';
 import type { Phase } from './plan.ts';
 
@@ -35,8 +36,7 @@ export async function runPhases(
     });
     for (let round = 1; round <= rounds; round += 1) {
       progress(`${workload}, ${step}: round ${round} of ${rounds}`);
-      // No engine is always first.
-      for (const { series, job } of turns.map((_, index) => turns[(index + round - 1) % turns.length]!)) {
+      for (const { series, job } of rotated(turns, round)) {
         const earlier = all.filter((other) => other.workload === workload && other.engine === series.engine);
         if (earlier.some(({ failure }) => failure !== undefined)) continue;
         if (step !== 'reopen') empty(job.dir);

@@ -112,8 +112,8 @@ suite('judged runs', () => {
       close: async () => undefined,
     };
     const length = { records: Infinity, seconds: Infinity, enough: { records: 9, seconds: 0 } };
-    assert.equal((await scanAll(log, 4, 2, length)).records, 12);
-    assert.equal((await scanAll(log, 4, 2)).records, 4);
+    assert.equal((await scanAll(log, 4, [new Uint8Array(2)], length)).records, 12);
+    assert.equal((await scanAll(log, 4, [new Uint8Array(2)])).records, 4);
   });
 });
 

@@ -1,0 +1,52 @@
+/** The short set of workloads that `--records` runs. */
+import { MIB } from '../../src/limits/limits.ts';
+import type { Figure } from '../workload.ts';
+import { INGEST_FIGURES, type PeerWorkload, READ_FIGURES } from './workloads.ts';
+
+const WINDOW = 4_096;
+/** Of the records in flight. */
+const WINDOW_BYTES: number = 16 * MIB;
+const FOLLOWED_STREAMS = 16;
+const FOLLOW_WINDOW = 64;
+const FOLLOW_FIGURES: readonly Figure[] = [
+  ...INGEST_FIGURES.slice(0, 3),
+  { name: 'follower p50', unit: 'ms', better: 'lower' },
+  { name: 'follower p99', unit: 'ms', better: 'lower' },
+  ...INGEST_FIGURES.slice(3),
+];
+
+/** `recordBytes` is the mean size of the records in the file `pool`. Large records have fewer in flight. */
+export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] {
+  const of = (name: string, most: number, streams: number, where: string): PeerWorkload => {
+    const window = Math.max(1, Math.min(most, Math.floor(WINDOW_BYTES / recordBytes)));
+    const what = `your records, ${window.toLocaleString('en-US')} in flight, ${where}`;
+    return {
+      name,
+      what,
+      kind: 'ingest',
+      pool,
+      recordBytes,
+      window,
+      streams,
+      bytes: 4_096 * MIB,
+      figures: INGEST_FIGURES,
+    };
+  };
+  return [
+    of('bulk', WINDOW, 1, 'one stream'),
+    of('many-streams', WINDOW, 1_000, '1,000 streams round-robin'),
+    of('one-by-one', 1, 1, 'one stream'),
+    {
+      ...of('followed', FOLLOW_WINDOW, FOLLOWED_STREAMS, `${FOLLOWED_STREAMS} streams with a reader that follows each`),
+      kind: 'follow',
+      figures: FOLLOW_FIGURES,
+    },
+    {
+      ...of('read', WINDOW, 1, ''),
+      what: 'your records in one stream, in the page cache: a sequential scan and random gets',
+      kind: 'read',
+      bytes: Math.min(256 * MIB, 500_000 * recordBytes),
+      figures: READ_FIGURES,
+    },
+  ];
+}

@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { suite, test, type TestContext } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import { allPeers } from '../../../bench/peers/adapters.ts';
+import { millrace } from '../../../bench/peers/adapters/millrace.ts';
+import { readPool, writePool } from '../../../bench/peers/corpora.ts';
+import { Followers } from '../../../bench/peers/following.ts';
+import { Producer } from '../../../bench/peers/ingest.ts';
+import { parsePeerOptions } from '../../../bench/peers/options.ts';
+import { ownWorkloads } from '../../../bench/peers/own-workloads.ts';
+import { type Peer, unreadable } from '../../../bench/peers/peer.ts';
+import { bytesOf } from '../../../bench/peers/reading.ts';
+import { readRecordFile, USED_MAX } from '../../../bench/peers/record-file.ts';
+import { PEER_WORKLOADS, roundsFor, takesPart } from '../../../bench/peers/workloads.ts';
+import { rotated } from '../../../bench/statistics.ts';
+import { MIB } from '../../../src/limits/limits.ts';
+import { atEnd } from '../../support/at-end.ts';
+import { temporaryDirectory } from '../../support/temporary-directory.ts';
+
+function fileOf(t: TestContext, content: string | Buffer): string {
+  const directory = temporaryDirectory();
+  atEnd(t, () => directory.remove());
+  writeFileSync(join(directory.path, 'lines'), content);
+  return join(directory.path, 'lines');
+}
+
+const read = (path: string) => readRecordFile(path, () => undefined);
+
+suite('--records', () => {
+  test('takes the lines of a file, also a compressed one, and hands them on unchanged', async (t) => {
+    const path = fileOf(t, gzipSync('a\nbcd\né'));
+    const { records, meanBytes, summary } = await read(path);
+    writePool(path, records);
+    assert.deepEqual([readPool(path).map(String), meanBytes, bytesOf(records, 4)], [['a', 'bcd', 'é'], 2, 7]);
+    assert.match(summary, /the 3 lines of .*, with 2 B on average\. So few compress better/);
+  });
+
+  test('uses the start of a long file, and says so', async (t) => {
+    const { records, summary } = await read(fileOf(t, 'a record\n'.repeat(70_000)));
+    assert.equal(records.length, USED_MAX.lines);
+    assert.match(summary, /the first 65,536 of the 70,000 lines .* average\.$/);
+  });
+
+  test('names a file that is missing, empty or has an oversized line, even a late one', async (t) => {
+    await assert.rejects(read(`${fileOf(t, '')}.txt`), /--records .*lines\.txt: ENOENT/);
+    for (const content of ['', '\n\n']) await assert.rejects(read(fileOf(t, content)), /lines: it has no line with/);
+    const oversized = `${'a\n'.repeat(70_000)}${'b'.repeat(16 * MIB + 1)}\n`;
+    await assert.rejects(read(fileOf(t, oversized)), /--records .*lines: .*line 70,?001/);
+  });
+
+  test('runs beside SQLite and lmdb, with fewer in flight where records are large', () => {
+    const options = parsePeerOptions(['--records', 'lines']);
+    for (const workload of ownWorkloads('pool', 100)) {
+      const engines = allPeers(undefined).filter((peer) => takesPart(peer, workload, options));
+      assert.deepEqual(
+        engines.map(({ name }) => name),
+        ['millrace', 'lmdb', 'better-sqlite3'],
+      );
+    }
+    assert.deepEqual(
+      ownWorkloads('pool', MIB).map(({ window }) => window),
+      [16, 16, 1, 16, 16],
+    );
+  });
+
+  /** It cannot follow, and shows records before it acknowledges them. */
+  const polled: Peer['open'] = async ({ streams, acknowledged }) => {
+    const stored = Array.from({ length: streams }, (): Buffer[] => []);
+    return {
+      ...unreadable('the fake'),
+      append: (values, first) => {
+        values.forEach((value, index) => stored[(first + index) % streams]!.push(value));
+        setImmediate(acknowledged, values.length);
+      },
+      range: (stream, from, to, visit) => stored[stream]!.slice(from, to).forEach(visit),
+      close: async () => undefined,
+    };
+  };
+  for (const [name, open] of Object.entries({ millrace: millrace.open, 'an engine that is polled': polled })) {
+    test(`readers follow ${name} to its last record`, async (t) => {
+      const producer = new Producer(['a', 'bc', 'def'].map((text) => Buffer.from(text)));
+      const followers = new Followers(4);
+      const limits = { window: 7, streams: 4, groups: 1, records: 101, seconds: Infinity } as const;
+      const dir = join(dirname(fileOf(t, '')), 'store');
+      const log = await followers.open(open, { ...limits, dir, recordBytes: 2, ...producer.answers });
+      atEnd(t, () => log.close());
+      for (let run = 0; run < 2; run += 1) {
+        await producer.run(log, limits);
+        const { p50, p99 } = await followers.caughtUp();
+        assert.ok(p50 > 0 && p99 >= p50);
+      }
+    });
+  }
+});
+
+suite('--publish', () => {
+  test('gives every engine three rounds of each judged workload', () => {
+    const options = parsePeerOptions(['--publish']);
+    const rounds = allPeers(undefined).flatMap((peer) => PEER_WORKLOADS.map((each) => roundsFor(peer, each, options)));
+    assert.deepEqual([options.judged, options.minutes, new Set(rounds)], [true, Infinity, new Set([3])]);
+  });
+
+  test('refuses what would make a run partial', () => {
+    for (const args of [['--quick'], ['--only=topic'], ['--rounds', '2'], ['--records', 'lines']])
+      assert.throws(() => parsePeerOptions(['--publish', ...args]), /must not be combined|needs 3 rounds/);
+  });
+});
+
+test('each engine goes first in turn', () => {
+  assert.deepEqual(
+    [1, 2, 3, 4].map((round) => rotated([...'abc'], round).join('')),
+    ['abc', 'bca', 'cab', 'abc'],
+  );
+});
