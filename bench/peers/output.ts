@@ -16,7 +16,6 @@ const COMPARED = [
   'peak memory',
   'scan',
   'get p50',
-  'disk bytes a user byte',
 ];
 
 export function peerResultsText(results: PeerResults): string {
