@@ -110,7 +110,7 @@ suite('--publish', () => {
 
 test('each engine goes first in turn', () => {
   assert.deepEqual(
-    [1, 2, 3, 4].map((round) => rotated([...'abc'], round).join('')),
+    [1, 2, 3, 4].map((round) => rotated(['a', 'b', 'c'], round).join('')),
     ['abc', 'bca', 'cab', 'abc'],
   );
 });
