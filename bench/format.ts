@@ -52,10 +52,11 @@ export function formatRough(value: number, unit: Unit): string {
   return formatValue(value, unit).replace(/[\d,.]+/, (digits) => twoDigits(Number(digits.replaceAll(',', ''))));
 }
 
-/** `1.3x (1.2-1.5)`, to two digits. One round has no range, and says so. */
-export function formatRatio(ratio: number, rounds: Spread | undefined): string {
-  const range = rounds === undefined ? 'one round' : `${twoDigits(rounds.min)}-${twoDigits(rounds.max)}`;
-  return `${twoDigits(ratio)}x (${range})`;
+/** `1.3x (1.2-1.5)`, to two digits. Beside a limit, two decimals show on which side it lies. */
+export function formatRatio(ratio: number, rounds: Spread | undefined, hasLimit: boolean = false): string {
+  const shown = (value: number): string => (hasLimit ? value.toFixed(2) : twoDigits(value));
+  const range = rounds === undefined ? 'one round' : `${shown(rounds.min)}-${shown(rounds.max)}`;
+  return `${shown(ratio)}x (${range})`;
 }
 
 function twoDigits(value: number): string {

@@ -16,10 +16,14 @@ export function spreadOf(samples: readonly number[]): Spread {
   return { min: sorted[0]!, median: (low + high) / 2, max: sorted[sorted.length - 1]! };
 }
 
-/** Of the ratios within each round, whose two runs are neighbours. `undefined` unless both have two rounds or more. */
+/**
+ * Of the ratios within each round. Where one side lacks rounds, they cannot be paired, and all combinations count.
+ * `undefined` after one round.
+ */
 export function ratioSpread(own: readonly number[], other: readonly number[]): Spread | undefined {
-  const ratios = own.slice(0, other.length).map((value, round) => value / other[round]!);
-  return ratios.length < 2 ? undefined : spreadOf(ratios);
+  if (Math.min(own.length, other.length) < 2) return undefined;
+  const partners = (round: number): readonly number[] => (own.length === other.length ? [other[round]!] : other);
+  return spreadOf(own.flatMap((value, round) => partners(round).map((partner) => value / partner)));
 }
 
 /** The smallest sample that at least `share` (0 to 1) of all samples do not exceed. Sorts `samples` in place. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { Feed, WalOptions } from '../../src/index.ts';
+import { rotated } from '../statistics.ts';
 import { openDatabase } from '../peers/adapters/better-sqlite3.ts';
 import { type Comparison, type Job, openStore, openStreams, PREFIX, sample, valueOf } from './scenario.ts';
 
@@ -49,8 +50,8 @@ export async function catchUp(job: Job): Promise<Comparison[]> {
   const compare = async (label: string, feed: Feed): Promise<void> => {
     const comparison: Comparison = { label, measured: [], baseline: [] };
     for (let round = 0; round < job.rounds; round += 1) {
-      comparison.measured.push(await sample(() => readAll(feed, job.events)));
-      comparison.baseline.push(await sample(readSqlite));
+      for (const side of rotated(['measured', 'baseline'] as const, round + 1))
+        comparison[side].push(await sample(side === 'measured' ? () => readAll(feed, job.events) : readSqlite));
     }
     comparisons.push(comparison);
   };

@@ -3,7 +3,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MIB } from '../../src/limits/limits.ts';
 import { runChild } from '../processes.ts';
-import { spreadOf } from '../statistics.ts';
+import { rotated, spreadOf } from '../statistics.ts';
 import type { KeysAnswer, KeysJob } from './keys-child.ts';
 import type { Row } from './row.ts';
 
@@ -20,10 +20,9 @@ export async function keyRows(dir: string, keys: number, rounds: number): Promis
   const large: KeysAnswer[] = [];
   const ratios: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
-    const [first, second] = [await compactCopy(dir, fewer), await compactCopy(dir, keys)];
-    small.push(first);
-    large.push(second);
-    ratios.push(second.cpuSeconds / first.cpuSeconds);
+    for (const side of rotated([small, large], round + 1))
+      side.push(await compactCopy(dir, side === small ? fewer : keys));
+    ratios.push(large[round]!.cpuSeconds / small[round]!.cpuSeconds);
   }
   rmSync(dir, { recursive: true, force: true });
   const what = `key compaction: CPU time for ${GROWTH} times the keys`;
@@ -31,7 +30,7 @@ export async function keyRows(dir: string, keys: number, rounds: number): Promis
   return [
     ...rowsOf(fewer, small),
     ...rowsOf(keys, large),
-    { what, value: spreadOf(ratios).median, unit: 'times', target },
+    { what, value: spreadOf(ratios).median, range: spreadOf(ratios), unit: 'times', target },
   ];
 }
 

@@ -157,8 +157,10 @@ async function postgresRows(commits: number): Promise<Row[]> {
 }
 
 function report(dir: string, rows: readonly Row[]): number {
-  const lines = rows.map(({ what, value, unit, target }) => {
-    const figure = formatted(value, unit).padStart(14);
+  const lines = rows.map(({ what, value, unit, range, target }) => {
+    const single = unit === 'times' || unit === 'share' ? ' (one sample)' : '';
+    const margin = range === undefined ? single : ` (${range.min.toFixed(2)}-${range.max.toFixed(2)})`;
+    const figure = formatted(value, unit).padStart(14) + margin.padEnd(13);
     if (target === undefined) return `${what.padEnd(64)}${figure}`;
     const met = isMet(value, target) ? 'met' : 'missed';
     return `${what.padEnd(64)}${figure}  ${target.bound} ${formatted(target.limit, unit).padEnd(12)} ${met}`;

@@ -124,6 +124,7 @@ function mergeRows({ name, ratio }: Case, rounds: readonly MergeAnswer[]): Row[]
     {
       what: `${name}: ratio to plain copy`,
       value: median(({ floorSeconds = 0, seconds }) => floorSeconds / seconds),
+      range: spreadOf(rounds.map(({ floorSeconds = 0, seconds }) => floorSeconds / seconds)),
       unit: 'share',
       target: { bound: 'at least', limit: ratio },
     },

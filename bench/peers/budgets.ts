@@ -145,7 +145,7 @@ export function budgetCells(budget: JudgedBudget): string[] {
 
 function ratioText({ millrace, best, rounds: range, paired, limit }: JudgedBudget): string {
   if (millrace === undefined || best === undefined) return '-';
-  if (paired === undefined || paired.rounds === 1) return formatRatio(millrace / best.value, range);
+  if (paired === undefined || paired.rounds === 1) return formatRatio(millrace / best.value, range, true);
   const { ratio, low, high, rounds } = paired;
   const doubt = low <= limit && limit <= high ? ', in doubt' : '';
   return `${ratio.toFixed(2)}x (${low.toFixed(2)}-${high.toFixed(2)}, ${rounds} rounds${doubt})`;

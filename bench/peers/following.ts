@@ -34,9 +34,10 @@ export class Followers {
       this.#waiter?.reject(error);
     };
     const acknowledged = (count: number): void => {
-      options.acknowledged(count);
       this.#acknowledged += count;
+      // First, or an engine that blocks would commit again before its readers have their turn.
       this.#wake();
+      options.acknowledged(count);
     };
     const log = (this.#log = await open({ ...options, acknowledged, failed: this.#failed }));
     log.follow?.((stream, value) => this.#see(stream, value));

@@ -122,8 +122,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
   return {
     quick,
     json: values.json,
-    // npm runs a script in the root of its package.
-    records: records === undefined ? undefined : resolve(process.env['INIT_CWD'] ?? '.', records),
+    records: records === undefined ? undefined : resolve(records),
     publish,
     only: split(values.only),
     skip: split(values.skip),

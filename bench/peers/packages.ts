@@ -33,7 +33,7 @@ export function installedVersion(name: string): string | undefined {
  */
 export function ensurePackages(): void {
   const { dependencies } = JSON.parse(readFileSync(MANIFEST, 'utf8')) as { dependencies: Record<string, string> };
-  const fits = existsSync(ABI) && readFileSync(ABI, 'utf8') === process.versions.modules;
+  const fits = !existsSync(ABI) || readFileSync(ABI, 'utf8') === process.versions.modules;
   const missing = Object.entries(dependencies).filter(([name, version]) => !fits || installedVersion(name) !== version);
   if (missing.length === 0) return;
   const names = missing.map(([name]) => name).join(', ');

@@ -4,6 +4,9 @@ import type { PeerResults } from '../peers/results.ts';
 import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure } from '../workload.ts';
 
+/** Three rounds of two equal engines lie on one side of 1 in a quarter of all runs. */
+const TIE = 0.05;
+
 export interface Comparison extends Figure {
   readonly workload: string;
   /** The median of millrace. */
@@ -13,7 +16,7 @@ export interface Comparison extends Figure {
   readonly ratio: number;
   /** Of the ratios within the rounds, if there were several. */
   readonly rounds: Spread | undefined;
-  /** A tie is a ratio whose rounds lie on both sides of 1. */
+  /** A tie is a ratio whose range comes within `TIE` of 1. */
   readonly verdict: 'win' | 'loss' | 'tie';
   /** The ratio, inverted where lower is better. It is below 1 where millrace loses. */
   readonly advantage: number;
@@ -34,7 +37,7 @@ export function comparisons({ peers, workloads }: PeerResults, names: readonly s
         const ratio = value / medianOf(peer);
         const advantage = figure.better === 'higher' ? ratio : 1 / ratio;
         const rounds = ratioSpread(samplesOf(JUDGED), samplesOf(peer));
-        const isTie = (rounds?.min ?? ratio) <= 1 && (rounds?.max ?? ratio) >= 1;
+        const isTie = (rounds?.min ?? ratio) <= 1 + TIE && (rounds?.max ?? ratio) >= 1 - TIE;
         const verdict = isTie ? 'tie' : advantage < 1 ? 'loss' : 'win';
         return { ...figure, workload, value, peer, ratio, rounds, verdict, advantage };
       });

@@ -34,7 +34,7 @@ export function reportPage(results: PeerResults, isPublished: boolean = false): 
     `<p>This is ${isPublished ? 'the published run' : 'your run'} of ${escape(startedAt.slice(0, 10))}.`,
     `${escape(records ?? '')}</p>`,
     `<p>Each ratio divides the median of ${escape(build)} by that of the peer that is best in that figure.`,
-    'The range of the rounds follows it, and where that includes 1, the result is a tie.',
+    'The range of the rounds follows it, and where that comes within 5% of 1, the result is a tie.',
     'All sync before they acknowledge. Higher is better for rates, and lower for the rest.</p>',
     headline(results),
     ...warnings(results).map((text) => `<p class="missed">${escape(text)}</p>`),

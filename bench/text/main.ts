@@ -151,7 +151,7 @@ function report({ name, limit, target, peers }: Case, costs: Map<string, Medians
     most === undefined ? '' : `${most} ${ratio <= most ? 'met' : 'MISSED'}`;
   const ranged = (other: Medians, part: keyof Cost): string => {
     const [ours = [], theirs = []] = [own, other].map(({ all }) => all.map((cost) => cost[part]));
-    return formatRatio(own[part] / other[part], ratioSpread(ours, theirs));
+    return formatRatio(own[part] / other[part], ratioSpread(ours, theirs), true);
   };
   const ratio = own.cpu / (release?.cpu ?? NaN);
   if (ratio > (limit ?? Infinity)) process.exitCode = 1;

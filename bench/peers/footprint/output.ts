@@ -20,6 +20,9 @@ type Format = (value: number) => string;
 /** The most that millrace may take: a value, or a share of the reference's. */
 type Target = { readonly limit: number; readonly text: string } | { readonly share: number };
 type Row = [label: string, measure: Measure, format: Format, target?: Target | undefined];
+type RowsOf = (all: readonly Series[]) => Row[];
+/** The range over the rounds of what it takes from the row, as text. */
+type RangeOf = (valueOf: (measure: Measure) => number) => string;
 
 const mebibytes: Format = (value) => formatValue(value, 'bytes');
 const gigabytes: Format = (value) => `${significant(value / 1e9)} GB`;
@@ -33,21 +36,21 @@ export function footprintText(all: readonly Series[], streams: number): string {
   const failures = all.flatMap(({ workload, step, engine, count, failure }) =>
     failure === undefined ? [] : [`${engine} failed in ${workload}, ${step}, size ${whole(count)}: ${failure}\n`],
   );
+  const table = (title: string, offered: readonly string[], rowsOf: RowsOf): string =>
+    tableOf(title, offered, rowsOf, all);
   const tables = [
-    tableOf('CPU time', ['millrace', 'reference', 'lmdb', 'SQLite'], fixedRows(all)),
-    tableOf(
-      'Default options',
-      ['millrace', 'reference', 'lmdb', 'SQLite'],
-      [...smallRows(all), ...streamRows(all, streams)],
-    ),
-    tableOf('New store, 1 KiB records', ['millrace', 'millrace, preallocated', 'reference'], firstAppendRows(all)),
-    tableOf(
-      'Peak RSS above the same program without a store',
-      ['millrace', 'reference', 'SQLite'],
-      [...loadRows(all), ...storeRows(all)],
-    ),
-    tableOf('A stream for each device', ['millrace', 'reference'], deviceRows(all)),
-    tableOf('serve with Kafka, a replica and a budget of 128 MiB', ['millrace', 'reference'], kafkaRows(all)),
+    table('CPU time', ['millrace', 'reference', 'lmdb', 'SQLite'], fixedRows),
+    table('Default options', ['millrace', 'reference', 'lmdb', 'SQLite'], (some) => [
+      ...smallRows(some),
+      ...streamRows(some, streams),
+    ]),
+    table('New store, 1 KiB records', ['millrace', 'millrace, preallocated', 'reference'], firstAppendRows),
+    table('Peak RSS above the same program without a store', ['millrace', 'reference', 'SQLite'], (some) => [
+      ...loadRows(some),
+      ...storeRows(some),
+    ]),
+    table('A stream for each device', ['millrace', 'reference'], deviceRows),
+    table('serve with Kafka, a replica and a budget of 128 MiB', ['millrace', 'reference'], kafkaRows),
   ];
   return [...tables.filter((text) => text !== ''), ...failures].join('\n');
 }
@@ -263,7 +266,17 @@ function above(measure: Measure, baseline: Measure): Measure {
 }
 
 /** Without the rows and engines that were not measured. */
-function tableOf(title: string, offered: readonly string[], all: readonly Row[]): string {
+function tableOf(title: string, offered: readonly string[], rowsOf: RowsOf, series: readonly Series[]): string {
+  const all = rowsOf(series);
+  const rounds = Array.from({ length: Math.max(0, ...series.map(({ samples }) => samples.length)) }, (_, round) =>
+    rowsOf(series.map((one) => ({ ...one, samples: one.samples.slice(round, round + 1) }))),
+  );
+  const rangeIn =
+    (row: Row): RangeOf =>
+    (valueOf) => {
+      const values = rounds.map((each) => valueOf(each[all.indexOf(row)]![1])).filter(Number.isFinite);
+      return values.length < 2 ? '' : ` (${Math.min(...values).toFixed(2)}-${Math.max(...values).toFixed(2)})`;
+    };
   const ran = ({ value, failed }: Figure): boolean => failed || !Number.isNaN(value);
   const rows = all.filter(([, measure]) => offered.some((engine) => ran(measure(engine))));
   if (rows.length === 0) return '';
@@ -271,25 +284,29 @@ function tableOf(title: string, offered: readonly string[], all: readonly Row[])
   const judged = rows.some(([, , , target]) => target !== undefined);
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`.replaceAll('  ', ' ');
   const heading = [title, ...engines, ...(judged ? ['Target'] : [])];
-  const body = rows.map((row) => line([row[0], ...cellsOf(row, engines), ...(judged ? [verdictOf(row)] : [])]));
+  const body = rows.map((row) =>
+    line([row[0], ...cellsOf(row, engines, rangeIn(row)), ...(judged ? [verdictOf(row, rangeIn(row))] : [])]),
+  );
   return `${line(heading)}|${'---|'.repeat(heading.length)}\n${body.join('')}`;
 }
 
-function cellsOf([, measure, format]: Row, engines: readonly string[]): string[] {
+function cellsOf([, measure, format]: Row, engines: readonly string[], rangeOf: RangeOf): string[] {
   const figures = engines.map(measure);
   const most = Math.max(...figures.map(({ count }) => count));
-  return figures.map(({ value, count, failed }) => {
+  return figures.map(({ value, count, failed }, index) => {
     if (Number.isNaN(value)) return failed ? 'failed' : '';
-    return count < most ? `${format(value)} at ${whole(count)}` : format(value);
+    const text = format(value) + (format === ratio ? rangeOf((round) => round(engines[index]!).value) : '');
+    return count < most ? `${text} at ${whole(count)}` : text;
   });
 }
 
-function verdictOf([, measure, , target]: Row): string {
+function verdictOf([, measure, , target]: Row, rangeOf: RangeOf): string {
   if (target === undefined) return '';
   const relative = 'share' in target;
-  const { value, failed } = (relative ? over(measure, () => measure('reference')) : measure)('millrace');
+  const judged = (of: Measure): Figure => (relative ? over(of, () => of('reference')) : of)('millrace');
+  const { value, failed } = judged(measure);
   const text = `≤${relative ? ratio(target.share) : target.text}`;
   if (Number.isNaN(value)) return `${text}: ${failed ? 'missed' : 'not judged'}`;
   const verdict = value <= (relative ? target.share : target.limit) ? 'met' : 'missed';
-  return `${text}: ${relative ? `${ratio(value)}, ` : ''}${verdict}`;
+  return `${text}: ${relative ? `${ratio(value)}${rangeOf((round) => judged(round).value)}, ` : ''}${verdict}`;
 }

@@ -121,7 +121,7 @@ suite('budgets beside other engines', () => {
       { absent: [{ name: 'remote', reason: 'remote-server is not installed' }] },
     );
     const text = peerResultsText(results);
-    assert.match(text, /ingest-1k-4096 rate >= 5 x the best +met +510\/s +fast 100\/s +5\.1x \(one round\)/);
+    assert.match(text, /ingest-1k-4096 rate >= 5 x the best +met +510\/s +fast 100\/s +5\.10x \(one round\)/);
     assert.match(text, /1 of 6 targets met/);
     assert.match(text, /skipped remote: remote-server is not installed/);
   });

@@ -78,6 +78,29 @@ suite('--records', () => {
       close: async () => undefined,
     };
   };
+  test('an engine that blocks is read after each commit', async () => {
+    const steps: string[] = [];
+    const blocking: Peer['open'] = async ({ acknowledged }) => ({
+      ...unreadable('the fake'),
+      append: () => {
+        steps.push('commit');
+        acknowledged(1);
+      },
+      range: (_stream, from, to, visit) => {
+        steps.push(`read ${to - from}`);
+        for (let index = from; index < to; index += 1) visit(Buffer.from('a'));
+      },
+      close: async () => undefined,
+    });
+    const [producer, followers] = [new Producer([Buffer.from('a')]), new Followers(1)];
+    const limits = { window: 1, streams: 1, groups: 1, records: 2, seconds: Infinity } as const;
+    await producer.run(
+      await followers.open(blocking, { ...limits, dir: '', recordBytes: 1, ...producer.answers }),
+      limits,
+    );
+    assert.deepEqual(steps, ['commit', 'read 1', 'commit', 'read 1']);
+  });
+
   for (const [name, open] of Object.entries({ millrace: millrace.open, 'an engine that is polled': polled })) {
     test(`readers follow ${name} to its last record`, async (t) => {
       const producer = new Producer(['a', 'bc', 'def'].map((text) => Buffer.from(text)));
