@@ -19,6 +19,7 @@ import { storeCommand, type StoreLocation } from './store-location.ts';
 interface Flags extends LoadOptions {
   readonly threshold?: LoadOptions['thresholds'];
   readonly header?: LoadOptions['headers'];
+  readonly records?: string;
   readonly json?: boolean;
 }
 
@@ -43,7 +44,8 @@ export function loadCommand(): Command {
   withResults(command.optionsGroup('Results:'));
   command
     .optionsGroup('Your own records:')
-    .option('--records, --payload-file <file>', 'send the records of this file, again and again; - is standard input');
+    .option('--records <file>', 'send the records of this file, again and again; - is standard input')
+    .addOption(new Option('--payload-file <file>', 'the same as --records').conflicts('records'));
   return withFormatOptions(command)
     .optionsGroup('Only for a directory:')
     .option('--eager-compaction', 'merge segments after seconds instead of minutes')
@@ -116,7 +118,7 @@ function withResults(command: Command): void {
     .option('--json', 'print the result, samples included, as a JSON object');
 }
 
-async function load({ threshold: thresholds, header: headers, json = false, ...flags }: Flags): Promise<void> {
+async function load({ threshold: thresholds, header: headers, json = false, records, ...flags }: Flags): Promise<void> {
   // Loaded here: no other command needs them.
   const { loadTest } = await import('../load/load-test.ts');
   const { sampleText, loadText } = await import('../load/text.ts');
@@ -134,6 +136,7 @@ async function load({ threshold: thresholds, header: headers, json = false, ...f
     flags.signal?.addEventListener('abort', () => remark(note, 'stopping; a second Ctrl-C exits without a result'));
   }
   const options: LoadOptions = {
+    payloadFile: records,
     ...flags,
     thresholds,
     headers,
