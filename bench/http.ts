@@ -11,9 +11,11 @@ import type { LoadOptions } from '../src/products/load/index.ts';
 import { makerOf } from '../src/products/load/makers.ts';
 import { open } from '../src/index.ts';
 import { serve } from '../src/server.ts';
+import { formatRatio } from './format.ts';
 import { loadInChild } from './load/in-child.ts';
 import { parseCount, workingDirectory } from './options.ts';
 import { makeScratch } from './scratch.ts';
+import { ratioSpread, rotated } from './statistics.ts';
 
 const HELP = `usage: npm run bench:http -- [options]
 
@@ -91,21 +93,32 @@ async function measure(seconds: number, connections: number): Promise<void> {
   }
 }
 
-/** `millrace load` is asked for a little more than wrk has just reached, with the same kind of records. */
+/** `millrace load` is asked for a little more than wrk has last reached, with the same kind of records. */
 async function compareGenerator(wrk: (load: Load) => Promise<string>, options: LoadOptions): Promise<void> {
   const size = VALUE.length;
   const body = makerOf({ recordBytes: size, keys: 0, threads: 0, followers: 0, verify: false })(0, LINES).lines();
   const path = `${RECORDS}?format=lines&raw=true`;
-  process.stdout.write(`\nmillrace load against wrk, ${LINES} records in each request (target: 0.7x)\n`);
-  print(['', 'wrk', 'millrace load', 'ratio', 'outcome']);
-  for (let round = 1; round <= GENERATOR_ROUNDS; round += 1) {
+  const theirs: number[] = [];
+  const ours: number[] = [];
+  let outcome = '';
+  const measureWrk = async (): Promise<void> => {
     const said = await wrk({ name: '', path, body: String(body), type: 'application/x-ndjson', records: LINES });
-    const theirs = Number(cellsOf(said, LINES)[1]);
-    const asked = { ...options, rate: Math.round(1.1 * theirs), size, batch: LINES, followers: 0 };
-    const { verdict, outcome } = await loadInChild(asked);
-    const ours = verdict.achievedRate;
-    print([`records/s in round ${round}`, String(theirs), ours.toFixed(0), `${(ours / theirs).toFixed(2)}x`, outcome]);
+    theirs.push(Number(cellsOf(said, LINES)[1]));
+  };
+  const measureLoad = async (): Promise<void> => {
+    const rate = Math.round(1.1 * theirs.at(-1)!);
+    const result = await loadInChild({ ...options, rate, size, batch: LINES, followers: 0 });
+    ours.push(result.verdict.achievedRate);
+    outcome = result.outcome;
+  };
+  process.stdout.write(`\nmillrace load against wrk, ${LINES} records in each request\n`);
+  print(['', 'wrk', 'millrace load', 'outcome']);
+  for (let round = 1; round <= GENERATOR_ROUNDS; round += 1) {
+    for (const side of rotated([measureWrk, measureLoad], round)) await side();
+    print([`records/s in round ${round}`, String(theirs.at(-1)), ours.at(-1)!.toFixed(0), outcome]);
   }
+  const ratios = ratioSpread(ours, theirs)!;
+  process.stdout.write(`ratio: ${formatRatio(ratios.median, ratios, true)}, target 0.7x\n`);
 }
 
 function cellsOf(said: string, records: number): string[] {

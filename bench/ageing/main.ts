@@ -4,9 +4,10 @@ import { machineFacts, machineText, requireDisk } from '../../src/products/comma
 import { makeDirectory } from '../options.ts';
 import { ensurePackages } from '../peers/packages.ts';
 import { makeScratch } from '../scratch.ts';
+import { rotated } from '../statistics.ts';
 import { measure } from './measure.ts';
 import { type AgeingOptions, HELP, parseAgeingOptions } from './options.ts';
-import { ageingText } from './output.ts';
+import { ageingText, medianOf } from './output.ts';
 import type { Result } from './scenario.ts';
 
 async function run(options: AgeingOptions): Promise<void> {
@@ -14,19 +15,25 @@ async function run(options: AgeingOptions): Promise<void> {
   requireDisk(makeDirectory(options.dir));
   if (engines.includes('sqlite')) ensurePackages();
   const machine = machineFacts(options.dir);
-  const results: Result[] = [];
-  for (const engine of engines) {
-    for (const readings of engine === 'sqlite' ? options.readings.slice(-1) : options.readings) {
-      process.stderr.write(`${engine}, ${readings} rounds\n`);
+  const stores = engines.flatMap((engine) =>
+    (engine === 'sqlite' ? options.readings.slice(-1) : options.readings).map((readings) => {
+      return { engine, readings, taken: [] as Result[] };
+    }),
+  );
+  for (let sample = 1; sample <= options.samples; sample += 1) {
+    for (const { engine, readings, taken } of rotated(stores, sample)) {
+      process.stderr.write(`sample ${sample}: ${engine}, ${readings} rounds\n`);
       const dir = makeScratch(options.dir, 'millrace-ageing-');
-      results.push(await measure({ ...options, engine, readings, dir }));
+      taken.push(await measure({ ...options, engine, readings, dir }));
       rmSync(dir, { recursive: true });
     }
   }
+  const samples = stores.map(({ taken }) => taken);
+  const results = samples.map(medianOf);
   const title = `${streams} streams (${shape}), ${perRound} readings per round`;
-  process.stdout.write(`${machineText(machine)}\n${title}\n${ageingText(results)}\n`);
+  process.stdout.write(`${machineText(machine)}\n${title}\n${ageingText(samples)}\n`);
   if (json !== undefined)
-    writeFileSync(json, `${JSON.stringify({ machine, shape, streams, perRound, results }, null, 2)}\n`);
+    writeFileSync(json, `${JSON.stringify({ machine, shape, streams, perRound, results, samples }, null, 2)}\n`);
 }
 
 try {

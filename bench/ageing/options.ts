@@ -9,6 +9,8 @@ export interface AgeingOptions extends Omit<Scenario, 'engine' | 'readings'> {
   readonly engines: readonly EngineName[];
   /** Ascending. */
   readonly readings: readonly number[];
+  /** Of each store. */
+  readonly samples: number;
   readonly json: string | undefined;
   readonly help: boolean;
 }
@@ -25,6 +27,7 @@ After three hours at rest, a fresh process reads the store.
                       random: each reading goes to a stream chosen at random
                       keyed: as even, with four keys per stream and key compaction; SQLite keeps every reading
   --per-round <n>     readings in a round (default one per stream; at most 20000 with --shape random)
+  --samples <n>       samples of each store, in rotating order; medians are judged (default 3)
   --checkout <path>   measure the build in another checkout
   --dir <path>        working directory, on a real disk (default .data in the current directory)
   --json <file>       write the results as JSON
@@ -42,6 +45,7 @@ export function parseAgeingOptions(args: readonly string[]): AgeingOptions {
       engines: { type: 'string', default: 'both' },
       shape: { type: 'string', default: 'even' },
       'per-round': { type: 'string' },
+      samples: { type: 'string', default: '3' },
       checkout: { type: 'string', default: CHECKOUT },
       dir: { type: 'string' },
       json: { type: 'string' },
@@ -59,6 +63,7 @@ export function parseAgeingOptions(args: readonly string[]): AgeingOptions {
     readings: readings.sort((left, right) => left - right),
     engines:
       values.engines === 'both' ? ENGINES : values.engines.split(',').map((name) => oneOf('engines', name, ENGINES)),
+    samples: parseCount('samples', values.samples),
     checkout: resolve(values.checkout),
     dir: workingDirectory(values.dir),
     json: values.json,

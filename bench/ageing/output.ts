@@ -1,6 +1,7 @@
 /** The results as a table, in which the oldest millrace store is judged. */
 import { table } from '../../src/products/command/text.ts';
 import { formatValue } from '../format.ts';
+import { spreadOf } from '../statistics.ts';
 import type { Unit } from '../workload.ts';
 import type { Result } from './scenario.ts';
 
@@ -10,7 +11,20 @@ type Target = readonly [name: string, limit: number | undefined];
 
 const STALL_MAX = 50;
 
-export function ageingText(results: readonly Result[]): string {
+/** Each figure's median among the samples of one store. */
+export function medianOf(samples: readonly Result[]): Result {
+  const entries = Object.entries(samples[0]!).map(([name, first]: [string, unknown]) => {
+    return [
+      name,
+      typeof first === 'number' ? spreadOf(samples.map((sample) => sample[name as Figure]!)).median : first,
+    ];
+  });
+  return Object.fromEntries(entries) as Result;
+}
+
+/** Takes the samples of each store. */
+export function ageingText(stores: readonly (readonly Result[])[]): string {
+  const results = stores.map(medianOf);
   const own = results.filter(({ engine }) => engine === 'millrace');
   const [oldest, youngest] = [own.at(-1), own.length > 1 ? own[0] : undefined];
   const sqlite = results.find(({ engine }) => engine === 'sqlite');
@@ -25,7 +39,12 @@ export function ageingText(results: readonly Result[]): string {
     [name, limit]: Target = ["SQLite's", sqlite?.[figure]],
   ): string[] => {
     const text = (value: number | undefined): string => (value === undefined ? '' : formatValue(value, unit));
-    const cells = [label, ...results.map((result) => text(result[figure]))];
+    const cell = (samples: readonly Result[]): string => {
+      if (samples[0]![figure] === undefined) return '';
+      const { min, median, max } = spreadOf(samples.map((sample) => sample[figure]!));
+      return text(min) === text(max) ? text(median) : `${text(median)} (${text(min)} to ${text(max)})`;
+    };
+    const cells = [label, ...stores.map(cell)];
     const value = oldest?.[figure];
     if (value === undefined || limit === undefined) return [...cells, '', ''];
     return [...cells, `${text(limit)} (${name})`, value <= limit ? 'met' : 'missed'];

@@ -2,16 +2,19 @@
 import { join } from 'node:path';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
-import type { ObjectCommit } from '../../src/coordinator/coordinator.ts';
+import type { Coordinator, ObjectCommit } from '../../src/coordinator/coordinator.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 import { answer, jobOf } from '../processes.ts';
 import { SAMPLE_RECORDS, SAMPLE_RUN_BYTES, sampleRunOf } from '../sample-run.ts';
+import { rotated } from '../statistics.ts';
 import { appendSeconds, replaySeconds } from './json-log.ts';
 
 export interface CoordinatorJob {
   readonly action: 'commit' | 'open';
   readonly dir: string;
   readonly commits: number;
+  /** From 1. It decides which side goes first. */
+  readonly round: number;
 }
 
 export interface CoordinatorAnswer {
@@ -30,22 +33,29 @@ const QUESTIONS = 20_000;
 const FOUND_RUNS = 10;
 
 const job = jobOf<CoordinatorJob>();
-const begun = performance.now();
-const coordinator = await openEmbeddedCoordinator({
-  fileSystem: new NodeFileSystem(),
-  directory: join(job.dir, 'manifest'),
-  storeId: new Uint8Array(16).fill(7),
-});
-let seconds = (performance.now() - begun) / 1_000;
-if (job.action === 'commit') seconds = await commitAll();
-const findMicroseconds = await find();
-await coordinator.close();
 const floorPath = join(job.dir, 'commits.jsonl');
-const floorSeconds = job.action === 'commit' ? appendAll() : await replaySeconds(floorPath, job.commits);
-await answer({ seconds, floorSeconds, findMicroseconds } satisfies CoordinatorAnswer);
+const found = { seconds: 0, floorSeconds: 0, findMicroseconds: 0 };
+for (const measure of rotated([measureCoordinator, measureLog], job.round)) await measure();
+await answer(found satisfies CoordinatorAnswer);
+
+async function measureCoordinator(): Promise<void> {
+  const begun = performance.now();
+  const coordinator = await openEmbeddedCoordinator({
+    fileSystem: new NodeFileSystem(),
+    directory: join(job.dir, 'manifest'),
+    storeId: new Uint8Array(16).fill(7),
+  });
+  found.seconds = job.action === 'commit' ? await commitAll(coordinator) : (performance.now() - begun) / 1_000;
+  found.findMicroseconds = await find(coordinator);
+  await coordinator.close();
+}
+
+async function measureLog(): Promise<void> {
+  found.floorSeconds = job.action === 'commit' ? appendAll() : await replaySeconds(floorPath, job.commits);
+}
 
 /** Each commit has a run of each of ten streams. Reservations are made ahead, as writers do. */
-async function commitAll(): Promise<number> {
+async function commitAll(coordinator: Coordinator): Promise<number> {
   for (let stream = 0; stream < STREAMS; stream += 1) {
     await coordinator.createStream(`stream-${stream}`, STREAM_CONFIG_DEFAULT);
   }
@@ -76,7 +86,7 @@ function commitOf(key: string, index: number): ObjectCommit {
   return { key, bytes: (STREAMS + 2) * SAMPLE_RUN_BYTES, checksum: '0'.repeat(16), runs };
 }
 
-async function find(): Promise<number> {
+async function find(coordinator: Coordinator): Promise<number> {
   const step = Math.max(1, Math.floor((job.commits * SAMPLE_RECORDS) / QUESTIONS));
   const start = performance.now();
   for (let question = 0; question < QUESTIONS; question += 1) {

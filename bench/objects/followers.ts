@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { findPostgres, PostgresServer } from '../../test/support/postgres-server.ts';
 import { makeDirectory } from '../options.ts';
 import { runChild } from '../processes.ts';
+import { rotated } from '../statistics.ts';
 import type { FollowersAnswer, FollowersJob } from './followers-child.ts';
 import type { Row } from './row.ts';
 
@@ -13,7 +14,7 @@ const QUICK = { followers: 20, records: 4, idleTime: 300 };
 const QUERIES = { bound: 'at most', limit: 20 } as const;
 const LATENCY = { bound: 'at most', limit: 1.5 } as const;
 
-export async function followerRows(dir: string, quick: boolean): Promise<Row[]> {
+export async function followerRows(dir: string, quick: boolean, round: number): Promise<Row[]> {
   const programs = findPostgres();
   if ('missing' in programs) {
     process.stderr.write(`npm run bench:objects: skipping followers: ${programs.missing}\n`);
@@ -28,12 +29,15 @@ export async function followerRows(dir: string, quick: boolean): Promise<Row[]> 
     return (await runChild('objects/followers-child.js', job, { timeout: TIMEOUT })) as FollowersAnswer;
   };
   try {
-    const one = await run('one', { followers: 1, idleTime: 0 });
+    const shapes = { one: { followers: 1, idleTime: 0 }, together: {}, apart: { streams: sizes.followers } };
+    const found = new Map<string, FollowersAnswer>();
+    for (const [name, shape] of rotated(Object.entries(shapes), round)) found.set(name, await run(name, shape));
+    const one = found.get('one')!;
     const many = sizes.followers.toLocaleString('en-US');
     return [
       { what: '1 follower: mean latency', value: one.latency, unit: 'ms' },
-      ...rowsOf(`${many} followers of 1 stream`, await run('together', {}), one),
-      ...rowsOf(`${many} followers of ${many} streams`, await run('apart', { streams: sizes.followers }), one),
+      ...rowsOf(`${many} followers of 1 stream`, found.get('together')!, one),
+      ...rowsOf(`${many} followers of ${many} streams`, found.get('apart')!, one),
     ];
   } finally {
     await server.stop();

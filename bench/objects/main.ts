@@ -12,7 +12,7 @@ import { keyRows } from './keys.ts';
 import { bucketRows, directoryRows } from './merge.ts';
 import { measurePostgres } from './postgres.ts';
 import type { CoordinatorAnswer, CoordinatorJob } from './coordinator-child.ts';
-import type { Row } from './row.ts';
+import { isRatio, medianRows, type Row } from './row.ts';
 import { timeFilterRows } from './time-filter.ts';
 
 const HELP = `usage: npm run bench:objects -- [options]
@@ -24,7 +24,8 @@ Reports which targets are met.
   --size <size>  user bytes to merge, and to filter by time (default 1GB, quick 32MB)
   --keys <n>     keys to compact, compared with a tenth as many (default 5,000,000, quick 20,000)
   --runs <n>     runs in the coordinator (default 1,000,000, quick 20,000)
-  --rounds <n>   jobs of each kind in a directory; the median is reported (default 3, quick 1)
+  --rounds <n>   rounds of merge, keys, coordinator and followers, in rotating order; the median is reported
+                 (default 3, quick 1)
   --only <names> comma-separated parts to run: merge, s3, keys, coordinator, postgres, followers, time (default all)
   --dir <path>   working directory (default .data in the current directory, or the system's temporary directory);
                  an in-memory directory removes the disk as a bottleneck
@@ -97,9 +98,10 @@ async function measure(dir: string, parts: readonly Part[], sizes: Sizes): Promi
     merge: () => directoryRows(join(dir, 'merge'), bytes, rounds, quick),
     s3: () => bucketRows(join(dir, 'bucket'), bytes),
     keys: () => keyRows(join(dir, 'keys'), keys, rounds),
-    coordinator: () => coordinatorRows(join(dir, 'coordinator'), commits),
+    coordinator: () =>
+      medianRows(rounds, (round) => coordinatorRows(join(dir, `coordinator-${round}`), commits, round)),
     postgres: () => postgresRows(quick ? POSTGRES_COMMITS_QUICK : POSTGRES_COMMITS),
-    followers: () => followerRows(join(dir, 'followers'), quick),
+    followers: () => medianRows(rounds, (round) => followerRows(join(dir, `followers-${round}`), quick, round)),
     time: () => timeFilterRows(join(dir, 'time'), bytes),
   };
   const found: Row[] = [];
@@ -107,10 +109,10 @@ async function measure(dir: string, parts: readonly Part[], sizes: Sizes): Promi
   return found;
 }
 
-async function coordinatorRows(dir: string, commits: number): Promise<Row[]> {
+async function coordinatorRows(dir: string, commits: number, round: number): Promise<Row[]> {
   makeDirectory(dir);
   const run = async (action: CoordinatorJob['action']): Promise<CoordinatorAnswer> => {
-    const job: CoordinatorJob = { action, dir, commits };
+    const job: CoordinatorJob = { action, dir, commits, round };
     return (await runChild('objects/coordinator-child.js', job, { timeout: TIMEOUT })) as CoordinatorAnswer;
   };
   const committed = await run('commit');
@@ -157,8 +159,9 @@ async function postgresRows(commits: number): Promise<Row[]> {
 }
 
 function report(dir: string, rows: readonly Row[]): number {
-  const lines = rows.map(({ what, value, unit, range, target }) => {
-    const single = unit === 'times' || unit === 'share' ? ' (one sample)' : '';
+  const lines = rows.map((row) => {
+    const { what, value, unit, range, target } = row;
+    const single = isRatio(row) ? ' (one sample)' : '';
     const margin = range === undefined ? single : ` (${range.min.toFixed(2)}-${range.max.toFixed(2)})`;
     const figure = formatted(value, unit).padStart(14) + margin.padEnd(13);
     if (target === undefined) return `${what.padEnd(64)}${figure}`;

@@ -15,14 +15,16 @@ test('the ageing benchmark lets time pass, counts runs, and judges the oldest st
   assert.deepEqual([result.restRuns, result.restBound], [20, 100_120]);
   assert.ok(result.writeAmplification! > 1);
   const older = { ...result, readings: 30, restRuns: 100_121, firstRead: 3 * result.firstRead };
-  const text = ageingText([result, older, { ...older, engine: 'sqlite', diskBytes: 1 }]);
+  const text = ageingText([[result], [older], [{ ...older, engine: 'sqlite', diskBytes: 1 }]]);
   for (const row of ['runs at rest', 'open and', 'disk']) assert.match(text, new RegExp(`${row}.* missed`));
   for (const row of ['runs at the peak', 'memory', 'read one']) assert.match(text, new RegExp(`${row}.* met`));
-  assert.doesNotMatch(ageingText([result]), /SQLite|2x/);
+  assert.doesNotMatch(ageingText([[result]]), /SQLite|2x/);
+  const stalls = [90, 10, 20].map((longestStall) => ({ ...result, longestStall }));
+  assert.match(ageingText([stalls]), /longest stall.* 20\.0 ms \(10\.0 ms to 90\.0 ms\).* met/);
 });
 
 test('the ageing benchmark names a wrong option', () => {
-  for (const option of ['--shape', '--engines', '--readings', '--streams', '--per-round']) {
+  for (const option of ['--shape', '--engines', '--readings', '--streams', '--per-round', '--samples']) {
     assert.throws(() => parseAgeingOptions([option, 'x']), new RegExp(`${option} must be`));
   }
 });
