@@ -1,5 +1,6 @@
 /** One timed run of a service behind HTTP. This process is the server. */
 import { existsSync, readFileSync } from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { KIB } from '../../../src/limits/limits.ts';
 import type { PeerJob, PeerValues } from '../child.ts';
 import { realMessages } from '../messages.ts';
@@ -26,7 +27,7 @@ export async function measureHttp(
   await preallocate?.(job.dir);
   const store = await openService?.(job.dir);
   const service = store === undefined ? undefined : new Service(store, realMessages());
-  const handlers = (await service?.prepare(name, job)) ?? new Array<Handler>(job.window).fill(() => Promise.resolve());
+  const handlers = (await service?.prepare(name, job)) ?? new Array<Handler>(job.window).fill(answerByTurn());
   await server.serve(handlers, warmUp);
   await store?.flush();
 
@@ -48,6 +49,15 @@ export async function measureHttp(
   await service?.verify();
   await store?.close();
   return values;
+}
+
+/**
+ * The requests of one turn of the event loop are answered together, as after a commit. Answering each at once is slower
+ * than storing it, because every answer then has to wake the client.
+ */
+export function answerByTurn(): Handler {
+  let turn: Promise<void> | undefined;
+  return () => (turn ??= nextTurn().then(() => (turn = undefined)));
 }
 
 /** To storage, by all threads. Sockets do not count. */
