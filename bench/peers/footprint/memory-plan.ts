@@ -49,6 +49,7 @@ export const MEMORY_QUICK: MemorySizes = {
 export const NO_STORE: Engine = { name: 'no store', kind: 'none', entry: '' };
 
 const BUDGET = '128MiB';
+const ROUNDS = 3;
 const DEVICE_ROUNDS = 5;
 /** A run that is slower than this counts as hung. */
 const BYTES_PER_SECOND_MIN = 2e6;
@@ -57,9 +58,9 @@ export function memoryWorkloads(engines: readonly Engine[], sizes: MemorySizes):
   const builds = engines.filter(({ kind, options }) => kind === 'millrace' && options === undefined);
   const withBaseline = (some: readonly Engine[]): Engine[] => (some.length === 0 ? [] : [NO_STORE, ...some]);
   const compared = withBaseline([...builds, ...engines.filter(({ kind }) => kind === 'better-sqlite3')]);
-  const once = (step: Step, some: readonly Engine[], count: number): Workload['steps'][number] => [
+  const each = (step: Step, some: readonly Engine[], count: number): Workload['steps'][number] => [
     step,
-    1,
+    ROUNDS,
     some.map((engine) => ({ engine, count })),
   ];
   const withAndWithout = builds
@@ -68,36 +69,36 @@ export function memoryWorkloads(engines: readonly Engine[], sizes: MemorySizes):
   return [
     {
       name: 'memory-trickle',
-      steps: [once('trickle', compared, sizes.trickleSeconds)],
+      steps: [each('trickle', compared, sizes.trickleSeconds)],
       conditions: { seconds: sizes.trickleSeconds },
     },
     { name: 'memory-devices', steps: [['devices', DEVICE_ROUNDS, withAndWithout]] },
-    { name: 'memory-inbox', steps: [once('inbox', compared, sizes.inboxSeconds)] },
+    { name: 'memory-inbox', steps: [each('inbox', compared, sizes.inboxSeconds)] },
     {
       name: 'memory-budget',
-      steps: [once('flood', compared, sizes.floodBytes)],
+      steps: [each('flood', compared, sizes.floodBytes)],
       conditions: { budget: BUDGET, seconds: sizes.floodBytes / BYTES_PER_SECOND_MIN },
     },
     {
       name: 'memory-open-stores',
-      steps: [once('open-stores', compared, sizes.openStores)],
+      steps: [each('open-stores', compared, sizes.openStores)],
       conditions: { seconds: sizes.openSeconds },
     },
     {
       name: 'memory-closed-stores',
       steps: [
-        once('two-stores', withBaseline(builds), 2),
-        once('closed-stores', withBaseline(builds), sizes.closedStores),
+        each('two-stores', withBaseline(builds), 2),
+        each('closed-stores', withBaseline(builds), sizes.closedStores),
       ],
       conditions: { bytes: sizes.closedBytes },
     },
     {
       name: 'memory-reader',
-      steps: [once('idle-writer', builds, sizes.writerMegabytes), once('busy-writer', builds, sizes.writerMegabytes)],
+      steps: [each('idle-writer', builds, sizes.writerMegabytes), each('busy-writer', builds, sizes.writerMegabytes)],
     },
     {
       name: 'memory-kafka',
-      steps: [once('kafka', builds, sizes.kafkaBytes)],
+      steps: [each('kafka', builds, sizes.kafkaBytes)],
       conditions: { budget: BUDGET, seconds: sizes.kafkaBytes / BYTES_PER_SECOND_MIN, hurried: sizes.hurried },
     },
   ];

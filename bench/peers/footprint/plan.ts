@@ -12,7 +12,7 @@ import { MEMORY_FULL, MEMORY_QUICK, memoryWorkloads } from './memory-plan.ts';
 export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
 
 Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
-On Linux, the memory workloads measure peak RSS under load, in one round except for memory-devices.
+On Linux, the memory workloads measure peak RSS under load, in three rounds, or five for memory-devices.
 memory-inbox needs wrk.
 
   --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0,
@@ -153,7 +153,7 @@ function allWorkloads(engines: readonly Engine[], sizes: typeof FULL): Workload[
       steps: [
         ['create', 3, few],
         ['reopen', rounds, few],
-        ['hold', 1, held],
+        ['hold', 3, held],
       ],
     },
     {
