@@ -69,10 +69,12 @@ export function isNoisy(summary: StealSummary | undefined): boolean {
   return summary !== undefined && summary.noisy.length > 0;
 }
 
+const ADVICE = 'Other virtual machines took that much CPU time; --repeats repeats such rounds.';
+
 export function stealText(summary: StealSummary | undefined): string {
   if (summary?.highest === undefined) return 'Steal time: unknown.';
   const { highest, repeats, noisy } = summary;
   const facts = `Steal time: at most ${(highest * 100).toFixed(1)}% in a round that was kept. Repeats: ${repeats}.`;
   if (!isNoisy(summary)) return facts;
-  return `NOISY RUN: steal time stayed above ${STEAL_MAX * 100}% in ${noisy.join(', ')}. ${facts}`;
+  return `NOISY RUN: steal time stayed above ${STEAL_MAX * 100}% in ${noisy.join(', ')}. ${ADVICE} ${facts}`;
 }

@@ -44,24 +44,24 @@ async function run(options: PeerBenchOptions): Promise<void> {
   const file = options.records === undefined ? undefined : await readRecordFile(options.records, say);
   const signal = interruption();
   const dir = mkdtempSync(join(makeDirectory(options.dir), 'millrace-peers-'));
-  try {
-    requireDisk(dir);
-    const pool = join(dir, 'records');
-    if (file !== undefined) writePool(pool, file.records);
-    const wanted = workloadsFor(options, file && ownWorkloads(pool, file.meanBytes));
-    const results = { ...(await comparePeers(options, wanted, dir, signal)), records: file?.summary };
-    process.stdout.write(peerResultsText(results));
-    save(results, options);
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
+  process.once('exit', () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 }));
+  requireDisk(dir);
+  const pool = join(dir, 'records');
+  if (file !== undefined) writePool(pool, file.records);
+  const wanted = workloadsFor(options, file && ownWorkloads(pool, file.meanBytes));
+  const results = { ...(await comparePeers(options, wanted, dir, signal)), records: file?.summary };
+  process.stdout.write(peerResultsText(results));
+  save(results, options);
 }
 
 function save(results: PeerResults, { json, publish }: PeerBenchOptions): void {
   makeDirectory(dirname(lastPeerResults()));
   writeResults(lastPeerResults(), results);
   say(`saved in ${lastPeerResults()}, which npm run bench:report shows as a page`);
-  if (json !== undefined) writeResults(json, results);
+  if (json !== undefined) {
+    makeDirectory(dirname(json));
+    writeResults(json, results);
+  }
   const hasFailed = results.workloads.some(({ rows }) => rows.some(({ failure }) => failure !== undefined));
   if (hasFailed) process.exitCode = EXIT_FAILED;
   if (publish && hasFailed) say('not published, because a run has failed');

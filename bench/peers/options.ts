@@ -44,10 +44,10 @@ export const PEER_HELP = `usage: npm run bench:peers -- [options]
 
 Compares millrace with other storage engines and a raw-disk baseline, using the same records, in-flight limits and
 machine. The engines take turns in rotating order, and each run has its own process. The results are saved for
-npm run bench:report.
+npm run bench:report. Relative paths start at the checkout, except that of --records, which starts where you are.
 
   --records <file>  run five short workloads with the lines of this file, beside SQLite and lmdb, in about three
-                    minutes; the defaults are then --seconds 2 --repeats 0 --ballast 0
+                    minutes; - is standard input; the defaults are then --seconds 2 --repeats 0 --ballast 0
   --quick           smoke test with tiny sizes; its figures are meaningless
   --rounds <n>      rounds (default 3, quick 1); without --publish, the trickle and engines that acknowledge
                     before syncing run only one
@@ -70,7 +70,7 @@ npm run bench:report.
   --skip <names>    leave out workloads whose name contains one of these
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
   --ballast <size>  fill up to this much free memory before each run (default 64GB, quick 0)
-  --dir <path>      working directory, on a real disk (default .data in the current directory)
+  --dir <path>      working directory, on a real disk (default .data in the checkout)
   --json <file>     also write the results to this file
   --publish         run all judged workloads for at least three rounds, with no time limit and no other build, and
                     replace the published results in bench/peers/results.json
@@ -122,7 +122,8 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
   return {
     quick,
     json: values.json,
-    records: records === undefined ? undefined : resolve(records),
+    // npm runs a script in the checkout, wherever the command was typed.
+    records: records === undefined || records === '-' ? records : resolve(process.env['INIT_CWD'] ?? '', records),
     publish,
     only: split(values.only),
     skip: split(values.skip),

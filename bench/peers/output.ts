@@ -1,22 +1,12 @@
 /** A comparison for people. */
 import { table } from '../../src/products/command/text.ts';
 import { machineText } from '../../src/products/command/machine.ts';
-import { figureLabel, formatRatio, formatRough, formatSpread, formatValue, peerLabel } from '../format.ts';
-import { comparisons } from '../report/comparisons.ts';
+import { figureLabel, formatRatio, formatSpread, formatValue, peerLabel } from '../format.ts';
+import { LEGEND, measured, READS, valueText, WRITES } from '../report/comparisons.ts';
 import { spreadOf } from '../statistics.ts';
 import { stealText } from '../steal.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
 import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
-
-const COMPARED = [
-  'rate',
-  'ack p99',
-  'follower p99',
-  'processor time a million records',
-  'peak memory',
-  'scan',
-  'get p50',
-];
 
 export function peerResultsText(results: PeerResults): string {
   const { peers, absent, workloads, machine, quick, minutes } = results;
@@ -29,8 +19,11 @@ export function peerResultsText(results: PeerResults): string {
     ...absent.map(({ name, reason }) => `skipped ${name}: ${reason}`),
     ...workloads.map((workload) => workloadText(workload, peers)),
     ...budgetsText(results),
-    ...(results.records === undefined ? [] : [ratiosText(results), results.records]),
-    'Median and range over the rounds. * marks engines that acknowledge before syncing, which are not compared.',
+    ...(results.records === undefined ? [] : [ratiosText(results), LEGEND, results.records]),
+    'Figures are medians, with the range of the rounds.',
+    ...(peers.every(({ durable }) => durable)
+      ? []
+      : ['* marks engines that acknowledge before syncing, which are not compared.']),
     lengthsOf(results),
     `${minutes.toFixed(1)} minutes in total.`,
     `Command: ${results.command}`,
@@ -43,13 +36,15 @@ export function peerResultsText(results: PeerResults): string {
 /** The user's records have no targets. */
 function ratiosText(results: PeerResults): string {
   const rows = results.workloads.flatMap((workload) =>
-    COMPARED.flatMap((name) => comparisons({ ...results, workloads: [workload] }, [name])).map((one) => [
-      `${one.workload}: ${figureLabel(one.name)}`,
-      formatRough(one.value, one.unit),
-      one.peer,
-      formatRatio(one.ratio, one.rounds),
-      one.verdict,
-    ]),
+    measured({ ...WRITES, ...READS }, { ...results, workloads: [workload] }).flatMap(({ title, all }) =>
+      all.map((one) => [
+        `${one.workload}: ${title}`,
+        valueText(one, one.value),
+        `${valueText(one, one.others[0]![1])}, ${one.peer}`,
+        formatRatio(one.ratio, one.rounds),
+        one.verdict,
+      ]),
+    ),
   );
   return table(['figure', 'millrace', 'best peer', 'ratio (range of the rounds)', 'result'], rows);
 }

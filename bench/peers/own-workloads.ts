@@ -46,7 +46,8 @@ export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] 
       what: 'your records in one stream, in the page cache: a sequential scan and random gets',
       kind: 'read',
       bytes: Math.min(256 * MIB, 500_000 * recordBytes),
-      figures: READ_FIGURES,
+      // So few records would mostly show the size of the WAL.
+      figures: READ_FIGURES.filter(({ name }) => name !== 'disk bytes a user byte'),
     },
   ];
 }

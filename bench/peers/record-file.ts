@@ -36,7 +36,7 @@ export async function readRecordFile(path: string, warn: (text: string) => void)
     return 0;
   };
   const appender = new BoundedAppender({ appendOrThrow: keep }, 0);
-  const input = createReadStream(path, { highWaterMark: CHUNK_BYTES });
+  const input = createReadStream(path, { highWaterMark: CHUNK_BYTES, ...(path === '-' && { fd: 0 }) });
   try {
     await appendLines(input, lineMemory(1, CHUNK_BYTES), appender, await lineOptionsOf(formatOf({}), warn));
     await appender.finish();
@@ -49,8 +49,8 @@ export async function readRecordFile(path: string, warn: (text: string) => void)
   const meanBytes = Math.ceil(bytes / records.length);
   const [used, all] = [records.length, appender.kept.records].map((count) => count.toLocaleString('en-US'));
   const summary =
-    `The records are ${used === all ? `the ${all}` : `the first ${used} of the ${all}`} lines of ${path}, repeated, ` +
+    `The records are the lines of ${path} (${used === all ? all : `the first ${used} of ${all}`}), repeated, ` +
     `with ${meanBytes.toLocaleString('en-US')} B on average.` +
-    (bytes < REPEATED_BYTES ? ' So few compress better than real records would, which favours millrace.' : '');
+    (bytes < REPEATED_BYTES ? ' Repeating so few makes them compress unusually well, which favours millrace.' : '');
   return { records, meanBytes, summary };
 }

@@ -153,6 +153,7 @@ async function takeSample(run: Run, place: string, context: Context): Promise<vo
     if (steal.repeats > 0) process.stderr.write(`  repeats for steal time: ${steal.repeats}\n`);
     for (const [figure, value] of Object.entries(values)) (row.samples[figure] ??= []).push(value);
   } catch (error) {
+    signal.throwIfAborted();
     row.failure = error instanceof Error ? error.message : String(error);
     process.stderr.write(`  failed: ${row.failure}\n`);
   }

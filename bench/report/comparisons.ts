@@ -1,4 +1,5 @@
 /** Each figure of millrace beside that of the best durable peer. */
+import { formatRough } from '../format.ts';
 import { isOwn, JUDGED } from '../peers/budgets.ts';
 import type { PeerResults } from '../peers/results.ts';
 import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
@@ -6,24 +7,46 @@ import type { Figure } from '../workload.ts';
 
 /** Three rounds of two equal engines lie on one side of 1 in a quarter of all runs. */
 const TIE = 0.05;
+export const LEGEND: string =
+  "A ratio divides millrace's median by that of the peer that is best in that figure. Higher is better for rates,\n" +
+  'and lower for the rest. If the range of the rounds comes within 5% of 1, it is a tie. One round decides nothing.';
+
+/** Titles, each with the names that its figure has in the results. */
+export type Measures = Readonly<Record<string, readonly string[]>>;
+
+export const WRITES: Measures = {
+  'Write rate': ['rate'],
+  'Write p99': ['p99', 'ack p99'],
+  'Follower p99': ['follower p99'],
+  'CPU time per write': ['CPU time per operation', 'processor time a million records'],
+  'Peak memory': ['peak memory'],
+};
+export const READS: Measures = {
+  'Scan rate': ['scan'],
+  'Get p50': ['get p50'],
+  'Get p99': ['get p99'],
+  Reopening: ['time'],
+};
 
 export interface Comparison extends Figure {
   readonly workload: string;
   /** The median of millrace. */
   readonly value: number;
   readonly peer: string;
+  /** Each peer's median, the best first. */
+  readonly others: readonly (readonly [peer: string, value: number])[];
   /** `value` divided by the peer's median. */
   readonly ratio: number;
   /** Of the ratios within the rounds, if there were several. */
   readonly rounds: Spread | undefined;
   /** A tie is a ratio whose range comes within `TIE` of 1. */
-  readonly verdict: 'win' | 'loss' | 'tie';
+  readonly verdict: 'win' | 'loss' | 'tie' | 'undecided';
   /** The ratio, inverted where lower is better. It is below 1 where millrace loses. */
   readonly advantage: number;
 }
 
 /** Compares the figures with these names wherever both sides have samples. The worst comes first. */
-export function comparisons({ peers, workloads }: PeerResults, names: readonly string[]): Comparison[] {
+function comparisons({ peers, workloads }: PeerResults, names: readonly string[]): Comparison[] {
   const rivals = peers.filter(({ name, durable }) => durable && !isOwn(name));
   const found: Comparison[] = [];
   for (const { name: workload, figures, rows } of workloads) {
@@ -33,21 +56,37 @@ export function comparisons({ peers, workloads }: PeerResults, names: readonly s
       const medianOf = (peer: string): number =>
         samplesOf(peer).length === 0 ? NaN : spreadOf(samplesOf(peer)).median;
       const value = medianOf(JUDGED);
-      const all = rivals.map(({ name: peer }): Comparison => {
+      const all = rivals.map(({ name: peer }): Omit<Comparison, 'others'> => {
         const ratio = value / medianOf(peer);
         const advantage = figure.better === 'higher' ? ratio : 1 / ratio;
         const rounds = ratioSpread(samplesOf(JUDGED), samplesOf(peer));
-        const isTie = (rounds?.min ?? ratio) <= 1 + TIE && (rounds?.max ?? ratio) >= 1 - TIE;
-        const verdict = isTie ? 'tie' : advantage < 1 ? 'loss' : 'win';
-        return { ...figure, workload, value, peer, ratio, rounds, verdict, advantage };
+        return { ...figure, workload, value, peer, ratio, rounds, verdict: verdictOf(rounds, advantage), advantage };
       });
-      const [hardest] = all.filter(({ ratio }) => !Number.isNaN(ratio)).sort(worstFirst);
-      if (hardest !== undefined) found.push(hardest);
+      const known = all.filter(({ ratio }) => !Number.isNaN(ratio)).sort(worstFirst);
+      const others = known.map(({ peer }) => [peer, medianOf(peer)] as const);
+      if (known[0] !== undefined) found.push({ ...known[0], others });
     }
   }
   return found.sort(worstFirst);
 }
 
-function worstFirst(left: Comparison, right: Comparison): number {
+export function measured(measures: Measures, results: PeerResults): { title: string; all: Comparison[] }[] {
+  return Object.entries(measures)
+    .map(([title, names]) => ({ title, all: comparisons(results, names) }))
+    .filter(({ all }) => all.length > 0);
+}
+
+/** Seconds per million records equal microseconds per record. */
+export function valueText({ unit }: Comparison, value: number): string {
+  return formatRough(value, unit === 'seconds' ? 'us' : unit);
+}
+
+function verdictOf(rounds: Spread | undefined, advantage: number): Comparison['verdict'] {
+  if (rounds === undefined) return 'undecided';
+  if (rounds.min <= 1 + TIE && rounds.max >= 1 - TIE) return 'tie';
+  return advantage < 1 ? 'loss' : 'win';
+}
+
+function worstFirst(left: Pick<Comparison, 'advantage'>, right: Pick<Comparison, 'advantage'>): number {
   return left.advantage - right.advantage;
 }

@@ -2,27 +2,16 @@
 import { machineText } from '../../src/products/command/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 import { htmlPage } from '../../src/products/report/page.ts';
-import { formatRatio, formatRough, peerLabel } from '../format.ts';
+import { formatRatio, peerLabel } from '../format.ts';
 import { isOwn, judgeBudgets, JUDGED } from '../peers/budgets.ts';
 import { AGAINST } from '../peers/peer.ts';
 import { lengthsOf, type PeerResults } from '../peers/results.ts';
 import { isNoisy, stealText } from '../steal.ts';
-import { type Comparison, comparisons } from './comparisons.ts';
+import { type Comparison, LEGEND, measured, type Measures, READS, valueText, WRITES } from './comparisons.ts';
 
-/** Titles, each with the names that its figure has in the results. */
-type Measures = Readonly<Record<string, readonly string[]>>;
-
-const WRITES: Measures = {
-  'Write rate': ['rate'],
-  'Write p99': ['p99', 'ack p99'],
-  'Follower p99': ['follower p99'],
-  'CPU time per write': ['CPU time per operation', 'processor time a million records'],
-  'Peak memory': ['peak memory'],
-};
-const READS: Measures = { 'Scan rate': ['scan'], 'Get rate': ['gets'], 'Get p99': ['get p99'], Reopening: ['time'] };
 const STYLE = `
 .met { font-weight: 600; } small { display: block; color: var(--soft); font-size: 0.75rem; font-weight: 400; }
-table { width: 100%; } pre { white-space: pre-wrap; }`;
+table { width: 100%; } td, th { white-space: normal; } pre { white-space: pre-wrap; }`;
 
 export function reportPage(results: PeerResults, isPublished: boolean = false): string {
   const { peers, machine, command, startedAt, steal, records } = results;
@@ -33,13 +22,11 @@ export function reportPage(results: PeerResults, isPublished: boolean = false): 
   const body = [
     `<p>This is ${isPublished ? 'the published run' : 'your run'} of ${escape(startedAt.slice(0, 10))}.`,
     `${escape(records ?? '')}</p>`,
-    `<p>Each ratio divides the median of ${escape(build)} by that of the peer that is best in that figure.`,
-    'The range of the rounds follows it, and where that comes within 5% of 1, the result is a tie.',
-    'All sync before they acknowledge. Higher is better for rates, and lower for the rest.</p>',
-    headline(results),
+    `<p>It measures ${escape(build)}. All engines sync before they acknowledge. ${escape(LEGEND)}</p>`,
+    records === undefined ? headline(results) : '',
     ...warnings(results).map((text) => `<p class="missed">${escape(text)}</p>`),
     section('Writes', WRITES, results),
-    section('Reads and recovery', READS, results),
+    section(records === undefined ? 'Reads and recovery' : 'Reads', READS, results),
     '<h2>The run</h2>',
     `<p>${targets.length === 0 ? '' : `millrace met ${met.length} of its ${targets.length} targets.`}`,
     `${escape(lengthsOf(results))}</p>`,
@@ -52,10 +39,10 @@ export function reportPage(results: PeerResults, isPublished: boolean = false): 
 function headline(results: PeerResults): string {
   const rows = measured({ ...WRITES, ...READS }, results).map(({ title, all }): Cell[] => [
     title,
-    ...[all[0]!, all.at(-1)!].map((one) => ratioCell(one, one.workload)),
+    ...[all[0]!, all.at(-1)!].map((one) => ratioCell(one, [one.workload])),
     `${all.filter(({ verdict }) => verdict === 'loss').length} of ${all.length}`,
   ]);
-  if (rows.length === 0) return '<p class="missed">No workload has figures for both millrace and a peer.</p>';
+  if (rows.length === 0) return '';
   return htmlTable(['Figure', 'Worst', 'Best', 'Workloads lost'], rows);
 }
 
@@ -68,9 +55,8 @@ function section(heading: string, measures: Measures, results: PeerResults): str
     const cells = columns.map(({ all }) => {
       const one = all.find(({ workload }) => workload === name);
       if (one === undefined) return '-';
-      // Seconds per million records equal microseconds per record.
-      const value = formatRough(one.value, one.unit === 'seconds' ? 'us' : one.unit);
-      return ratioCell(one, `against ${one.peer}`, `${value}, `);
+      const others = one.others.map(([peer, value]) => `${peer} ${valueText(one, value)}`);
+      return ratioCell(one, others, `${valueText(one, one.value)}<br>`);
     });
     return [{ html: `${escape(name)}<small class="prose">${escape(what)}</small>` }, ...cells];
   });
@@ -78,20 +64,18 @@ function section(heading: string, measures: Measures, results: PeerResults): str
   return `<h2>${heading}</h2>${htmlTable(['Workload', ...columns.map(({ title }) => title)], rows)}`;
 }
 
-function measured(measures: Measures, results: PeerResults): { title: string; all: Comparison[] }[] {
-  return Object.entries(measures)
-    .map(([title, names]) => ({ title, all: comparisons(results, names) }))
-    .filter(({ all }) => all.length > 0);
-}
-
-function ratioCell({ ratio, rounds, verdict }: Comparison, note: string, prefix = ''): Cell {
-  const style = { win: 'met', loss: 'missed', tie: '' }[verdict];
+function ratioCell({ ratio, rounds, verdict }: Comparison, notes: readonly string[], prefix = ''): Cell {
+  const style = { win: 'met', loss: 'missed', tie: '', undecided: '' }[verdict];
   const text = `${formatRatio(ratio, rounds)} ${verdict}`;
-  return { html: `${prefix}<span class="${style}">${text}</span><small>${escape(note)}</small>` };
+  const small = notes.map((note) => `<small>${escape(note)}</small>`).join('');
+  return { html: `${prefix}<span class="${style}">${text}</span>${small}` };
 }
 
-function warnings({ quick, steal, absent, workloads }: PeerResults): string[] {
+function warnings(results: PeerResults): string[] {
+  const { quick, steal, absent, workloads } = results;
+  const isEmpty = measured({ ...WRITES, ...READS }, results).length === 0;
   return [
+    ...(isEmpty ? ['No workload has figures for both millrace and a peer.'] : []),
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     ...(isNoisy(steal) ? [stealText(steal)] : []),
     ...absent.map(({ name, reason }) => `Skipped ${name}: ${reason}`),

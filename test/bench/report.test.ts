@@ -49,7 +49,7 @@ const peers: PeerResults = {
   ],
   workloads: [
     workload('ingest-1k-4096', [11, 20, 90], [12]),
-    workload('untargeted', [5], [1]),
+    workload('untargeted', [5, 5, 5], [1]),
     workload('empty', [], []),
   ],
 };
@@ -63,23 +63,23 @@ suite('the report', () => {
   });
 
   test('leads with the worst and the best of each figure, whether or not it has a target', () => {
-    assert.match(headline, /Write rate 0.50x \(one round\) loss untargeted 2.0x \(1.1-9.0\) win ingest-1k-4096 1 of 2/);
+    assert.match(headline, /Write rate 0.50x \(0.50-0.50\) loss untargeted 2.0x \(1.1-9.0\) win ingest-1k-4096 1 of 2/);
     assert.match(
       headline,
-      /Write p99 3.0x \(one round\) loss ingest-1k-4096 0.25x \(one round\) win untargeted 1 of 2/,
+      /Write p99 3.0x \(one round\) undecided ingest-1k-4096 0.25x \(one round\) undecided untargeted 0 of 2/,
     );
   });
 
   test('lists the worst rate first, and compares each figure with its best durable peer', () => {
     assert.match(
       writes,
-      /untargeted .* 0.50x \(one round\) loss against fast .* 0.25x .* win against steady ingest-1k-4096/,
+      /untargeted .* 0.50x \S+ loss fast 10\/s steady 2.0\/s .* 0.25x .* steady 4.0 ms fast 8.0 ms ingest-1k-4096/,
     );
   });
 
   test('calls a ratio a tie if its rounds lie on both sides of 1, and has two digits', () => {
     const tied = reportPage({ ...peers, workloads: [workload('tied', [9, 12.34, 13], [])] });
-    assert.match(tied.replaceAll(/<[^>]+>/g, ''), /12\/s, 1\.2x \(0\.90-1\.3\) tie/);
+    assert.match(tied.replaceAll(/<[^>]+>/g, ''), /12\/s1\.2x \(0\.90-1\.3\) tie/);
   });
 
   test("shows the last run from the user's directory, and the published one otherwise or on request", (t) => {
@@ -94,6 +94,13 @@ suite('the report', () => {
     writeFileSync(join(directory.path, '.data', 'millrace-peers.json'), JSON.stringify(peers));
     assert.match(report(), /This is your run.*new commit/s);
     assert.match(report('--published'), /This is the published run/);
+  });
+
+  test("shows the same figures of the user's records as the text, beside those of the peers", () => {
+    const own = { ...peers, records: 'The records are yours.' };
+    assert.match(peerResultsText(own), /untargeted: Write rate +5.0\/s +10\/s, fast +0.50x \S+ +loss/);
+    for (const output of [peerResultsText(own), reportPage(own)]) assert.match(output, /Higher is better for rates/);
+    assert.doesNotMatch(reportPage(own), /Worst/);
   });
 
   test('shows one commit', () => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
@@ -34,13 +35,13 @@ suite('--records', () => {
     const { records, meanBytes, summary } = await read(path);
     writePool(path, records);
     assert.deepEqual([readPool(path).map(String), meanBytes, bytesOf(records, 4)], [['a', 'bcd', 'é'], 2, 7]);
-    assert.match(summary, /the 3 lines of .*, with 2 B on average\. So few compress better/);
+    assert.match(summary, /the lines of .* \(3\), .* with 2 B on average\. Repeating so few/);
   });
 
   test('uses the start of a long file, and says so', async (t) => {
     const { records, summary } = await read(fileOf(t, 'a record\n'.repeat(70_000)));
     assert.equal(records.length, USED_MAX.lines);
-    assert.match(summary, /the first 65,536 of the 70,000 lines .* average\.$/);
+    assert.match(summary, /\(the first 65,536 of 70,000\).* average\.$/);
   });
 
   test('names a file that is missing, empty or has an oversized line, even a late one', async (t) => {
@@ -48,6 +49,15 @@ suite('--records', () => {
     for (const content of ['', '\n\n']) await assert.rejects(read(fileOf(t, content)), /lines: it has no line with/);
     const oversized = `${'a\n'.repeat(70_000)}${'b'.repeat(16 * MIB + 1)}\n`;
     await assert.rejects(read(fileOf(t, oversized)), /--records .*lines: .*line 70,?001/);
+  });
+
+  test('finds a relative path from where npm was called, and takes - for standard input', () => {
+    const before = process.env['INIT_CWD'];
+    process.env['INIT_CWD'] = tmpdir();
+    const paths = ['lines', '-'].map((path) => parsePeerOptions(['--records', path]).records);
+    if (before === undefined) delete process.env['INIT_CWD'];
+    else process.env['INIT_CWD'] = before;
+    assert.deepEqual(paths, [join(tmpdir(), 'lines'), '-']);
   });
 
   test('runs beside SQLite and lmdb, with fewer in flight where records are large', () => {
