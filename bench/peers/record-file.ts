@@ -48,8 +48,9 @@ export async function readRecordFile(path: string, warn: (text: string) => void)
   }
   const meanBytes = Math.ceil(bytes / records.length);
   const [used, all] = [records.length, appender.kept.records].map((count) => count.toLocaleString('en-US'));
+  const name = path === '-' ? 'standard input' : path;
   const summary =
-    `The records are the lines of ${path} (${used === all ? all : `the first ${used} of ${all}`}), repeated, ` +
+    `The records are the lines of ${name} (${used === all ? all : `the first ${used} of ${all}`}), repeated, ` +
     `with ${meanBytes.toLocaleString('en-US')} B on average.` +
     (bytes < REPEATED_BYTES ? ' Repeating so few makes them compress unusually well, which favours millrace.' : '');
   return { records, meanBytes, summary };

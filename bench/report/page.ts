@@ -11,7 +11,7 @@ import { type Comparison, LEGEND, measured, type Measures, READS, valueText, WRI
 
 const STYLE = `
 .met { font-weight: 600; } small { display: block; color: var(--soft); font-size: 0.75rem; font-weight: 400; }
-table { width: 100%; } td, th { white-space: normal; } pre { white-space: pre-wrap; }`;
+table { width: 100%; } td, th { white-space: normal; } td:first-child { width: 11rem; } pre { white-space: pre-wrap; }`;
 
 export function reportPage(results: PeerResults, isPublished: boolean = false): string {
   const { peers, machine, command, startedAt, steal, records } = results;
