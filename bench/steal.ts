@@ -69,7 +69,7 @@ export function isNoisy(summary: StealSummary | undefined): boolean {
   return summary !== undefined && summary.noisy.length > 0;
 }
 
-const ADVICE = 'Other virtual machines took that much CPU time; --repeats repeats such rounds.';
+const ADVICE = 'Other virtual machines took that much CPU time: run it again later, or raise --repeats.';
 
 export function stealText(summary: StealSummary | undefined): string {
   if (summary?.highest === undefined) return 'Steal time: unknown.';

@@ -27,7 +27,7 @@ After three hours at rest, a fresh process reads the store.
                       random: each reading goes to a stream chosen at random
                       keyed: as even, with four keys per stream and key compaction; SQLite keeps every reading
   --per-round <n>     readings in a round (default one per stream; at most 20000 with --shape random)
-  --samples <n>       samples of each store, in rotating order; medians are judged (default 3)
+  --samples <n>       samples of each store, in rotating order (default 3); bounds are judged by the worst
   --checkout <path>   measure the build in another checkout
   --dir <path>        working directory, on a real disk (default .data in the current directory)
   --json <file>       write the results as JSON

@@ -28,6 +28,8 @@ export function ageingText(stores: readonly (readonly Result[])[]): string {
   const own = results.filter(({ engine }) => engine === 'millrace');
   const [oldest, youngest] = [own.at(-1), own.length > 1 ? own[0] : undefined];
   const sqlite = results.find(({ engine }) => engine === 'sqlite');
+  const worst = (figure: Figure): number | undefined =>
+    oldest?.[figure] && Math.max(...stores[results.indexOf(oldest)]!.map((sample) => sample[figure]!));
   const twice = (figure: 'firstRead' | 'readerBytes'): Target => [
     `2x that at ${youngest?.readings ?? 0}`,
     youngest && 2 * youngest[figure],
@@ -45,7 +47,8 @@ export function ageingText(stores: readonly (readonly Result[])[]): string {
       return text(min) === text(max) ? text(median) : `${text(median)} (${text(min)} to ${text(max)})`;
     };
     const cells = [label, ...stores.map(cell)];
-    const value = oldest?.[figure];
+    // A bound must hold in every sample.
+    const value = name === 'bound' ? worst(figure) : oldest?.[figure];
     if (value === undefined || limit === undefined) return [...cells, '', ''];
     return [...cells, `${text(limit)} (${name})`, value <= limit ? 'met' : 'missed'];
   };

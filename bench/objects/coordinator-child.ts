@@ -35,7 +35,10 @@ const FOUND_RUNS = 10;
 const job = jobOf<CoordinatorJob>();
 const floorPath = join(job.dir, 'commits.jsonl');
 const found = { seconds: 0, floorSeconds: 0, findMicroseconds: 0 };
-for (const measure of rotated([measureCoordinator, measureLog], job.round)) await measure();
+for (const measure of rotated([measureCoordinator, measureLog], job.round)) {
+  (globalThis as { gc?: () => void }).gc?.();
+  await measure();
+}
 await answer(found satisfies CoordinatorAnswer);
 
 async function measureCoordinator(): Promise<void> {

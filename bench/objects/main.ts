@@ -1,4 +1,5 @@
 /** `npm run bench:objects`: what compaction and the embedded coordinator are held to, beside what they reach. */
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { GIB, MIB } from '../../src/limits/limits.ts';
@@ -98,8 +99,7 @@ async function measure(dir: string, parts: readonly Part[], sizes: Sizes): Promi
     merge: () => directoryRows(join(dir, 'merge'), bytes, rounds, quick),
     s3: () => bucketRows(join(dir, 'bucket'), bytes),
     keys: () => keyRows(join(dir, 'keys'), keys, rounds),
-    coordinator: () =>
-      medianRows(rounds, (round) => coordinatorRows(join(dir, `coordinator-${round}`), commits, round)),
+    coordinator: () => medianRows(rounds, (round) => coordinatorRows(join(dir, 'coordinator'), commits, round)),
     postgres: () => postgresRows(quick ? POSTGRES_COMMITS_QUICK : POSTGRES_COMMITS),
     followers: () => medianRows(rounds, (round) => followerRows(join(dir, `followers-${round}`), quick, round)),
     time: () => timeFilterRows(join(dir, 'time'), bytes),
@@ -117,6 +117,7 @@ async function coordinatorRows(dir: string, commits: number, round: number): Pro
   };
   const committed = await run('commit');
   const opened = await run('open');
+  rmSync(dir, { recursive: true });
   const runs = (commits * RUNS_PER_COMMIT).toLocaleString('en-US');
   return [
     { what: 'coordinator: commits of 10 runs', value: commits / committed.seconds, unit: 'operations/s' },

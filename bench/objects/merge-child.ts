@@ -43,6 +43,8 @@ export interface MergeJob {
   readonly classes: number;
   /** The bucket that objects lie in, instead of a directory. */
   readonly bucket?: S3Options;
+  /** The plain copy runs before the merge, not after it. */
+  readonly copiesFirst?: boolean;
 }
 
 export interface MergeAnswer {
@@ -148,6 +150,8 @@ async function measure(): Promise<void> {
   const inputs = (await coordinator.listObjects({ state: 'committed' })).map(({ key }) => key);
   await merge(pool, inputs.slice(0, FIRST_INPUTS));
   const requestsBefore = await requestsOf(coordinator);
+  const paths = inputs.slice(FIRST_INPUTS).map((key) => join(root, key));
+  let floorSeconds = job.copiesFirst === true ? await copySeconds(paths, job.dir) : undefined;
   (globalThis as { gc?: () => void }).gc?.();
   const memory = process.memoryUsage.rss();
   let peak = memory;
@@ -168,8 +172,7 @@ async function measure(): Promise<void> {
   const requestsAfter = await requestsOf(coordinator);
   await coordinator.close();
   await objects.close();
-  const paths = inputs.slice(FIRST_INPUTS).map((key) => join(root, key));
-  const floorSeconds = job.bucket === undefined ? await copySeconds(paths, job.dir) : undefined;
+  floorSeconds ??= job.bucket === undefined ? await copySeconds(paths, job.dir) : undefined;
   const { readBytes, peakBufferedBytes, chunksPassed, chunksWritten, recordsRead } = counters;
   const found = { seconds, floorSeconds, readBytes, peakBufferedBytes, chunksPassed, chunksWritten };
   const userBytes = recordsRead * RECORD_BYTES;

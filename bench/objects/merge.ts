@@ -53,7 +53,9 @@ export async function directoryRows(dir: string, bytes: number, rounds: number, 
   // They take turns, so that a minute in which the disk is slow is shared.
   for (let round = 0; round < rounds; round += 1) {
     for (const [index, { job }] of cases.entries()) {
-      found[index]?.push(await mergeIn(join(dir, String(index)), { bytes, classes: 1, ...job }));
+      found[index]?.push(
+        await mergeIn(join(dir, String(index)), { bytes, classes: 1, copiesFirst: round % 2 === 1, ...job }),
+      );
     }
   }
   return cases.flatMap((of, index) => mergeRows(of, found[index] ?? []));

@@ -40,10 +40,17 @@ function headline(results: PeerResults): string {
   const rows = measured({ ...WRITES, ...READS }, results).map(({ title, all }): Cell[] => [
     title,
     ...[all[0]!, all.at(-1)!].map((one) => ratioCell(one, [one.workload])),
-    `${all.filter(({ verdict }) => verdict === 'loss').length} of ${all.length}`,
+    lostText(all),
   ]);
   if (rows.length === 0) return '';
   return htmlTable(['Figure', 'Worst', 'Best', 'Workloads lost'], rows);
+}
+
+function lostText(all: readonly Comparison[]): string {
+  const count = (wanted: Comparison['verdict']): number => all.filter(({ verdict }) => verdict === wanted).length;
+  const undecided = count('undecided');
+  if (undecided === all.length) return 'undecided';
+  return `${count('loss')} of ${all.length - undecided}${undecided === 0 ? '' : `, and ${undecided} undecided`}`;
 }
 
 /** The rows are sorted by the first column, worst first. */

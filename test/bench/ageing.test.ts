@@ -20,7 +20,7 @@ test('the ageing benchmark lets time pass, counts runs, and judges the oldest st
   for (const row of ['runs at the peak', 'memory', 'read one']) assert.match(text, new RegExp(`${row}.* met`));
   assert.doesNotMatch(ageingText([[result]]), /SQLite|2x/);
   const stalls = [90, 10, 20].map((longestStall) => ({ ...result, longestStall }));
-  assert.match(ageingText([stalls]), /longest stall.* 20\.0 ms \(10\.0 ms to 90\.0 ms\).* met/);
+  assert.match(ageingText([stalls]), /longest stall.* 20\.0 ms \(10\.0 ms to 90\.0 ms\).* missed/);
 });
 
 test('the ageing benchmark names a wrong option', () => {

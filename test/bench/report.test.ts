@@ -66,7 +66,7 @@ suite('the report', () => {
     assert.match(headline, /Write rate 0.50x \(0.50-0.50\) loss untargeted 2.0x \(1.1-9.0\) win ingest-1k-4096 1 of 2/);
     assert.match(
       headline,
-      /Write p99 3.0x \(one round\) undecided ingest-1k-4096 0.25x \(one round\) undecided untargeted 0 of 2/,
+      /Write p99 3.0x \(one round\) undecided ingest-1k-4096 0.25x \(one round\) undecided untargeted undecided/,
     );
   });
 

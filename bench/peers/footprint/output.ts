@@ -275,7 +275,9 @@ function tableOf(title: string, offered: readonly string[], rowsOf: RowsOf, seri
     (row: Row): RangeOf =>
     (valueOf) => {
       const values = rounds.map((each) => valueOf(each[all.indexOf(row)]![1])).filter(Number.isFinite);
-      return values.length < 2 ? '' : ` (${Math.min(...values).toFixed(2)}-${Math.max(...values).toFixed(2)})`;
+      return values.length < 2
+        ? ' (one round)'
+        : ` (${Math.min(...values).toFixed(2)}-${Math.max(...values).toFixed(2)})`;
     };
   const ran = ({ value, failed }: Figure): boolean => failed || !Number.isNaN(value);
   const rows = all.filter(([, measure]) => offered.some((engine) => ran(measure(engine))));

@@ -166,7 +166,7 @@ function allWorkloads(engines: readonly Engine[], sizes: typeof FULL): Workload[
     {
       name: 'scale',
       steps: [
-        ['create', 1, many],
+        ['create', 3, many],
         ['reopen', 3, many],
       ],
     },
