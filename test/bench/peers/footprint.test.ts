@@ -88,7 +88,7 @@ suite('footprint verdicts', () => {
     const text = footprintText(all, STREAMS_DEFAULT);
     assert.match(text, /disk \| 8\.00 MiB .* ≤8 MiB: met/);
     assert.match(text, /bare Node \| 49\.0 MiB .* ≤48 MiB: missed/);
-    assert.match(text, /append \| 150 ms \| 600 ms \| ≤0\.20x: 0\.25x, missed/);
+    assert.match(text, /append \| 150 ms \| 600 ms \| ≤0\.20x: 0\.25x \(one round\), missed/);
     assert.match(footprintText(all.slice(0, 2), STREAMS_DEFAULT), /append \| 150 ms .* not judged/);
   });
 
@@ -108,7 +108,7 @@ suite('footprint verdicts', () => {
     ];
     const text = footprintText(all, STREAMS_DEFAULT);
     assert.match(text, /600 s \| 60\.0 MiB \| ≤60 MiB: met/);
-    assert.match(text, /20 compared with two \| 1\.12x \| ≤1\.10x: missed/);
+    assert.match(text, /20 compared with two \| 1\.12x \(one round\) \| ≤1\.10x: missed/);
     assert.match(text, /idle one \| 25\.0 MiB \| ≤30 MiB: met/);
     assert.match(text, /topic: peak RSS \| 257 MiB \| ≤256 MiB: missed/);
   });
@@ -124,8 +124,8 @@ suite('footprint verdicts', () => {
     ];
     const text = footprintText(all, STREAMS_DEFAULT);
     assert.match(text, /128 MiB \| 320 MiB \| 380 MiB \| ≤256 MiB: missed/);
-    assert.match(text, /without one \| 0\.80x \| 0\.95x \| ≤0\.85x: met/);
-    assert.match(text, /without one \| 1\.40x \| 2\.00x \| ≤1\.30x: missed/);
+    assert.match(text, /without one \| 0\.80x \(one round\) \| 0\.95x \(one round\) \| ≤0\.85x: met/);
+    assert.match(text, /without one \| 1\.40x \(one round\) \| 2\.00x \(one round\) \| ≤1\.30x: missed/);
   });
 
   test('need the full count of streams, and show where the reference had fewer', () => {
@@ -138,7 +138,7 @@ suite('footprint verdicts', () => {
     ];
     const text = footprintText(all, STREAMS_DEFAULT);
     assert.match(text, /idle stream \| 1,024 B .* ≤1 KiB: met/);
-    assert.match(text, /reopening \| 450 ms \| 1\.80 s \| ≤0\.25x: 0\.25x, met/);
+    assert.match(text, /reopening \| 450 ms \| 1\.80 s \| ≤0\.25x: 0\.25x \(one round\), met/);
     assert.match(text, /peak RSS \| 1\.51 GB \| 2\.00 GB at 300,000 \| ≤1\.5 GB: missed/);
     assert.match(text, /creating \| 1\.20x/);
     assert.doesNotMatch(footprintText(all, 1_000), /\b(met|missed)\b/);
