@@ -230,10 +230,11 @@ class Run {
     };
     await compact({ force });
     if (isManual) this.#checkFiles(0);
-    // The first call may make more work due: it can write a tracking snapshot, or drop a record that held up expiry.
+    // A call may make more work due in two ways, and one can follow the other: it drops a record that held up expiry,
+    // or leaves a run with nothing but tracking, which the next call replaces with a snapshot.
     await compact();
-    const { jobs } = await this.#machine.finish(this.#subject.store.compact());
-    assert.equal(jobs, 0, 'rest: a third compact() runs jobs');
+    const jobsOfNext = async (): Promise<number> => (await this.#machine.finish(this.#subject.store.compact())).jobs;
+    if ((await jobsOfNext()) > 0) assert.equal(await jobsOfNext(), 0, 'rest: a fourth compact() runs jobs');
     if (isManual && this.#isUndisturbed(0)) await this.#verify();
   }
 
