@@ -40,6 +40,21 @@ test('steps take every run once, and stay within their limits', () => {
   );
 });
 
+test('inputs whose runs of a stream alternate share a step, beyond its runs but within its bytes', () => {
+  const stepsOf = (objects: number[][], maxBytes: number): string[] => {
+    const inputs = objects.map((offsets, key) => {
+      const runs = offsets.map((firstOffset) => ({ streamId: 1, firstOffset, byteLength: 10 }));
+      return new InputRuns({ key: String(key), liveRuns: runs.length }).add(runs);
+    });
+    const within = { ...JOB_LIMITS, stepRuns: 4, maxBytes };
+    const steps = atOnce(cutSteps({ kind: 'merge', inputKeys: [], hints: {} }, inputs, within));
+    return steps.map(({ inputKeys }) => inputKeys.join(''));
+  };
+  const objects = [[0], [1, 3, 5, 7], [2, 4, 6], [8, 9, 10], [11, 12, 13]];
+  assert.deepEqual(stepsOf(objects, 1_000), ['0', '12', '3', '4']);
+  assert.deepEqual(stepsOf(objects, 60), ['0', '1', '2', '3', '4']);
+});
+
 suite('a merge in steps', () => {
   test('leaves one run of each stream', async () => {
     const crowd = await Crowd.of(20);

@@ -111,12 +111,23 @@ export function* cutSteps(plan: JobPlan, inputs: readonly InputRuns[], limits: S
       yield entries.length / 4;
       if (add(entries, limits)) continue;
       entries.sort((left, right) => firstOffsetOf(left) - firstOffsetOf(right));
-      for (const entry of entries) add([entry], ofOneStream);
+      for (let index = 0; index < entries.length; index += 1) {
+        // Two inputs whose runs alternate go together, or the job would join none of them and be planned again.
+        const pair = entries.slice(index, index + 2);
+        if (alternate(pair) && (add(pair, ofOneStream) || add(pair, { ...ofOneStream, stepRuns: Infinity })))
+          index += 1;
+        else add(pair.slice(0, 1), ofOneStream);
+      }
       finish();
     }
     finish();
   }
   return steps;
+}
+
+function alternate([first, second]: readonly StreamEntries<InputRuns>[]): boolean {
+  if (first === undefined || second === undefined) return false;
+  return (first.source.firstOffsets[first.to - 1] as number) > firstOffsetOf(second);
 }
 
 function firstOffsetOf({ source, from }: StreamEntries<InputRuns>): number {
