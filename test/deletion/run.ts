@@ -90,7 +90,9 @@ class Run {
     if (this.#wrongFrom !== undefined) this.#toggleClock();
     await this.#take({ do: 'pass', time: 'to the next deadline' });
     // Outlasts any age limit plus deadline, then the tombstones that those jobs kept, then the last wait for a merge.
-    for (const time of [5 * DAY, 3 * DAY, HOUR]) await this.#pass(time);
+    // A small job may cover only part of a stream, and the rest may be copied for another's sake and wait again.
+    const waits = this.#history.smallJobs === undefined ? [3 * DAY] : [3 * DAY, 3 * DAY];
+    for (const time of [5 * DAY, ...waits, HOUR]) await this.#pass(time);
     await this.#checkRest();
     return compressedBlocks;
   }
