@@ -27,7 +27,9 @@ test('V8 then collects the old generation, unless the heap is small, and the tri
     import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/limits/early-collection.js'))};
     const collection = new EarlyCollection();
     collection.look(1);
-    const dropped = new WeakRef(new Array(500_000).fill(0));
+    let isCollected = false;
+    const registry = (globalThis.registry = new FinalizationRegistry(() => (isCollected = true)));
+    registry.register(new Array(500_000).fill(0));
     for (let count = 0; count < 2; count += 1) gc({ type: 'minor' });
     await nextTurn();
     const before = process.memoryUsage.rss();
@@ -35,8 +37,9 @@ test('V8 then collects the old generation, unless the heap is small, and the tri
     collection.look(Number(process.argv[1]));
     const rss = process.memoryUsage.rss();
     if (allocations.callCount() === 0) process.exit();
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
-    console.log(dropped.deref() === undefined, rss - before < 2 ** 25);`;
+    // After eight idle seconds, V8 collects by itself.
+    for (let waits = 0; waits < 50 && !isCollected; waits += 1) await new Promise((wake) => setTimeout(wake, 100));
+    console.log(isCollected, rss - before < 2 ** 25);`;
   const outcome = (limit: string, ...flags: string[]): string =>
     execFileSync(process.execPath, [...flags, '--expose-gc', '--input-type=module', '-e', program, limit], {
       encoding: 'utf8',
