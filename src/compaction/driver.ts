@@ -16,6 +16,7 @@ import { RestingInputs } from './job/resting-inputs.ts';
 import { type Round, runJobs } from './job/round.ts';
 import { type RunStep, SteppedJob } from './job/stepped-job.ts';
 import type { Plan, PlanRequest } from './plan/plan-groups.ts';
+import { PoorMerges } from './plan/poor-merges.ts';
 import type { DeadEntries } from './rewrite/page-rewriter.ts';
 import type { FooterReader } from './view/dead-records.ts';
 import { surveyOf } from './view/survey.ts';
@@ -69,6 +70,7 @@ export class Driver {
   readonly #committed: (report: JobReport) => void;
   readonly #views: ViewLoader;
   readonly #ceiling: JobCeiling;
+  readonly #poorMerges = new PoorMerges();
 
   constructor(options: DriverOptions, task: Task, committed: (report: JobReport) => void) {
     this.#options = options;
@@ -99,7 +101,7 @@ export class Driver {
     const earlier = lend === undefined ? this.unfinished : [];
     const busy = new Map(earlier.flatMap(({ keys, plan }) => keys.map((key) => [key, plan.kind] as const)));
     const request = { ...call, ...this.#requestFor(call ? view : this.resting.without(view), budget), busy };
-    const plans = await planner(request);
+    const plans = await planner({ ...request, mergesWait: this.#poorMerges.mustWait(view, this.limits) });
     const taken = new Set(plans.flatMap(({ inputKeys }) => inputKeys));
     const begun = this.#jobsOf(plans, request);
     const jobs = [...earlier.filter(({ keys }) => !keys.some((key) => taken.has(key))), ...begun];
@@ -111,6 +113,9 @@ export class Driver {
       const options = { lanes: settings.maxConcurrentJobs, limits: this.limits, signal, run, failed };
       const done = await runJobs(jobs, { ...options, isOver: () => isOver?.(clock.monotonic() - startedAt) === true });
       this.unfinished = [...this.unfinished, ...begun].filter(({ hasEnded }) => !hasEnded);
+      for (const { plan, isComplete, runsRemoved } of jobs) {
+        if (isComplete && needsOf(plan).removesRuns === true) this.#poorMerges.finished(runsRemoved);
+      }
       return done;
     };
     return { view, planned: 0, reports: [], errors: [], ...(await (lend && jobs.length > 0 ? lend(work) : work())) };

@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
+import type { CompactionAgent } from '../../src/compaction/agent.ts';
 import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
+import { runPlan } from '../../src/compaction/job/job-run.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
@@ -154,6 +156,67 @@ test('a call ends although flushes that came after it lie between runs that othe
   };
   await world.agent({}, { limits, runner: { rewrite } }).compact({ signal: endless.signal });
   await world.check();
+});
+
+suite('runs that alternate between two objects, of which a step has room for one', () => {
+  async function stuck(stepTime: number): Promise<{ crowd: Crowd; agent: CompactionAgent }> {
+    const crowd = await Crowd.of(1, { compression: 'none' });
+    const { world } = crowd;
+    await crowd.flush(120, () => ({ records: plain(1, 'r', 200), compression: 'none' }));
+    const { runs } = await world.coordinator.findRuns(crowd.ids[0]!, 0, { maxRuns: 120, maxBytes: MIB });
+    for (const parity of [0, 1]) {
+      const inputKeys = runs.filter((_, index) => index % 2 === parity).map(({ objectKey }) => objectKey);
+      await runPlan({ kind: 'merge', inputKeys, hints: {} }, world.jobEnvironment());
+    }
+    const maxBytes = (await world.coordinator.listObjects({}))[0]!.liveBytes + 100;
+    const rewrite: CompactionRunner['rewrite'] = (job) => {
+      assert.ok(world.jobs.length < 40, 'the merges do not end');
+      world.clock.advance(stepTime);
+      return world.rewrite(job);
+    };
+    return { crowd, agent: world.agent({ targetBytes: maxBytes, maxBytes }, { limits, runner: { rewrite } }) };
+  }
+
+  test('a call gives up, and later flushes are merged without a new series of tries', async () => {
+    const { crowd, agent } = await stuck(0);
+    const before = await crowd.read();
+    assert.equal((await agent.compact()).jobs, 16, 'eight merges of two steps');
+    assert.equal((await agent.compact()).jobs, 0);
+    assert.deepEqual(await crowd.read(), before);
+    await crowd.flush(10);
+    assert.equal((await agent.compact()).jobs, 1);
+    assert.equal(await crowd.runs(), 121);
+    await crowd.world.check();
+  });
+
+  test('the background gives up, although each merge takes several rounds', async (t) => {
+    const { crowd, agent } = await stuck(settings.interval);
+    t.after(() => agent.stop());
+    agent.start();
+    for (let round = 0; round < 200; round += 1) {
+      crowd.world.clock.advance(settings.interval);
+      for (let turn = 0; turn < 20; turn += 1) await nextTurn();
+      await crowd.until(() => Promise.resolve(agent.counters.running === 0));
+    }
+    assert.equal(agent.counters.failures, 0);
+    assert.ok(crowd.world.jobs.length >= 10);
+  });
+});
+
+test('a merge in groups that joins nothing is followed by the one that it has prepared', async () => {
+  const crowd = await Crowd.of(STREAMS);
+  for (let flush = 0; flush < 96; flush += 1) {
+    await crowd.flush(1, (id) => (id % 12 === flush % 12 ? { records: plain(1) } : undefined));
+  }
+  const before = await crowd.runs();
+  const left: number[] = [];
+  const rewrite: CompactionRunner['rewrite'] = async (job) => {
+    left.push(await crowd.runs());
+    return crowd.world.rewrite(job);
+  };
+  await crowd.world.agent({}, { limits: { ...limits, streamInputs: 12 }, runner: { rewrite } }).compact();
+  assert.equal(left[8], before);
+  assert.equal(await crowd.runs(), STREAMS);
 });
 
 test('jobs that free space go before merges', () => {

@@ -15,6 +15,9 @@ const ALL_STREAMS: StreamRange = { from: 0, to: Number.MAX_SAFE_INTEGER };
 export class SteppedJob {
   readonly plan: Plan;
   readonly inputs: readonly ObjectFacts[];
+  /** Whether its last step is committed. */
+  isComplete = false;
+  runsRemoved = 0;
   readonly #coordinator: CompleteCoordinator;
   readonly #limits: StepLimits;
   /** Those still to run, last first. */
@@ -65,6 +68,8 @@ export class SteppedJob {
       this.#sweptTo = Math.max(this.#sweptTo, report.completeTo);
       this.#heldFrom = Math.min(this.#heldFrom, report.heldFrom ?? Infinity);
     }
+    this.runsRemoved += report.runsRemoved;
+    this.isComplete = steps.length === 0;
     this.#steps = steps;
     return report;
   }

@@ -37,6 +37,8 @@ export interface PlanRequest {
   readonly owedEnds?: Map<number, number>;
   /** A merge of piled-up runs for this request has removed none. Default false. */
   readonly hasMergedInVain?: boolean;
+  /** Merges for the bound on runs have not helped the store as it is. Default false. */
+  readonly mergesWait?: boolean;
   /** Default `JOB_LIMITS`. */
   readonly limits?: JobLimits;
   /** The user has set `minFirstGenerationAge`: it then holds even when runs pile up. */

@@ -12,7 +12,7 @@ import { isCompacted, mergesOf } from '../common/generation.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
 /** A merge removes at least this share of the bound; a forced one, of its own runs. */
-const GAIN_SHARE = 1 / 6;
+export const GAIN_SHARE: number = 1 / 6;
 
 export function planPiledRuns(context: PlanContext): JobPlan[] {
   const { view, settings, limits, force, available, isAgeGiven = false, areGenerationsGiven = false } = context;
@@ -27,7 +27,7 @@ export function planPiledRuns(context: PlanContext): JobPlan[] {
     if (runs > limits.stepRuns && runs <= limits.jobRuns && gain >= runs * GAIN_SHARE) return [mergeOf(inputs)];
   }
   const bound = runBound(view.streams, liveBytesOf(view.objects), limits);
-  if (liveRunsOf(ripe) - heldRunsOf(ripe) <= bound) return [];
+  if (context.mergesWait === true || liveRunsOf(ripe) - heldRunsOf(ripe) <= bound) return [];
   const wanted = bound * GAIN_SHARE + runsBetween(small, context, ripeBy);
   const allowed = small.filter((object) => !areGenerationsGiven || mayMergeAgain(object, settings));
   // Runs of higher generations may lie between those of the inputs. The outputs then rise until they meet them.
