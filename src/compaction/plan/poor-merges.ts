@@ -11,7 +11,7 @@ import { GAIN_SHARE } from './plan-runs.ts';
 const POOR_MERGES_MAX = 8;
 
 export class PoorMerges {
-  /** Since the store was last within its bound. */
+  /** Since the store was last within its bound. Each good merge cancels one. */
   #count = 0;
   /** Of the whole store, at the last poor merge. */
   #runsThen = 0;
@@ -29,8 +29,8 @@ export class PoorMerges {
 
   /** A merge has committed its last step, in the round of the last view. */
   finished(runsRemoved: number): void {
-    if (runsRemoved >= this.#least) return;
-    this.#count += 1;
-    this.#runsThen = this.#runs;
+    const isPoor = runsRemoved < this.#least;
+    this.#count = Math.max(0, this.#count + (isPoor ? 1 : -1));
+    if (isPoor) this.#runsThen = this.#runs;
   }
 }
