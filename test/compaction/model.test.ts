@@ -154,7 +154,9 @@ class Model {
     const before = await this.#readAll();
     const tracking = await this.#trackingOfAll();
     const committed = await world.committedKeys();
-    const agent = world.agent({ tombstoneRetention: 3_650 * DAY }, { limits: this.limits });
+    // As in a store: only a footer shows that the trimmed offsets behind a held run take no space.
+    const readFooter = (key: string): ReturnType<World['footer']> => world.footer(key);
+    const agent = world.agent({ tombstoneRetention: 3_650 * DAY }, { limits: this.limits, readFooter });
     const summary = await agent.compact({ force });
     assert.equal(agent.counters.failures, 0, `${agent.counters.lastError}`);
     const after = await this.#readAll();
