@@ -29,9 +29,12 @@ test('V8 then collects the old generation, unless the heap is small, and the tri
     collection.look(1);
     let isCollected = false;
     const registry = (globalThis.registry = new FinalizationRegistry(() => (isCollected = true)));
-    registry.register(new Array(500_000).fill(0));
-    for (let count = 0; count < 2; count += 1) gc({ type: 'minor' });
+    // The growth stays live, so that it does not depend on when V8 collects by itself.
+    globalThis.growth = new Array(2_000_000).fill(0);
+    registry.register((globalThis.garbage = {}));
+    for (let count = 0; count < 2; count += 1) gc();
     await nextTurn();
+    globalThis.garbage = undefined;
     const before = process.memoryUsage.rss();
     const allocations = mock.method(Buffer, 'allocUnsafeSlow').mock;
     collection.look(Number(process.argv[1]));
