@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CliHost } from './cli-process.ts';
 
-test('a command that takes no URL names all that do', async (t) => {
+test('the help, and a command that takes no URL, name all that do', async (t) => {
   const host = new CliHost();
   t.after(() => host.end());
   const help = await host.succeed(['--help']);
@@ -14,4 +14,6 @@ test('a command that takes no URL names all that do', async (t) => {
   const listed = /only (.*) take the URL/.exec(stderr)?.[1]?.split(/, | and /);
   assert.ok(taking.length > 1);
   assert.deepEqual(listed?.toSorted(), taking.toSorted());
+  const inHelp = /\n\n([a-z,\s]+?)\salso take the URL/.exec(help)?.[1]?.split(/,\s|\sand\s/);
+  assert.deepEqual(inHelp?.toSorted(), taking.toSorted());
 });

@@ -25,12 +25,12 @@ gc --dry-run and serve --read-only do not. The other commands work while another
 process has the store open, and after a crash. They see every acknowledged
 record, also those that are only in the write-ahead log.
 
-ingest, batch, read, export, ls, info, offsets, feeds, configure, trim and
-delete also take the URL of a server in place of the directory, with the token
+ingest, batch, read, export, ls, info, offsets, feeds, configure, trim, delete
+and load also take the URL of a server in place of the directory, with the token
 in MILLRACE_TOKEN. They then work beside the writer, and see every durable
 record at once.
 
-Those commands, serve, verify, compact, gc, objects, take-over and load also work
+Those commands, serve, verify, compact, gc, objects and take-over also work
 on a store that processes share through PostgreSQL: replace the directory with
 --coordinator and --objects.
 
