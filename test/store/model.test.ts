@@ -3,7 +3,7 @@
  * directions, cuts at both ends, metadata, deletions, flushes, merges, kills, and backups and feeds beside them.
  */
 import assert from 'node:assert/strict';
-import { cpSync, renameSync, rmSync } from 'node:fs';
+import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import fc from 'fast-check';
@@ -15,7 +15,15 @@ import { shortOrLong } from '../support/length.ts';
 import { SEED } from '../support/seed.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { openReader, type SteppedReader } from '../support/stepped-reader.ts';
-import { coded, collect, flushesSettled, numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
+import {
+  coded,
+  collect,
+  copyOpenStore,
+  flushesSettled,
+  numbered,
+  SMALL_WAL,
+  StoreFolder,
+} from '../support/test-store.ts';
 import { BackupHistory } from './backup-history.ts';
 import { FeedHistory, type FeedStep, feedStep, KEYED } from './feed-history.ts';
 
@@ -364,7 +372,7 @@ class Run {
     await this.#backups.check(optionsOf(SMALL_WAL, this.#diskless));
     if (killed) {
       await flushesSettled(this.#store);
-      cpSync(dir, copy, { recursive: true });
+      copyOpenStore(dir, copy);
     }
     await this.#store.close();
     if (killed) {

@@ -1,6 +1,6 @@
 /** Stores in throw-away directories: every store that a test opened is closed, then the directory goes. */
 import assert from 'node:assert/strict';
-import { cpSync, readdirSync, statSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { type ErrorCode, isMillraceError, type OpenOptions, type Store, type WalOptions } from '../../src/index.ts';
@@ -45,7 +45,7 @@ export class StoreFolder {
   /** Copies what a kill of the process would leave now, and returns where it is. Nothing may be under way. */
   kill(): string {
     const dir = join(this.parent, 'killed');
-    cpSync(this.dir, dir, { recursive: true });
+    copyOpenStore(this.dir, dir);
     return dir;
   }
 
@@ -57,6 +57,16 @@ export class StoreFolder {
   path(...names: string[]): string {
     return join(this.dir, ...names);
   }
+}
+
+/** An idle WAL worker still grows its files, and a copy could get the new header with the old size, as no kill can. */
+export function copyOpenStore(from: string, to: string): void {
+  const walBytes = (dir: string): number =>
+    (existsSync(join(dir, 'wal')) ? readdirSync(join(dir, 'wal')) : [])
+      .filter((name) => name.endsWith('.wal'))
+      .reduce((sum, name) => sum + statSync(join(dir, 'wal', name)).size, 0);
+  do cpSync(from, to, { recursive: true });
+  while (walBytes(to) < walBytes(from));
 }
 
 export function openStore(t: TestContext, options: Partial<OpenOptions> = {}): Promise<Store> {

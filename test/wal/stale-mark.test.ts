@@ -9,7 +9,7 @@ import { open, restore, type Store } from '../../src/index.ts';
 import { cleanMarkName } from '../../src/wal/clean-mark.ts';
 import { slotFileName } from '../../src/wal/slot-files.ts';
 import { openReader } from '../support/stepped-reader.ts';
-import { numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
+import { copyOpenStore, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const wal = { ...SMALL_WAL, flushInterval: 3_600_000 };
 const MARK = join('wal', cleanMarkName(0));
@@ -33,7 +33,7 @@ async function closedStore(t: TestContext, slotBytes: number = SMALL_WAL.slotByt
   await first.close();
   const killedRun = async (name: string, values: readonly string[]): Promise<string> => {
     const copy = new StoreFolder(t);
-    cpSync(folder.dir, copy.dir, { recursive: true });
+    copyOpenStore(folder.dir, copy.dir);
     const stream = await (await copy.open({ wal: { ...wal, slotBytes } })).stream(name);
     for (const value of values) await stream.append(value);
     const dir = copy.kill();
@@ -118,7 +118,7 @@ test('a gap in the first block behind a stale marker is reported, and the log st
   await empty.stream('a');
   await empty.close();
   const dir = join(folder.parent, 'fork');
-  cpSync(folder.dir, dir, { recursive: true });
+  copyOpenStore(folder.dir, dir);
   for (const [index, path] of [dir, folder.dir].entries()) {
     const store = await folder.open({ dir: path });
     await (await store.stream('a')).appendMany(numbered(index + 1));

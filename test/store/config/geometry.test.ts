@@ -8,7 +8,7 @@ import { SLOT_BYTES_MAX } from '../../../src/limits/limits.ts';
 import { resized } from '../../../src/store/config/geometry.ts';
 import { SESSION_TOKEN } from '../../../src/store/directory/paths.ts';
 import { SINGLE_THREAD } from '../../support/single-thread.ts';
-import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
+import { coded, copyOpenStore, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 const SLOT = 64 * 1024;
 
@@ -23,7 +23,7 @@ async function killedStore(folder: StoreFolder): Promise<void> {
   assert.equal((await stream.publisher('p').append(7, 'record 200')).offset, 200);
   // Closing would flush: a copy of the files is what a kill leaves.
   const copy = `${folder.dir} copy`;
-  cpSync(folder.dir, copy, { recursive: true });
+  copyOpenStore(folder.dir, copy);
   await store.close();
   rmSync(folder.dir, { recursive: true });
   renameSync(copy, folder.dir);

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
 import { auditFeeds, fedOf, Sightings } from '../../support/feed-audit.ts';
 import { SINGLE_THREAD } from '../../support/single-thread.ts';
-import { coded, collect, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
+import { coded, collect, copyOpenStore, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 const WAL = { ...SMALL_WAL, slots: 3 };
 const SLOT_0 = 'lane-000-slot-000.wal';
@@ -29,7 +29,7 @@ async function killedAfter(folder: StoreFolder, write: (store: Store) => Promise
   const store = await folder.open({ wal: WAL });
   await write(store);
   const copy = join(folder.parent, 'copy');
-  cpSync(folder.dir, copy, { recursive: true });
+  copyOpenStore(folder.dir, copy);
   await store.close();
   rmSync(folder.dir, { recursive: true });
   renameSync(copy, folder.dir);
@@ -211,7 +211,7 @@ test('whichever block is damaged, a feed has the salvaged records of its streams
   });
   for (let block = 1; block <= 5; block += 1) {
     const dir = join(folder.parent, `damaged-${block}`);
-    cpSync(folder.dir, dir, { recursive: true });
+    copyOpenStore(folder.dir, dir);
     for (const slot of [1, 2])
       overwrite(join(dir, 'wal', `lane-000-slot-00${slot}.wal`), block * 4096 + 70, Buffer.alloc(8, 0xee));
     const store = await folder.open({ dir, wal: WAL, salvage: true });

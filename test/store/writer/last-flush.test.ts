@@ -1,6 +1,6 @@
 /** What opening and closing a store flush: little by the thread that does it, and more by a worker. */
 import assert from 'node:assert/strict';
-import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -8,7 +8,7 @@ import { setWorkerFiles } from '../../../src/index.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { workerFiles } from '../../../src/thread/worker-files.ts';
 import { behindOutages } from '../../support/outage-object-store.ts';
-import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
+import { coded, copyOpenStore, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
 /** Until the test ends, or the function is called, no pool worker can start. */
 function withoutWorkers(t: TestContext, folder: StoreFolder): () => void {
@@ -60,7 +60,7 @@ test('what an opening flushes after a crash is little in all, or takes a worker'
   await (await store.stream('a')).appendMany(values);
   // As a kill would leave it, with fillings of which each by itself is little.
   const dir = join(folder.parent, 'killed');
-  cpSync(folder.dir, dir, { recursive: true });
+  copyOpenStore(folder.dir, dir);
   rmSync(outage);
   const restore = withoutWorkers(t, folder);
   const ownObjects = behindOutages({ root: join(folder.parent, 'objects-of-killed'), outage });
