@@ -6,6 +6,7 @@ import { crypto } from '../base/built-ins.ts';
 import { SINGLE_VERSIONS } from '../base/format-versions.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
+import type { StreamDescription } from './stream-config.ts';
 
 export const CONSUMER_NAME_PREFIX = '/millrace-consumer1/';
 
@@ -17,6 +18,13 @@ export type ConsumerPart = 'state' | 'copies';
 
 /** The only header of a record in `copies`: the id of the stream that it was copied from. */
 export const ORIGIN_HEADER = 'streamId';
+
+/** In the metadata of `copies`: somebody has stored an offset under the consumer's name since its last start. */
+export const MOVED_KEY = 'moved';
+
+export function isMoved(copies: StreamDescription | undefined): boolean {
+  return copies?.config.metadata?.[MOVED_KEY] === true;
+}
 
 /** Of the records that a consumer has read beyond its offset. */
 export interface FinishedRecords {
@@ -64,6 +72,11 @@ export function isConsumerName(streamName: string): boolean {
 /** `sourceId` is the id of the consumed stream, or of the consumed feed's index. */
 export function consumerPrefixOf(sourceId: number): string {
   return `${CONSUMER_NAME_PREFIX}of-${sourceId}/`;
+}
+
+/** A reference may be as long as a whole stream name. */
+export function prefixOf(sourceId: number, reference: string): string {
+  return `${consumerPrefixOf(sourceId)}${crypto().createHash('sha256').update(reference).digest('hex').slice(0, 32)}/`;
 }
 
 export function sourceIdOf(consumerName: string): number {

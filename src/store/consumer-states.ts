@@ -1,5 +1,4 @@
 /** Ties the streams of `millrace/consume` to their sources, whether or not the consumer runs. */
-import { crypto } from '../base/built-ins.ts';
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessCoded } from '../coordinator/complete/expiry-markers.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
@@ -13,6 +12,8 @@ import {
   consumerPrefixOf,
   DEAD_LETTER_PREFIX,
   deadLetterNameOf,
+  isMoved,
+  prefixOf,
 } from '../record/consumer-state.ts';
 import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../record/consumer-state.ts';
 import { definitionOf, INDEX_NAME_PREFIX, isInFeed } from '../record/feed-definition.ts';
@@ -24,6 +25,7 @@ import type { Stream } from '../stream/stream.ts';
 import type { ConsumerError, ConsumerOffset } from '../tracking/consumers.ts';
 import { OffsetGuards } from '../tracking/offset-guards.ts';
 import { eraseAll, findErasure, isFeedIndex, shorten } from './consumer-copies.ts';
+import { ConsumerMoves } from './consumer-moves.ts';
 import type { Edit, Occasion, RepairHost } from './maintenance/upkeep.ts';
 import type { OpenStreams } from './open-streams.ts';
 import type { StoreParts } from './parts.ts';
@@ -41,6 +43,7 @@ export class ConsumerStates implements ConsumerTies {
   readonly sourceIds: Set<number> = new Set();
   readonly shortening: Map<number, Promise<unknown>> = new Map();
   readonly guards: OffsetGuards = new OffsetGuards();
+  readonly moves: ConsumerMoves;
   readonly #parts: Parts;
   readonly #streams: () => OpenStreams;
   /** The ids of the streams that the program has opened, if their names could be default ones for dead letters. */
@@ -51,6 +54,7 @@ export class ConsumerStates implements ConsumerTies {
   constructor(parts: Parts, streams: () => OpenStreams) {
     this.#parts = parts;
     this.#streams = streams;
+    this.moves = new ConsumerMoves(parts, this.sourceIds);
   }
 
   /** Other coordinators would have to list all streams to find these. */
@@ -95,8 +99,10 @@ export class ConsumerStates implements ConsumerTies {
     wholeLag: () => Promise<number>,
     feedEnd?: number,
   ): Promise<ConsumerOffset[]> {
-    const states = await this.#list(consumerPrefixOf(sourceId), 'state');
+    const streams = await this.#list(consumerPrefixOf(sourceId));
+    const states = streams.filter(({ name }) => name.endsWith('state'));
     if (states.length === 0) return stored;
+    const moved = new Set(streams.filter(isMoved).map(({ name }) => name));
     this.sourceIds.add(sourceId);
     const all = new Map(stored.map((consumer) => [consumer.reference, consumer]));
     for (const { name } of states) {
@@ -107,8 +113,9 @@ export class ConsumerStates implements ConsumerTies {
       // The next start drops the waiting records after an offset that was moved back, and all if it was moved forward.
       const isForward = offset > summary.offset && offset >= (summary.finished?.end ?? 0);
       const waiting = isForward ? 0 : Math.min(summary.waiting, offset + 1);
+      const isRewound = offset === summary.offset && moved.has(`${prefixOf(sourceId, reference)}copies`);
       const ahead =
-        isForward || offset < summary.offset
+        isForward || isRewound || offset < summary.offset
           ? lag
           : await this.#unfinished(sourceId, summary, { offset, lag }, feedEnd);
       all.set(reference, {
@@ -177,6 +184,7 @@ export class ConsumerStates implements ConsumerTies {
     const [first] = ids.keys();
     if (first === undefined) return;
     for (const id of ids.keys()) for (const known of [this.sourceIds, this.#opened]) known.delete(id);
+    for (const id of ids.keys()) this.moves.reset(id);
     try {
       const streams = await this.#list(ids.size === 1 ? consumerPrefixOf(first) : CONSUMER_NAME_PREFIX);
       const orphans = streams.filter(({ name }) => ids.has(sourceIdOf(name)));
@@ -313,9 +321,4 @@ export class ConsumerStates implements ConsumerTies {
       });
     }
   }
-}
-
-/** A reference may be as long as a whole stream name. */
-function prefixOf(sourceId: number, reference: string): string {
-  return `${consumerPrefixOf(sourceId)}${crypto().createHash('sha256').update(reference).digest('hex').slice(0, 32)}/`;
 }

@@ -105,6 +105,7 @@ export class OpenStreams {
           .take(() => this.#reopen(streamId))
           .catch((error: unknown) => parts.background.task('housekeeping').failed(error)),
       keepUntilFlushed: (stream) => holds.keep(stream),
+      markMoves: () => context.consumers.moves.mark(),
     });
     // A store with stranded lanes has failed from the start, and never flushes them.
     if (failure === undefined) holds.afterFlush(() => recovered.clear());

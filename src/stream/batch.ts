@@ -35,6 +35,7 @@ export class Batch {
   /** The first call that failed. */
   #failed: { readonly error: unknown } | undefined;
   #isCommitted = false;
+  #isGuarded = false;
 
   /** @internal */
   constructor(context: StreamContext) {
@@ -85,6 +86,7 @@ export class Batch {
 
   /** @internal For the consumer that guards it. It is the batch's only offset. */
   storeGuardedOffset(stream: Stream, reference: string, offset: number): this {
+    this.#isGuarded = true;
     return this.#add(() => this.#offsets.set(this.#join(stream), new Map([[reference, offset]])));
   }
 
@@ -111,6 +113,7 @@ export class Batch {
     const stores = (reference: string): boolean =>
       [...this.#offsets.values()].some((offsets) => offsets.has(reference));
     const affects = this.#offsets.size === 0 ? undefined : stores;
+    if (!this.#isGuarded) this.#noteMoves();
     const isPostponed = states.some((state) => context.order.isHeld(state));
     const committed = context.order.run(states, () => this.#append(appends, signal), { signal, affects });
     if (isPostponed) {
@@ -119,7 +122,19 @@ export class Batch {
     return committed;
   }
 
+  /** The batch waits for the marks, or a crash could keep its offsets without the replay that they ask for. */
+  #noteMoves(): void {
+    const { consumers, order } = this.#context;
+    for (const [source, offsets] of this.#offsets) {
+      for (const reference of offsets.keys()) {
+        const marked = consumers.moves.note(source.streamId, reference);
+        void marked?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.hold(source));
+      }
+    }
+  }
+
   async #append(appends: readonly BatchAppend[], signal: AbortSignal | undefined): Promise<number[]> {
+    if (this.#failed !== undefined) throw this.#failed.error;
     for (const stream of this.#streams) stream.checkAppendable();
     const judge = this.#context.judge(appends, this.#offsets);
     try {

@@ -21,6 +21,11 @@ export interface ConsumerTies {
   /** Of the sources that may have such consumers: those started here, and those of `findSources`. */
   readonly sourceIds: ReadonlySet<number>;
   readonly guards: OffsetGuards;
+  /** Tells them of the offsets that others store under their names. See `ConsumerMoves`. */
+  readonly moves: {
+    note(sourceId: number, reference: string): Promise<void> | undefined;
+    mark(): Promise<void> | undefined;
+  };
   findSources(): Promise<void>;
   /** Adds waiting records to the lags of `stored`. The consumers that it lacks are added, with `wholeLag`. */
   withWaiting(

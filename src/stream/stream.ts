@@ -417,16 +417,19 @@ export class Stream {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       return;
     }
-    const admit = (end: number): void => {
+    const admit = (end: number): Promise<void> | undefined => {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       this.#context.offsetStored(this.#state.streamId, reference, offset);
+      // The hold stops no call on the stream, but closing waits for it.
+      return this.#context.consumers.moves.note(this.streamId, reference)?.finally(this.#context.order.hold({}));
     };
     await changeOffset(this.#context, this.#state, reference, offset, () => {
       const references = this.#requireReferences();
       const end = this.#context.tail.endBeyond(this.#state, offset);
       if (typeof end !== 'number') return references.store(reference, offset, durable, end.then(admit));
-      admit(end);
-      return references.store(reference, offset, durable);
+      const marked = admit(end);
+      const stored = references.store(reference, offset, durable);
+      return marked === undefined ? stored : Promise.all([marked, stored]).then(() => undefined);
     });
   }
 

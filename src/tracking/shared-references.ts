@@ -41,6 +41,8 @@ export interface SharedReferencesHost {
     offset: number,
     records: number,
   ) => void;
+  /** Offsets reach the coordinator only after this, also those of a batch. */
+  readonly beforeWrite?: () => Promise<void> | undefined;
   /** What `stats` or `isBuffering` say may have changed. */
   readonly changed?: () => void;
 }
@@ -171,6 +173,7 @@ export class SharedReferences implements StreamReferences {
     return {
       prepare: async () => {
         await Promise.allSettled(checks);
+        await this.#host.beforeWrite?.();
         const isUnwritten = (reference: string): boolean =>
           this.#pending.has(reference) || this.#underWay.has(reference);
         if ([...offsets.keys()].some(isUnwritten)) await this.#writeNow();
@@ -378,6 +381,8 @@ export class SharedReferences implements StreamReferences {
   /** One consumer too many: the others are stored all the same, one by one. */
   async #store(taken: ReadonlyMap<string, number | undefined>): Promise<void> {
     try {
+      const before = this.#host.beforeWrite?.();
+      if (before !== undefined) await before;
       await this.#host.coordinator.storeOffsets(this.#streamId, taken, callsOf(taken, this.#calls));
       applyOffsets(this.#known, taken);
     } catch (error) {

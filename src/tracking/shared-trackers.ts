@@ -69,6 +69,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       claim: (reference, previousId, publishingId, offset, records) => {
         this.#filling.claim(streamId, reference, previousId, publishingId, offset, records);
       },
+      beforeWrite: () => this.streams.markMoves(),
       changed: () => void this.changed(stream),
     });
   }

@@ -41,6 +41,8 @@ export interface TrackedStreams {
   reopen(streamId: number): void;
   /** Keeps a stream open until all that the store's own lane holds now is in segments. */
   keepUntilFlushed(stream: TrackedStream): void;
+  /** Without a WAL, offsets are written after this. See `ConsumerMoves`. */
+  markMoves(): Promise<void> | undefined;
 }
 
 /** What trackers tell the time by, and wait with. */
