@@ -4,7 +4,7 @@ import type { Timers } from '../base/timers.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { type ConsumerPart, deadLetterNameOf } from '../record/consumer-state.ts';
+import { type ConsumerPart, deadLetterNameOf, isMoved, MOVED_KEY } from '../record/consumer-state.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Feed } from '../stream/feed/feed.ts';
@@ -130,6 +130,28 @@ export class ConsumerSource {
 
   guardOffset(reference: string, only: number | undefined, guard: OffsetGuard): () => void {
     return this.#states.guards.add(this.stream.streamId, reference, only, guard);
+  }
+
+  /** Whether somebody has stored an offset under the name of the consumer with these copies. It must guard it by now. */
+  async wasMoved(copies: Stream): Promise<boolean> {
+    await this.#states.moves.mark();
+    this.#states.moves.reset(this.stream.streamId);
+    return isMoved(await this.store.catalogue.describe(copies.streamId));
+  }
+
+  /** Once the consumer has saved what the move has changed. */
+  async clearMove(copies: Stream): Promise<void> {
+    await this.store.catalogue.change(copies, ({ metadata }) => {
+      const others = Object.entries(metadata ?? {}).filter(([key]) => key !== MOVED_KEY);
+      return { metadata: others.length === 0 ? null : Object.fromEntries(others) };
+    });
+  }
+
+  /** Durably, and without the consumer's state. It stands for the offset -1, which cannot be stored. */
+  async removeOffset(reference: string): Promise<void> {
+    this.#context.check();
+    const references = required(this.#context.trackers, 'a consumer has a writer').of(this.#state);
+    await this.inTurn([], () => references.store(reference, undefined, true));
   }
 
   tellFailure(reference: string, error: unknown): void {

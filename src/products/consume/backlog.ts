@@ -67,12 +67,19 @@ export class Backlog {
     this.#inherited = finished;
     this.#inheritedRecords = this.#journal.summary.finished?.records ?? 0;
     Object.assign(this.#journal.summary, this.#progressAfter(0));
+    // After a trim, finished records may be the first ones. The offset has then passed them.
+    this.next = this.#journal.summary.offset + 1;
   }
 
   /** For the gaps that the reader finds. */
   readonly skipped = (from: number, to: number): void => {
-    for (const gap of outside(this.#inherited, from, to)) this.#consumer.skipped(...gap);
+    for (const gap of this.unfinishedIn(from, to)) this.#consumer.skipped(...gap);
   };
+
+  /** Of places that this run has yet to read. */
+  unfinishedIn(from: number, to: number): Span[] {
+    return outside(this.#inherited, from, to);
+  }
 
   get isFull(): boolean {
     return this.#held.size >= this.#consumer.settings.readAhead || this.#bytes >= BYTES_IN_MEMORY;

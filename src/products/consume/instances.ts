@@ -25,7 +25,11 @@ export function alreadyRunning({ subject }: Settings): MillraceError {
 export async function askForOthers(consumer: Consumer, wasStopped: boolean): Promise<void> {
   const { copies, stopping } = consumer;
   if (wasStopped) {
-    if ((await metadataOf(consumer, copies)) !== undefined) await copies.configure({ metadata: null });
+    const { patience, waited } = (await metadataOf(consumer, copies)) ?? {};
+    if ((patience ?? waited) !== undefined)
+      await consumer.source.store.catalogue.change(copies, ({ metadata }) => ({
+        metadata: metadata?.['moved'] === true ? { moved: true } : null,
+      }));
     return;
   }
   // Newcomers share an open question. One that asks again after the answer must not hide it from the others.

@@ -198,8 +198,8 @@ export class Journal {
     this.wake();
     this.#lastSummary = this.#summaryText;
     // The spans of an earlier run may exceed a lower `maxRecordBytes`. Without them, a crash only repeats records.
-    const kept = this.holds(summary.finished, NUMBER_BYTES) ? summary.finished : undefined;
-    const finished = kept && { ...kept, at: this.end };
+    const without = this.holds(summary.finished, NUMBER_BYTES) ? {} : { spans: '', records: 0 };
+    const finished = summary.finished && { ...summary.finished, ...without, at: this.end };
     step.state.push({ key: KIND.summary, value: JSON.stringify({ ...summary, finished }) });
     if (this.storesOffset) step.offset = summary.offset;
     this.#step = new Step(step.end);

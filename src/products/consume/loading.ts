@@ -90,14 +90,18 @@ export class Loader {
       if (typeof piece !== 'string') values.push(piece);
     }
     const copy = values.length > 0 && values.length === pieces.length ? decodeCopy(Buffer.concat(values)) : undefined;
-    if (copy !== undefined && (this.#consumer.feed === undefined || (await this.#isCurrent(copy, isAlone))))
+    const { feed } = this.#consumer;
+    if (copy !== undefined && (feed === undefined ? this.#isKnownCurrent(copy) : await this.#isCurrent(copy, isAlone)))
       return copy.record;
-    return this.#answers.originals.get(place, isAlone);
+    const original = await this.#answers.originals.get(place, isAlone);
+    if (copy === undefined || feed !== undefined) return original;
+    // The start drops what a truncation has removed, unless a later move of the offset has hidden that.
+    return typeof original !== 'string' && original.epoch > copy.record.epoch ? 'replaced' : copy.record;
   }
 
   #isKnownCurrent({ streamId, record }: Copy): boolean {
     const { feed, source } = this.#consumer;
-    if (feed === undefined) return true;
+    if (feed === undefined) return record.epoch === this.#consumer.epoch;
     const epoch = source.isShared ? this.#recent?.epochs.get(streamId) : source.epochOf(record.stream ?? '', streamId);
     return epoch === record.epoch;
   }

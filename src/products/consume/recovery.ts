@@ -6,11 +6,11 @@ import { Backlog } from './backlog.ts';
 import { isSuspect, levelAfterCrash, suspected } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { openDeadLetters } from './dead-letters.ts';
-import { decodeSpans, outside, type Span, within } from './finished.ts';
 import { KIND, type QueueState, type Summary } from './format.ts';
 import { alreadyRunning, askForOthers } from './instances.ts';
 import { Journal } from './journal.ts';
 import { incomplete } from './loading.ts';
+import { firstPlace, followOffset, storedOffset } from './moves.ts';
 import { Queue } from './queue.ts';
 import { countEntries } from './trees.ts';
 
@@ -47,7 +47,8 @@ export async function claim(consumer: Consumer, isResumed: boolean): Promise<Cla
 export async function recover(consumer: Consumer, { journal, before }: Claim, isResumed: boolean): Promise<Backlog> {
   const { summary } = journal;
   const backlog = new Backlog(consumer, journal, await readQueues(consumer, summary));
-  backlog.resume(await followOffset(consumer, journal, backlog));
+  const wasMoved = await consumer.source.wasMoved(consumer.copies);
+  backlog.resume(await followOffset({ consumer, journal, backlog, isNew: before === undefined, wasMoved }));
   journal.storesOffset = true;
   if (consumer.settings.retryWaiting && !isResumed)
     for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: 0 });
@@ -62,6 +63,7 @@ export async function recover(consumer: Consumer, { journal, before }: Claim, is
   summary.caution = hasCrashed ? levelAfterCrash(summary.caution) : 0;
   summary.phase = 'running';
   await journal.flush();
+  if (wasMoved) await consumer.source.clearMove(consumer.copies);
   return backlog;
 }
 
@@ -79,47 +81,4 @@ async function readQueues(consumer: Consumer, { waiting }: Summary): Promise<Map
   for (const queue of queues.values()) found += queue.onDisk = countEntries(queue.trees);
   if (found !== waiting) throw incomplete(consumer);
   return queues;
-}
-
-/**
- * The source's offset differs from the summary's if it was set, deleted, truncated or forgotten. Returns what stays
- * finished beyond it.
- */
-async function followOffset(consumer: Consumer, journal: Journal, backlog: Backlog): Promise<Span[]> {
-  const [{ summary }, stored, first] = [journal, await storedOffset(consumer), await firstPlace(consumer)];
-  const spans = await finishedSpans(consumer, summary);
-  if ((stored ?? (first === 0 ? -1 : undefined)) === summary.offset) return spans;
-  journal.touch();
-  // That is a move back from the last finished record, so it passes over no unfinished one.
-  if (stored !== undefined && stored > summary.offset && stored < (spans.at(-1)?.[1] ?? 0))
-    return within(spans, 0, stored + 1);
-  const isOvertaken = stored === undefined && first > summary.offset + 1;
-  if (isOvertaken) for (const gap of outside(spans, summary.offset + 1, first)) consumer.missed(...gap);
-  else if (stored === undefined || stored < summary.offset) await backlog.dropAfter(stored ?? -1);
-  else if (summary.waiting > 0) {
-    const text = `drops ${summary.waiting} waiting records, because its offset was moved forward to ${stored}`;
-    consumer.warnOnce('MILLRACE_CONSUMER_RESET', text);
-    await backlog.dropAfter(-1);
-  }
-  summary.offset = stored ?? first - 1;
-  return isOvertaken ? spans : [];
-}
-
-/** A truncation gives the places of finished records to new ones, which have a later epoch. */
-async function finishedSpans(consumer: Consumer, { offset, finished }: Summary): Promise<Span[]> {
-  if (finished === undefined) return [];
-  const spans = decodeSpans(finished.spans);
-  if (finished.epoch === consumer.epoch) return spans;
-  let end = 0;
-  for await (const records of consumer.read({ from: offset + 1, to: Math.max(offset + 1, finished.end) }))
-    for (const record of records) if (record.epoch <= finished.epoch) end = record.offset + 1;
-  return within(spans, 0, end);
-}
-
-function storedOffset({ source, settings }: Consumer): Promise<number | undefined> {
-  return source.stream.storedOffset(settings.reference, undefined);
-}
-
-async function firstPlace({ source }: Consumer): Promise<number> {
-  return source.isFeed ? 0 : (await rangeOf(source.stream)).firstOffset;
 }

@@ -10,6 +10,7 @@ import { Caution } from './caution.ts';
 import { Consumer, isOutage } from './consumer.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { alreadyRunning, noteSurvival, watch } from './instances.ts';
+import { withFirstGap } from './moves.ts';
 import type { Settings } from './options.ts';
 import { type Claim, claim, recover } from './recovery.ts';
 import { Retries } from './retries.ts';
@@ -123,7 +124,9 @@ function untilPatienceEnds<T>(
 }
 
 async function unlessTruncated(consumer: Consumer, error: unknown): Promise<void> {
-  if (consumer.isTruncated && isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) return;
+  // A read that begins just after a truncation finds its start beyond the end.
+  const codes = ['ERR_MILLRACE_STREAM_TRUNCATED', 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE'] as const;
+  if (consumer.isTruncated && codes.some((code) => isMillraceError(error, code))) return;
   if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) await checkExists(consumer);
   throw error;
 }
@@ -167,7 +170,8 @@ async function handleRecords(consumer: Consumer, claimed: Claim, { isResumed, ov
   const options = { from: { reference }, follow: true, onTrimmed: 'skip', skipped, signal, onCaughtUp } as const;
   // Without a position, a feed would take the consumer for a new one, which has missed nothing.
   const from = claimed.before !== undefined && summary.offset < 0 ? 0 : options.from;
-  await dispatcher.run(feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options));
+  const batches = feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options);
+  await dispatcher.run(feed === undefined && summary.offset < 0 ? withFirstGap(consumer, backlog, batches) : batches);
   await saver.last();
 }
 

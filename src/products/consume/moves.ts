@@ -1,0 +1,108 @@
+/** Brings a consumer that starts in line with its stored offset, which may have been set, truncated or forgotten. */
+import { rangeOf } from '../../internal.ts';
+import type { Backlog } from './backlog.ts';
+import type { Consumer, Records } from './consumer.ts';
+import { decodeSpans, encodeSpans, outside, type Span, within } from './finished.ts';
+import type { Summary } from './format.ts';
+import type { Journal } from './journal.ts';
+
+interface Finished {
+  readonly spans: Span[];
+  /** An offset below this is a move back from the last finished record. */
+  readonly end: number;
+}
+
+export interface Start {
+  readonly consumer: Consumer;
+  readonly journal: Journal;
+  readonly backlog: Backlog;
+  readonly isNew: boolean;
+  /** Somebody has stored an offset since the last start, perhaps the same one. */
+  readonly wasMoved: boolean;
+}
+
+/** Returns what stays finished beyond the summary's offset. */
+export async function followOffset(start: Start): Promise<Span[]> {
+  const { consumer, journal, backlog, wasMoved } = start;
+  const { summary } = journal;
+  const stored = await storedOffset(consumer);
+  const { spans, end } = await finishedOf(consumer, summary);
+  if (stored === undefined) return startAtFirst(start, spans);
+  if (stored === summary.offset && !wasMoved) return spans;
+  journal.touch();
+  if (stored <= summary.offset) await backlog.dropAfter(stored);
+  else if (stored < end) {
+    // The offset goes back before the first unfinished record, so that the move passes over none and applies once.
+    const kept = within(spans, 0, stored + 1);
+    if (summary.offset >= 0) return kept;
+    // No batch can store -1. A crash between these two writes repeats the move, because `end` is unchanged.
+    summary.finished &&= { ...summary.finished, spans: encodeSpans(kept) };
+    await journal.flush();
+    await consumer.source.removeOffset(consumer.settings.reference);
+    return startAtFirst(start, kept);
+  } else {
+    const overtaken = outside(spans, summary.offset + 1, spans.at(-1)?.[1] ?? 0);
+    const dropped = overtaken.reduce((sum, [from, to]) => sum + to - from, summary.waiting);
+    const text = `drops ${dropped} waiting records, because its offset was moved forward to ${stored}`;
+    if (dropped > 0) consumer.warnOnce('MILLRACE_CONSUMER_RESET', text);
+    await backlog.dropAfter(-1);
+  }
+  summary.offset = stored;
+  return [];
+}
+
+/** No offset is stored: it is -1, or it was overtaken and forgotten, deleted, or truncated with all records. */
+async function startAtFirst({ consumer, journal, backlog, isNew }: Start, spans: Span[]): Promise<Span[]> {
+  const { summary } = journal;
+  const first = await firstPlace(consumer);
+  if (summary.offset < 0 && first === 0) return spans;
+  journal.touch();
+  const isOvertaken = first > summary.offset + 1;
+  // If a truncation has removed all records, those up to the old offset were new ones too.
+  const from = consumer.epoch > 0 && !isNew ? 0 : summary.offset + 1;
+  for (const gap of outside(spans, from, first)) consumer.missed(...gap);
+  if (!isOvertaken) await backlog.dropAfter(-1);
+  summary.offset = first - 1;
+  return isOvertaken ? spans : [];
+}
+
+/** A truncation gives the places of finished records to new ones, which have a later epoch. */
+async function finishedOf(consumer: Consumer, { offset, finished }: Summary): Promise<Finished> {
+  if (finished === undefined) return { spans: [], end: 0 };
+  const spans = decodeSpans(finished.spans);
+  if (finished.epoch === consumer.epoch) return { spans, end: finished.end };
+  const to = Math.min(finished.end, (await rangeOf(consumer.source.stream)).durableOffset);
+  let keptTo = 0;
+  for await (const records of offset + 1 < to ? consumer.read({ from: offset + 1, to }) : []) {
+    for (const record of records) {
+      if (record.epoch > finished.epoch) return { spans: within(spans, 0, keptTo), end: record.offset };
+      keptTo = record.offset + 1;
+    }
+  }
+  return { spans: within(spans, 0, keptTo), end: to };
+}
+
+/** Without a stored offset, the read of a stream does not report what a trim removes before its first record. */
+export async function* withFirstGap(
+  consumer: Consumer,
+  backlog: Backlog,
+  batches: AsyncIterable<Records>,
+): AsyncGenerator<Records> {
+  let isFirst = true;
+  for await (const records of batches) {
+    if (isFirst && records.offset(0) > 0) {
+      const end = Math.min(records.offset(0), await consumer.patiently(() => firstPlace(consumer)));
+      for (const gap of backlog.unfinishedIn(0, end)) consumer.missed(...gap);
+    }
+    isFirst = false;
+    yield records;
+  }
+}
+
+export function storedOffset({ source, settings }: Consumer): Promise<number | undefined> {
+  return source.stream.storedOffset(settings.reference, undefined);
+}
+
+export async function firstPlace({ source }: Consumer): Promise<number> {
+  return source.isFeed ? 0 : (await rangeOf(source.stream)).firstOffset;
+}
