@@ -10,9 +10,10 @@ const queueWith = (fields: object) => Object.assign(new Queue('q'), fields);
 
 test('retries of other keys do not use up the attempts that are saved first', () => {
   const caution = new Caution({ caution: 3 } as Summary);
-  for (let retry = 0; retry < 100; retry += 1) caution.savesFirst(queueWith({ attempts: 1 }));
-  const saved = Array.from({ length: 20 }, () => caution.savesFirst(queueWith({})));
-  assert.equal(saved.indexOf(false), 17);
+  for (let retry = 0; retry < 100; retry += 1) caution.countAttempt(queueWith({ attempts: 1 }));
+  let saved = 0;
+  for (; caution.attemptsMax === 0; saved += 1) caution.countAttempt(queueWith({}));
+  assert.equal(saved, 17);
 });
 
 test('only a monitor hears of uncaught errors, so the listeners that decide how the process ends stay alone', (t) => {

@@ -52,13 +52,15 @@ export class Attempts {
     }
     if (queue.due === false) return this.#failed(item, record, crashError());
     backlog.update(queue, { isRunning: true });
-    if (caution.savesFirst(queue)) await saver.now();
+    const saved = saver.saveIfDue('attempt', queue);
+    caution.countAttempt(queue);
+    if (saved !== undefined) await saved;
     if (consumer.stopping.aborted || consumer.isTruncated) return true;
     const controller = new AbortController();
     let failure: { readonly error: unknown } | undefined;
     consumer.handlers.set(controller, item.place);
-    queue.busySince = consumer.source.clock.monotonic();
-    saver.soon();
+    queue.busySince = consumer.workTime.now();
+    saver.noteChange();
     try {
       await this.#call(item, view, controller);
     } catch (error) {

@@ -7,7 +7,8 @@ import { sideBySide } from '../../base/side-by-side.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { Copier, type FailedAttempt } from './copier.ts';
-import { copyReason, type Situation, SLOW_HANDLER } from './copy-rule.ts';
+import { copyReason, leavesMemory, looksBehindReadAhead, type RecordFacts } from './copy-rule.ts';
+import { type Situation, SLOW_AFTER } from './copy-rule.ts';
 import type { DeadLetter } from './dead-letters.ts';
 import { encodeSpans, extend, outside, type Span, within } from './finished.ts';
 import { bytesOf, placeOf, queueIdOf, type QueueState, type SourceRecord, type Summary } from './format.ts';
@@ -18,8 +19,8 @@ import { splitTree } from './trees.ts';
 
 /** How far a consumer reads ahead to find a free key. */
 const BYTES_IN_MEMORY: number = 32 * MIB;
-/** Milliseconds that a full read-ahead may wait before it makes room for other keys. */
-const LONG_WAIT = 1_000;
+
+type Progress = Pick<Summary, 'offset' | 'finished'>;
 
 /** What a save does. */
 interface Plan {
@@ -27,7 +28,7 @@ interface Plan {
   readonly passed: number;
   /** Their waiting records leave memory. */
   readonly stalled: ReadonlySet<Queue>;
-  readonly progress: Pick<Summary, 'offset' | 'finished'>;
+  readonly progress: Progress;
 }
 
 export class Backlog {
@@ -36,19 +37,21 @@ export class Backlog {
   next = 0;
   /** The last one, until it is saved. */
   failure: FailedAttempt | undefined;
-  /** The monotonic time at which the rule may give another answer than at the last save, if nothing happens. */
-  reviewAt: number = Infinity;
   readonly #loader: Loader;
   readonly #copier: Copier;
   readonly #consumer: Consumer;
   readonly #journal: Journal;
   /** The records after the stored offset. Each save drops those that are handled. */
   #recent: Item[] = [];
+  /** Those of them behind the last finished one. */
+  #notOvertaken: Item[] = [];
   /** What earlier runs have finished, and this one has yet to read past. */
   #inherited: Span[] = [];
   #inheritedRecords = 0;
   #read = 0;
-  #lacksRoom = false;
+  /** The work time at which the first record that the last save has left in memory becomes slow. */
+  #slowAt = Infinity;
+  #holdsUpKey = false;
   /** The unfinished records in memory, oldest first. */
   readonly #held = new Set<Item>();
   #bytes = 0;
@@ -85,17 +88,23 @@ export class Backlog {
     return this.#held.size >= this.#consumer.settings.readAhead || this.#bytes >= BYTES_IN_MEMORY;
   }
 
-  /** Whether the records in memory finish slowly, and would stay there. A few large ones get less time. */
+  /** Whether the records in memory finish slowly, and would stay there. */
   get isSlow(): boolean {
-    const [[oldest], situation] = [this.#held, this.#situation];
-    if (oldest === undefined || copyReason(oldest.queue, false, situation) !== undefined) return false;
-    return situation.now - oldest.since >= (LONG_WAIT * this.#held.size) / this.#consumer.settings.readAhead;
+    const [oldest] = this.#held;
+    if (oldest === undefined || leavesMemory(copyReason(factsOf(oldest, false), this.#situation(0)))) return false;
+    const { source, settings } = this.#consumer;
+    return looksBehindReadAhead(source.clock.monotonic() - oldest.since, this.#held.size / settings.readAhead);
   }
 
-  get #situation(): Situation {
-    const { source, suspected } = this.#consumer;
+  /** Milliseconds of work time after which a save would copy more than the last one, even if nothing happens. */
+  get untilSlow(): number {
+    return this.#slowAt - this.#consumer.workTime.now();
+  }
+
+  #situation(spareSummaryBytes: number): Situation {
+    const { workTime, suspected } = this.#consumer;
     const seeksCulprit = this.#journal.summary.caution > 0 || suspected.size > 0;
-    return { now: source.clock.monotonic(), lacksRoom: this.#lacksRoom, seeksCulprit };
+    return { now: workTime.now(), holdsUpKey: this.#holdsUpKey, spareSummaryBytes, seeksCulprit };
   }
 
   /** Returns the record's queue if nothing is ahead of it there. */
@@ -107,7 +116,9 @@ export class Backlog {
     const id = queueIdOf(record);
     const known = this.queues.get(id);
     const queue = known ?? new Queue(id);
-    const item = { queue, place, index, bytes: bytesOf(record), since, record, stored: undefined };
+    const overtakenAt = this.#inherited.length > 0 ? this.#consumer.workTime.now() : Infinity;
+    const item = { queue, place, index, bytes: bytesOf(record), since, overtakenAt, record, stored: undefined };
+    if (overtakenAt === Infinity) this.#notOvertaken.push(item);
     this.queues.set(id, queue);
     queue.items.push(item);
     this.#recent.push(item);
@@ -118,7 +129,7 @@ export class Backlog {
 
   /** At the next save, the records in memory go to disk, to make room for those of other keys. */
   spill(): void {
-    this.#lacksRoom = true;
+    this.#holdsUpKey = true;
   }
 
   /** The record whose turn it is. */
@@ -133,7 +144,7 @@ export class Backlog {
     const isAlone = queue.due !== 0;
     const record =
       (isAlone ? undefined : this.#loader.keptRecord(entry)) ?? (await this.#loader.record(entry, isAlone));
-    return { queue, place: entry.place, index: 0, bytes: 0, since: 0, record, stored };
+    return { queue, place: entry.place, index: 0, bytes: 0, since: 0, overtakenAt: Infinity, record, stored };
   }
 
   update(queue: Queue, change: Partial<QueueState>): void {
@@ -144,6 +155,7 @@ export class Backlog {
   /** Takes what `first` has returned out of its queue. Returns whether more records follow there. */
   finish(item: Item, letters?: readonly DeadLetter[]): boolean {
     const { queue, stored } = item;
+    this.#overtake(item.place);
     if (stored === undefined) item.letters = letters;
     else {
       this.#begin(queue, letters);
@@ -157,6 +169,14 @@ export class Backlog {
     queue.isRunning = false;
     queue.busySince = Infinity;
     return queue.onDisk + queue.items.length > 0 || !this.queues.delete(queue.id);
+  }
+
+  #overtake(place: number): void {
+    const items = this.#notOvertaken;
+    let now: number | undefined;
+    while ((items[0]?.place ?? Infinity) < place)
+      (items.shift() as Item).overtakenAt = now ??= this.#consumer.workTime.now();
+    if (items[0]?.place === place) items.shift();
   }
 
   /** Drops the waiting records after `place`. Only before any record is added. */
@@ -178,10 +198,10 @@ export class Backlog {
   async save(): Promise<void> {
     const [consumer, journal] = [this.#consumer, this.#journal];
     this.#recent = this.#recent.filter(({ record, letters }) => record !== undefined || letters !== undefined);
-    let plan = this.#plan(this.#situation);
-    if (!journal.holds(plan.progress.finished)) plan = this.#plan({ ...this.#situation, lacksRoom: true });
+    const plan = this.#plan();
     const [passed, { failure }] = [this.#recent.splice(0, plan.passed), this];
-    [this.#lacksRoom, this.failure] = [false, undefined];
+    this.#notOvertaken = this.#notOvertaken.filter(({ place }) => place > plan.progress.offset);
+    [this.#holdsUpKey, this.failure] = [false, undefined];
     const copied = await this.#copier.streamsToCopy(failure === undefined ? passed : [...passed, failure]);
     if (failure !== undefined) this.#copier.storeFailure(failure, copied);
     // The batches before the last keep the old spans, whose count does not fit their offsets.
@@ -201,23 +221,26 @@ export class Backlog {
       await consumer.patiently(() => consumer.source.eraseLateCopies(consumer.copies, [...copied.values()]));
   }
 
-  #plan(situation: Situation): Plan {
+  /** The offset goes to the last record that has a reason for a copy or is a dead letter. */
+  #plan(): Plan {
+    const withoutCopies = this.#progressAfter(0);
+    const situation = this.#situation(this.#journal.spareBytes(withoutCopies.finished));
     const stalled = new Set<Queue>();
-    let reached = -1;
-    this.reviewAt = Infinity;
-    for (const item of this.#held) {
-      const { queue } = item;
-      const reason = copyReason(queue, queue.onDisk === 0 && queue.items[0] === item, situation);
-      if (reason !== undefined) reached = item.place;
-      if (reason !== undefined && reason !== 'suspect') stalled.add(queue);
-      else this.reviewAt = Math.min(this.reviewAt, queue.busySince + SLOW_HANDLER);
+    let reached = this.#recent.findLast(({ letters }) => letters !== undefined)?.place ?? -1;
+    this.#slowAt = Infinity;
+    for (const item of [...this.#held].reverse()) {
+      const facts = factsOf(item, item.place < reached);
+      const reason = copyReason(facts, situation);
+      if (reason !== undefined) reached = Math.max(reached, item.place);
+      if (leavesMemory(reason)) stalled.add(item.queue);
+      else this.#slowAt = Math.min(this.#slowAt, facts.heldUpSince + SLOW_AFTER);
     }
-    const passed = this.#recent.findLastIndex(({ place, letters }) => place <= reached || letters !== undefined) + 1;
-    return { passed, stalled, progress: this.#progressAfter(passed) };
+    const passed = this.#recent.findLastIndex(({ place }) => place <= reached) + 1;
+    return { passed, stalled, progress: passed === 0 ? withoutCopies : this.#progressAfter(passed) };
   }
 
   /** The offset waits at the first of the other recent records, which are all unfinished. */
-  #progressAfter(passed: number): Plan['progress'] {
+  #progressAfter(passed: number): Progress {
     const [unfinished, spans] = [this.#recent.slice(passed), [] as Span[]];
     let from = -1;
     for (const { place } of unfinished) {
@@ -270,4 +293,14 @@ export class Backlog {
     this.#bytes -= bytes;
     if (stored !== undefined) this.#copier.entries.delete(stored.offset);
   }
+}
+
+function factsOf(item: Item, precedesWrite: boolean): RecordFacts {
+  const { queue } = item;
+  return {
+    attempts: queue.attempts,
+    heldUpSince: Math.min(queue.busySince, item.overtakenAt),
+    isRunning: queue.isRunning && queue.onDisk === 0 && queue.items[0] === item,
+    precedesWrite,
+  };
 }

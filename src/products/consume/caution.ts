@@ -42,18 +42,16 @@ export class Caution {
     this.#summary = summary;
   }
 
-  /** How many attempts may begin between two saves. */
-  get allowance(): number {
-    return UNSAVED_ATTEMPTS[this.#summary.caution] || Infinity;
+  /** How many attempts may begin between two saves. At 0, each is saved before it begins. */
+  get attemptsMax(): number {
+    return UNSAVED_ATTEMPTS[this.#summary.caution] ?? 0;
   }
 
-  /** Counts an attempt, and says whether it has to be saved before it begins. */
-  savesFirst(queue: QueueState): boolean {
+  countAttempt(queue: QueueState): void {
     const level = this.#summary.caution;
     if (queue.crashes + queue.attempts === 0 && (this.#begun += 1) > (UNSAVED_ATTEMPTS[level - 1] ?? Infinity)) {
       this.#summary.caution -= 1;
       this.#begun = 0;
     }
-    return level === TOP_LEVEL || isSuspect(queue);
   }
 }

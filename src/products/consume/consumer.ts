@@ -7,6 +7,7 @@ import type { Feed, FeedReadOptions, Stream } from '../../index.ts';
 import { type ConsumerSource, retryIf } from '../../internal.ts';
 import type { SourceRecord } from './format.ts';
 import type { Settings } from './options.ts';
+import { WorkTime } from './work-time.ts';
 
 type Range = Pick<FeedReadOptions, 'to' | 'limit' | 'skipped' | 'signal'> & { readonly from: number };
 
@@ -41,6 +42,7 @@ export class Consumer {
   readonly read: Read;
   /** The source's, at the start. */
   readonly epoch: number;
+  readonly workTime: WorkTime;
   /** By stream, the offset behind its last note, and where that dead letter has been. */
   readonly noted: Map<string, { readonly offset: number; readonly trail: readonly string[] }> = new Map();
   /** Of the handlers that run and have not timed out, with the places of their records. */
@@ -64,6 +66,7 @@ export class Consumer {
     [this.feed, this.state, this.copies] = parts;
     this.read = readerOf(this.feed ?? source.stream);
     this.epoch = source.epoch;
+    this.workTime = new WorkTime(source.clock);
   }
 
   static async open(source: ConsumerSource, settings: Settings): Promise<Consumer> {

@@ -1,6 +1,7 @@
 /** Takes the offset in the journal past records, together with their dead letters, or their copies and entries. */
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Consumer } from './consumer.ts';
+import { allowsContent } from './copy-rule.ts';
 import { reasonOf } from './dead-letters.ts';
 import { decodeCopy, encodeCopy, type Entry, placeOf, type SourceRecord } from './format.ts';
 import type { Journal } from './journal.ts';
@@ -38,14 +39,13 @@ export class Copier {
     this.#journal = journal;
   }
 
-  /** No copy may outlive a deletion deadline, so a stream that has one gets none. */
   async streamsToCopy(items: readonly Pick<Item, 'record'>[]): Promise<StreamIds> {
     const { store, name: sourceName } = this.#consumer.source;
     const names = new Set(items.filter(({ record }) => record !== undefined).map(({ record }) => record?.stream));
     const ids = new Map<string | undefined, number>();
     const lookUp = async (name: string | undefined): Promise<void> => {
       const found = await this.#consumer.patiently(() => store.catalogue.describe(name ?? sourceName));
-      if (found !== undefined && found.config.deletionDeadline === undefined) ids.set(name, found.streamId);
+      if (found !== undefined && allowsContent(found.config)) ids.set(name, found.streamId);
     };
     await sideBySide([...names], lookUp, 256);
     return ids;

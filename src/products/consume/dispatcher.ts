@@ -56,7 +56,7 @@ export class Dispatcher {
     const { consumer, backlog, retries, saver } = this.#parts;
     onAbort(consumer.stopping, () => this.#taken.notify());
     retries.start(backlog.queues.values());
-    saver.soon();
+    saver.noteChange();
     this.#intakeTurn = this.#schedule.now();
     try {
       for await (const records of batches) {
@@ -75,12 +75,11 @@ export class Dispatcher {
     const { consumer, saver } = this.#parts;
     if (consumer.stopping.aborted) return;
     while (!this.#isPaused && this.#running.size < consumer.settings.concurrency) {
-      if (saver.isBehind) return void saver.now();
       const [now, { firstTurn }] = [this.#schedule.now(), this.#schedule];
       const takesNew = this.#intakeTurn < firstTurn && this.#hasRoom();
       if ((!takesNew && firstTurn === Infinity) || !this.#isInSlice(now)) break;
-      if (saver.wakes()) continue;
-      saver.soon();
+      if (saver.saveIfDue('work') !== undefined) return;
+      saver.noteChange();
       const queue = takesNew ? this.#takeNew(now) : this.#schedule.take();
       if (queue !== undefined) this.#start(queue);
     }
@@ -120,7 +119,7 @@ export class Dispatcher {
       return (await this.#scout.look()) || this.#scout.knowsFreeKey();
     }
     backlog.spill();
-    await saver.now();
+    await saver.saveIfDue('heldUp');
     return true;
   };
 
@@ -154,8 +153,13 @@ export class Dispatcher {
     const { consumer, overdue } = this.#parts;
     const earlier = overdue.get(queue.id);
     if (earlier !== undefined) {
-      queue.busySince = consumer.source.clock.monotonic() - consumer.settings.timeout;
-      void earlier.then(() => this.#enqueue(queue)).then(this.#dispatch);
+      queue.busySince = consumer.workTime.now() - consumer.settings.timeout;
+      consumer.workTime.begin();
+      void earlier.then(() => {
+        consumer.workTime.end();
+        this.#enqueue(queue);
+        this.#dispatch();
+      });
     } else if (isSuspect(queue) && queue.due !== false) {
       this.#isPaused = this.#suspects.isIdle;
       this.#suspects.take(() => this.#runAlone(queue)).catch(consumer.fail);
@@ -165,6 +169,7 @@ export class Dispatcher {
   async #run(queue: Queue): Promise<void> {
     const { consumer, saver } = this.#parts;
     this.#running.add(queue);
+    consumer.workTime.begin();
     saver.countAttempt();
     try {
       if (await this.#attempts.run(queue)) this.#enqueue(queue);
@@ -174,7 +179,8 @@ export class Dispatcher {
     // Otherwise new keys would get one turn for a whole round of retries that fail.
     if (queue.attempts > 1) this.#intakeTurn = 0;
     this.#running.delete(queue);
-    saver.soon();
+    consumer.workTime.end();
+    saver.noteChange();
     this.#ended.notify();
     this.#dispatch();
   }
@@ -186,8 +192,7 @@ export class Dispatcher {
     await finishesWithin(this.#fewerThan(1), timeAlone(queue), timers);
     await this.#fewerThan(consumer.settings.concurrency);
     if (consumer.stopping.aborted) return;
-    // Its end is saved first, or it would get the blame for the next crash.
-    const saved = this.#run(queue).then(() => saver.now());
+    const saved = this.#run(queue).then(() => saver.saveIfDue('alone'));
     await finishesWithin(saved, timeAlone(queue), timers);
     this.#isPaused = false;
     this.#dispatch();

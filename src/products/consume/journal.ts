@@ -81,11 +81,12 @@ export class Journal {
     this.#lastSummary = this.#summaryText;
   }
 
-  /** Returns whether it slept. */
-  wake(): boolean {
-    const wasDormant = this.#isDormant;
+  get isDormant(): boolean {
+    return this.#isDormant;
+  }
+
+  wake(): void {
     this.#isDormant = false;
-    return wasDormant;
   }
 
   /** The next flush stores the summary and the offset, even if they are unchanged. */
@@ -97,10 +98,10 @@ export class Journal {
     return JSON.stringify(this.#isDormant ? { ...this.summary, phase: undefined, caution: undefined } : this.summary);
   }
 
-  /** Whether the summary has room for it, and for its other fields to grow by `spare` bytes. */
-  holds(finished: Summary['finished'], spare: number = RECORD_BYTES): boolean {
-    const most = Math.min(this.stepBytes / 4, this.#consumer.source.maxRecordBytes) - spare;
-    return finished === undefined || Buffer.byteLength(JSON.stringify({ ...this.summary, finished })) <= most;
+  /** What the summary has left with it, once its other fields have grown by `growth` bytes. */
+  spareBytes(finished: Summary['finished'], growth: number = RECORD_BYTES): number {
+    const most = Math.min(this.stepBytes / 4, this.#consumer.source.maxRecordBytes) - growth;
+    return finished === undefined ? Infinity : most - Buffer.byteLength(JSON.stringify({ ...this.summary, finished }));
   }
 
   /** What a copy and its entry add to a batch. `isKnown`: the batch has their queue already. */
@@ -198,7 +199,7 @@ export class Journal {
     this.wake();
     this.#lastSummary = this.#summaryText;
     // The spans of an earlier run may exceed a lower `maxRecordBytes`. Without them, a crash only repeats records.
-    const without = this.holds(summary.finished, NUMBER_BYTES) ? {} : { spans: '', records: 0 };
+    const without = this.spareBytes(summary.finished, NUMBER_BYTES) >= 0 ? {} : { spans: '', records: 0 };
     const finished = summary.finished && { ...summary.finished, ...without, at: this.end };
     step.state.push({ key: KIND.summary, value: JSON.stringify({ ...summary, finished }) });
     if (this.storesOffset) step.offset = summary.offset;

@@ -1,15 +1,15 @@
 /** The unfinished records of one key. */
-import type { KeyFacts } from './copy-rule.ts';
 import type { DeadLetter } from './dead-letters.ts';
 import type { Entry, QueueState, SourceRecord } from './format.ts';
 
-export class Queue implements QueueState, KeyFacts {
+export class Queue implements QueueState {
   readonly id: string;
   trees: number[] = [];
   attempts = 0;
   due: number | false = 0;
   isRunning = false;
   crashes = 0;
+  /** The work time since which a handler has held it, or `Infinity`. */
   busySince: number = Infinity;
   /** So many of its first records are not in memory. */
   onDisk = 0;
@@ -31,6 +31,8 @@ export interface Item {
   readonly bytes: number;
   /** The monotonic time at which it was read. */
   readonly since: number;
+  /** The work time since which a later record has been finished, or `Infinity`. */
+  overtakenAt: number;
   /** Absent once it is finished, or if it was removed from the source. */
   record: SourceRecord | undefined;
   /** Once it is a waiting record. */

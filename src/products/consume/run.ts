@@ -172,7 +172,7 @@ async function handleRecords(consumer: Consumer, claimed: Claim, { isResumed, ov
   const from = claimed.before !== undefined && summary.offset < 0 ? 0 : options.from;
   const batches = feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options);
   await dispatcher.run(feed === undefined && summary.offset < 0 ? withFirstGap(consumer, backlog, batches) : batches);
-  await saver.last();
+  await saver.saveIfDue('stop');
 }
 
 function whenAborted(signal: AbortSignal | undefined, action: (reason: unknown) => void): () => void {

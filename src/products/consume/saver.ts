@@ -1,17 +1,14 @@
-/** Decides when a consumer's progress is saved, and how far it may run ahead of that. */
+/** Keeps count of what a consumer has yet to save, and saves it when `saveReason` says so. */
 import { AsyncResource } from 'node:async_hooks';
 import { onAbort } from '../../base/abort-listeners.ts';
-import { MIB } from '../../limits/limits.ts';
 import type { Backlog } from './backlog.ts';
-import type { Caution } from './caution.ts';
+import { type Caution, isSuspect } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import type { DeadLetter } from './dead-letters.ts';
-import { bytesOf } from './format.ts';
+import { bytesOf, type QueueState } from './format.ts';
 import type { Journal } from './journal.ts';
+import { type Moment, SAVE_INTERVAL, saveReason } from './save-rule.ts';
 
-/** Milliseconds from a change to its save. */
-const INTERVAL = 50;
-const UNSAVED_LETTER_BYTES: number = 8 * MIB;
 /** After so many milliseconds without a turn of the event loop, another process may have taken over. */
 const STALL = 2_500;
 
@@ -21,6 +18,8 @@ export class Saver {
   readonly #backlog: Backlog;
   readonly #journal: Journal;
   readonly #caution: Caution;
+  #hasChanged = false;
+  #isStartUnsaved: boolean;
   #attempts = 0;
   #letterBytes = 0;
   #stalls = 0;
@@ -29,14 +28,15 @@ export class Saver {
   /** Whether the last save has yet to begin. */
   #isAhead = false;
   #cancelTimer: (() => void) | undefined;
+  /** No timer begins another save after that of the stop. */
   #hasEnded = false;
-  #cancelReview: (() => void) | undefined;
 
   constructor(consumer: Consumer, backlog: Backlog, journal: Journal, caution: Caution) {
     this.#consumer = consumer;
     this.#backlog = backlog;
     this.#journal = journal;
     this.#caution = caution;
+    this.#isStartUnsaved = journal.isDormant;
     if (consumer.source.isShared && !consumer.stopping.aborted)
       onAbort(consumer.stopping, consumer.source.timers.every(STALL / 2, this.#countStall));
   }
@@ -47,19 +47,6 @@ export class Saver {
     this.#awakeAt = now;
   };
 
-  /** Whether further attempts have to wait for a save. */
-  get isBehind(): boolean {
-    if (this.#consumer.source.isShared) this.#countStall();
-    return this.#stalls > 0 || this.#attempts >= this.#caution.allowance || this.#letterBytes >= UNSAVED_LETTER_BYTES;
-  }
-
-  /** Whether this is the first work after a start that wrote nothing. It waits for a save, or no crash would show. */
-  wakes(): boolean {
-    if (!this.#journal.wake()) return false;
-    this.#stalls += 1;
-    return true;
-  }
-
   countAttempt(): void {
     this.#attempts += 1;
   }
@@ -68,45 +55,57 @@ export class Saver {
     for (const letter of letters) this.#letterBytes += bytesOf(letter);
   }
 
-  soon(): void {
-    this.#cancelTimer ??= this.#after(INTERVAL);
+  noteChange(): void {
+    if (this.#hasChanged) return;
+    this.#hasChanged = true;
+    this.#setTimer();
   }
 
-  /** No timer begins another save after this one. */
-  last(): Promise<void> {
-    this.#hasEnded = true;
-    return this.now();
-  }
-
-  #after(delay: number): (() => void) | undefined {
-    if (this.#hasEnded) return undefined;
-    return this.#consumer.source.timers.after(
-      delay,
-      AsyncResource.bind(() => void this.now()),
-    );
-  }
-
-  /** Resolves when all that has happened so far is durable. A failure also ends the consumer. */
-  now(): Promise<void> {
-    if (this.#isAhead) return this.#last;
-    this.#isAhead = true;
-    this.#last = this.#last.then(() => this.#save());
-    this.#last.catch(this.#consumer.fail);
+  /** Returns the save if one is due. It resolves when all that has happened is durable. A failure ends the consumer. */
+  saveIfDue(moment: Moment, queue?: QueueState): Promise<void> | undefined {
+    if (moment === 'work' && this.#consumer.source.isShared) this.#countStall();
+    const reason = saveReason(moment, {
+      hasChanged: this.#hasChanged,
+      untilSlow: moment === 'timer' ? this.#backlog.untilSlow : Infinity,
+      isStartUnsaved: this.#isStartUnsaved,
+      stalls: this.#stalls,
+      attempts: this.#attempts,
+      attemptsMax: this.#caution.attemptsMax,
+      letterBytes: this.#letterBytes,
+      isSuspect: queue !== undefined && isSuspect(queue),
+    });
+    if (reason === undefined) return undefined;
+    if (reason === 'start') this.#journal.wake();
+    this.#hasEnded ||= reason === 'stop';
+    if (!this.#isAhead) {
+      this.#isAhead = true;
+      this.#last = this.#last.then(() => this.#save());
+      this.#last.catch(this.#consumer.fail);
+    }
     return this.#last;
   }
 
-  async #save(): Promise<void> {
-    this.#isAhead = false;
+  #setTimer(): void {
     this.#cancelTimer?.();
-    this.#cancelReview?.();
-    this.#cancelTimer = undefined;
+    const delay = this.#hasChanged ? SAVE_INTERVAL : Math.max(SAVE_INTERVAL, Math.ceil(this.#backlog.untilSlow));
+    if (this.#hasEnded || delay === Infinity) return;
+    const fire = (): void => {
+      if (this.saveIfDue('timer') === undefined) this.#setTimer();
+    };
+    this.#cancelTimer = this.#consumer.source.timers.after(delay, AsyncResource.bind(fire));
+  }
+
+  async #save(): Promise<void> {
+    this.#isAhead = this.#hasChanged = false;
+    this.#cancelTimer?.();
     const [attempts, letterBytes, stalls] = [this.#attempts, this.#letterBytes, this.#stalls];
+    const savesStart = !this.#journal.isDormant;
     await this.#backlog.save();
     this.#attempts -= attempts;
     this.#letterBytes -= letterBytes;
     this.#stalls -= stalls;
-    const delay = Math.max(INTERVAL, this.#backlog.reviewAt - this.#consumer.source.clock.monotonic());
-    if (delay < Infinity) this.#cancelReview = this.#after(Math.ceil(delay));
+    if (savesStart) this.#isStartUnsaved = false;
+    if (!this.#hasChanged) this.#setTimer();
     this.onSaved();
   }
 }
