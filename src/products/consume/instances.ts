@@ -6,7 +6,7 @@ import { queueMicrotask } from '../../base/event-loop.ts';
 import { systemRandom } from '../../base/random.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { Stream } from '../../index.ts';
-import { committedEndOf, RangeWatch } from '../../internal.ts';
+import { committedEndOf, rangeOf, RangeWatch } from '../../internal.ts';
 import type { Consumer } from './consumer.ts';
 import type { Journal } from './journal.ts';
 import type { Settings } from './options.ts';
@@ -41,7 +41,11 @@ export async function askForOthers(consumer: Consumer, wasStopped: boolean): Pro
   while (waited < patience) {
     await consumer.source.timers.sleep(INTERVAL, stopping);
     if (stopping.aborted) return;
-    if ((await openQuestion(consumer)) !== question) throw alreadyRunning(consumer.settings);
+    if ((await openQuestion(consumer)) !== question) {
+      // The question also goes with a deleted state, for which this throws.
+      await rangeOf(consumer.state);
+      throw alreadyRunning(consumer.settings);
+    }
     if ((waited += INTERVAL) >= patience) patience = Number((await metadataOf(consumer, copies))?.['patience'] ?? 0);
   }
   if (waited > PATIENCE)
