@@ -8,6 +8,8 @@ import type { OpenOptions, Store } from '../../src/index.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { type Coordinator, coordinatorBehind, openIn, randomSurvival } from '../../src/testing/index.ts';
 import { SimulatedDisk, SimulatedEnvironment, SimulatedTime, UnreliableService } from '../../src/testing/index.ts';
+import { consume } from '../../src/products/consume/index.ts';
+import { putObject } from '../../src/testing/index.ts';
 import { atEnd } from '../support/at-end.ts';
 
 export const MODES = ['local', 'shared'] as const;
@@ -18,6 +20,16 @@ const RING = { slots: 2, slotBytes: 64 * 1024 };
 /** Simulated milliseconds in a turn of the event loop, and until a wait counts as a hang. */
 const TICK = 4;
 const HANG = 600_000;
+
+/** What a process runs: this checkout, or an earlier release. */
+export const THIS_BUILD = { consume, openIn, SimulatedEnvironment };
+export type Build = typeof THIS_BUILD;
+
+/** All that is stored at one moment, as in a volume snapshot or a dump. */
+export interface Image {
+  readonly disk: SimulatedDisk;
+  readonly objects: MemoryObjectStore;
+}
 
 export interface SimulatedProcess {
   readonly store: Store;
@@ -55,7 +67,7 @@ export class Machine {
   /** Of the local store, or of the shared store's coordinator. */
   disk = new SimulatedDisk();
   readonly #mode: Mode;
-  readonly #objects = new MemoryObjectStore(this.time);
+  #objects = new MemoryObjectStore(this.time);
   readonly #kills: (() => void)[] = [];
   #coordinator: Promise<Coordinator> | undefined;
 
@@ -65,12 +77,13 @@ export class Machine {
     this.random = new SeededRandom(seed);
   }
 
-  async boot(interval = 5): Promise<SimulatedProcess> {
+  async boot(interval = 5, build: Build = THIS_BUILD): Promise<SimulatedProcess> {
     const { time, random } = this;
     const isLocal = this.#mode === 'local';
     const fileSystem = isLocal ? this.disk : new SimulatedDisk();
-    const openObjects = () => Promise.resolve(this.#objects);
-    const environment = new SimulatedEnvironment({ fileSystem, time, seed: random.uint32(), openObjects });
+    const objects = this.#objects;
+    const openObjects = () => Promise.resolve(objects);
+    const environment = new build.SimulatedEnvironment({ fileSystem, time, seed: random.uint32(), openObjects });
     const stall = stallable(environment.timers, time);
     const service = new UnreliableService(random, {});
     const shared: OpenOptions = {
@@ -79,7 +92,7 @@ export class Machine {
       objects: { descriptor: { module: 'simulated:objects', options: {} }, open: openObjects },
       coordinator: { open: async () => coordinatorBehind(await this.#openCoordinator(), service) },
     };
-    const store = await this.finish(openIn(environment, isLocal ? { dir: '/store', wal: RING } : shared));
+    const store = await this.finish(build.openIn(environment, isLocal ? { dir: '/store', wal: RING } : shared));
     const kill = (losesPower = false): void => {
       if (booted.isDead) return;
       booted.isDead = true;
@@ -97,6 +110,20 @@ export class Machine {
     const booted = { store, environment, service, isDead: false, stall, kill };
     this.#kills.push(kill);
     return booted;
+  }
+
+  async image(): Promise<Image> {
+    const image = { disk: this.disk.copy(), objects: new MemoryObjectStore(this.time) };
+    for await (const { key, bytes } of this.#objects.list())
+      await putObject(image.objects, key, await this.#objects.read(key, 0, bytes));
+    return image;
+  }
+
+  /** Once its processes are dead. */
+  restore({ disk, objects }: Image): void {
+    this.disk = disk;
+    this.#objects = objects;
+    this.#coordinator = undefined;
   }
 
   /** Lets time pass until the work has ended. */
