@@ -1,63 +1,10 @@
 /** When records are copied, and what is kept of those that finish beyond the stored offset, on a simulated machine. */
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
-import type { Store, StreamRecord } from '../../src/index.ts';
-import { ConsumerSource } from '../../src/internal.ts';
-import { type Attempt, type ConsumeOptions, settingsOf } from '../../src/products/consume/options.ts';
-import { runConsumer } from '../../src/products/consume/run.ts';
+import { test } from 'node:test';
 import { SEED } from '../support/seed.ts';
-import { Machine, type Mode, MODES } from './machine.ts';
-import { copiesMade, countsOf, fail, hang, HOUR } from './running.ts';
-import { type Plan, sourceOf } from './workload.ts';
-
-type Handle = (value: string, attempt: Attempt) => unknown;
-
-const series = (key: string, length: number) => Array.from({ length }, (_, index) => `${key}${index}`);
-const inTurns = (keys: string, length: number) => series('', length).flatMap((n) => keys.split('').map((k) => k + n));
-
-/** A value's first letter is its key, or in a feed its stream. */
-async function sceneOf(store: Store, kind: Plan['kind'], { time }: Machine) {
-  const source = await sourceOf(store, kind);
-  const target = new ConsumerSource(source);
-  const streamOf = (key: string) => store.stream(kind === 'feed' ? `s${key}` : 's');
-  const append = async (values: string[]) => {
-    for (let at = 0; at < values.length; at += 100) {
-      const batch = store.batch();
-      for (const value of values.slice(at, at + 100))
-        batch.append(await streamOf(value[0]!), [{ key: value[0]!, value }]);
-      await batch.commit();
-    }
-  };
-  /** Until nothing is left, or for so long from the first attempt. Returns the values that were handled. */
-  const run = async (handle: Handle, lasts?: number, options: ConsumeOptions = {}, readAhead = 10_000) => {
-    const [stop, handled] = [new AbortController(), [] as string[]];
-    let timer: unknown;
-    const handler = async ({ value }: StreamRecord, attempt: Attempt) => {
-      if (lasts !== undefined) timer ??= time.after(lasts, () => stop.abort());
-      await handle(String(value), attempt);
-      handled.push(String(value));
-    };
-    const given = { concurrency: 16, untilIdle: true, retryWaiting: true, backoff: () => HOUR, failed: String };
-    const settings = settingsOf(target, 'c', handler, { ...given, ...options, signal: stop.signal });
-    await runConsumer(target, { ...settings, readAhead });
-    return handled;
-  };
-  /** Only the records of `b` finish. */
-  const overtake = async () => {
-    for (const value of ['b', ...inTurns('ab', 3)]) await append([value]);
-    await run((value, attempt) => value.startsWith('b') || hang(value, attempt), 500);
-  };
-  return { store, source, target, time, streamOf, append, run, overtake };
-}
-
-function scenario(mode: Mode, kind: Plan['kind'], name: string, play: (scene: Scene, t: TestContext) => Promise<void>) {
-  test(`${mode} ${kind}: ${name}`, async (t) => {
-    const machine = new Machine(t, mode, SEED);
-    await machine.finish(sceneOf((await machine.boot()).store, kind, machine).then((scene) => play(scene, t)));
-  });
-}
-
-type Scene = Awaited<ReturnType<typeof sceneOf>>;
+import { Machine, MODES } from './machine.ts';
+import { copiesMade, countsOf, fail, hang } from './running.ts';
+import { inTurns, scenario, sceneOf, series } from './scene.ts';
 
 for (const mode of MODES) {
   for (const kind of ['stream', 'feed'] as const) {
@@ -83,6 +30,28 @@ for (const mode of MODES) {
         assert.deepEqual(await run(String), series('a', 200).slice(handle === undefined ? 1 : 0));
       });
     }
+
+    for (const isRestarted of [false, true]) {
+      const name = `records that stay overtaken ${isRestarted ? 'after a restart ' : ''}outlast a trim, and list no ranges`;
+      scenario(mode, kind, name, async ({ target, time, streamOf, append, run }) => {
+        const handle = (value: string) => value.startsWith('b') || time.sleep(200);
+        for (const value of inTurns('ab', 40)) await append([value]);
+        const handled = isRestarted ? await run(handle, 500) : [];
+        handled.push(...(await run(handle, 1_300)));
+        const state = await target.openPart('c', 'state');
+        assert.doesNotMatch(String((await state.get((await state.info()).nextOffset - 1))?.value), /spans/);
+        const stream = await streamOf('a');
+        await stream.trim((await stream.info()).nextOffset);
+        assert.deepEqual([...handled, ...(await run(String))].sort(), inTurns('ab', 40).sort());
+      });
+    }
+
+    scenario(mode, kind, 'a backlog that nothing overtakes is not copied', async ({ source, time, append, run }) => {
+      await append(['b0']);
+      await append(series('a', 50));
+      assert.equal((await run(() => time.sleep(100))).length, 51);
+      assert.equal(await copiesMade(source), 0);
+    });
 
     scenario(mode, kind, 'the copies of a key lie together', async ({ target, append, run }) => {
       await append(inTurns('abcd', 50));
@@ -133,6 +102,18 @@ for (const mode of MODES) {
     },
   );
 }
+
+test('a consumer that waits for a slow store copies nothing', async (t) => {
+  const machine = new Machine(t, 'shared', SEED);
+  const { store } = await machine.boot(3_000);
+  const play = async () => {
+    const { source, append, run } = await sceneOf(store, 'stream', machine);
+    await Promise.all(['a', 'b', 'c', 'd'].map((key) => append(series(key, 2_500))));
+    assert.equal((await run(String)).length, 10_000);
+    assert.equal(await copiesMade(source), 0);
+  };
+  await machine.finish(play());
+});
 
 scenario('local', 'stream', 'new records run where finished ones were truncated', async (scene) => {
   await scene.overtake();

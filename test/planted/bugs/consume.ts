@@ -25,11 +25,27 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'consume trusts its spans after a truncation',
-    file: 'src/products/consume/recovery.ts',
+    file: 'src/products/consume/moves.ts',
     source: 'finished.epoch === consumer.epoch',
     replacement: 'finished.epoch <= consumer.epoch',
     breaks: 'every record is handled or becomes a dead letter',
     caughtBy: test('consume/copying', 'were truncated'),
+  },
+  {
+    name: 'consume keeps a moved offset in place of -1',
+    file: 'src/products/consume/moves.ts',
+    source: 'await consumer.source.removeOffset(consumer.settings.reference);',
+    replacement: '',
+    breaks: 'every record is handled or becomes a dead letter',
+    caughtBy: test('consume/moves', 'runs the first record'),
+  },
+  {
+    name: 'a batch stores an offset before its mark',
+    file: 'src/stream/batch.ts',
+    source: '.finally(order.hold(source))',
+    replacement: '',
+    breaks: 'the records after a stored offset run again',
+    caughtBy: test('consume/moves', 'a power cut at any write of a batch'),
   },
   {
     name: 'closing drops an append together with an abandoned save',
