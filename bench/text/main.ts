@@ -1,10 +1,10 @@
-/** `npm run bench:text`: text in and out, beside the last release, `sqlite3` and DuckDB. */
+/** `npm run bench:text`: text in and out, beside release 0.6.0, `sqlite3` and DuckDB. */
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { makeDirectory, parseCount, workingDirectory } from '../options.ts';
-import { buildRelease, LAST_RELEASE } from '../peers/release.ts';
+import { buildRelease } from '../peers/release.ts';
 import { makeScratch } from '../scratch.ts';
 import { formatRatio } from '../format.ts';
 import { ratioSpread, rotated, spreadOf } from '../statistics.ts';
@@ -18,7 +18,7 @@ const RATIO_COLUMNS = [2, 8];
 const HELP = `usage: npm run bench:text -- [options]
 
 Measures CSV, JSON lines, Parquet and LZ4 batches of Kafka on their way in and out, on generated events and on real
-flights from vega-datasets. Runs on Linux. Exits with 1 if a ratio to the last release is above its limit.
+flights from vega-datasets. Runs on Linux. Exits with 1 if a ratio to release 0.6.0 is above its limit.
 
 Commands count with their start and their flush. A server is warmed up by one pass, and counts until it is idle again.
 The peers fill a table of typed columns from the same files, and export it. Subjects take turns in rotating order.
@@ -26,14 +26,14 @@ The peers fill a table of typed columns from the same files, and export it. Subj
   --rows <n>        rows of each corpus (default 500,000)
   --rounds <n>      runs of each measurement, of which the median counts (default 3)
   --only <text>     only the rows whose corpus and name contain this text
-  --against <path>  a built checkout in place of the last release, which is otherwise built from the git history
+  --against <path>  a built checkout in place of release 0.6.0, which is otherwise built from the git history
   --dir <path>      working directory, on a real disk (default .data in the current directory)
 `;
 
 interface Case {
   readonly name: string;
   run(build: BuildRuns): Cost | Promise<Cost>;
-  /** Of the CPU time, to that of the last release. */
+  /** Of the CPU time, to that of `BASELINE`. */
   readonly limit?: number;
   readonly target: number;
   /** For the CPU time of each record, in place of that of all. */
@@ -66,6 +66,8 @@ const CASES: readonly Case[] = [
 const PEER_TARGETS: Readonly<Record<PeerTask, number>> = { csv: 0.5, json: 0.5, ndjson: 1, parquet: 1 };
 const CHECKOUT = join(import.meta.dirname, '..', '..', '..');
 const RELEASE = 'release';
+/** 0.6.0, the last release without the text kernels. The limits are gains over it. */
+const BASELINE = '54ac6c6f';
 
 const { values } = parseArgs({
   options: {
@@ -86,7 +88,7 @@ else say('skipped: this benchmark reads CPU times from the /proc of Linux');
 
 async function measure(parent: string): Promise<void> {
   const release =
-    values.against === undefined ? buildRelease(CHECKOUT, LAST_RELEASE, parent, say) : resolve(values.against);
+    values.against === undefined ? buildRelease(CHECKOUT, BASELINE, parent, say) : resolve(values.against);
   const before = processorTicks();
   for (const { name, isInstalled } of PEERS) if (!isInstalled) say(`${name} is left out: it is not installed`);
   for (const corpus of CORPORA) {
