@@ -35,7 +35,7 @@ export class ConsumerMoves {
     this.#sourceIds = sourceIds;
   }
 
-  /** A local store marks at once, and returns that work, if any. A shared store calls `mark` as it writes the offset. */
+  /** A local store marks at once, and returns that work, if any. A shared store calls `mark` before it writes. */
   note(sourceId: number, reference: string): Promise<void> | undefined {
     const { shared, coordinator } = this.#parts;
     const mayHaveState = shared ? coordinator.supports('feeds') : this.#sourceIds.has(sourceId);

@@ -132,7 +132,7 @@ export class ConsumerSource {
     return this.#states.guards.add(this.stream.streamId, reference, only, guard);
   }
 
-  /** Whether somebody has stored an offset under the name of the consumer with these copies. It must guard it by now. */
+  /** Whether somebody has stored the offset of the consumer with these copies. It must guard that offset by now. */
   async wasMoved(copies: Stream): Promise<boolean> {
     await this.#states.moves.mark();
     this.#states.moves.reset(this.stream.streamId);

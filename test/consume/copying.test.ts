@@ -32,7 +32,7 @@ for (const mode of MODES) {
     }
 
     for (const isRestarted of [false, true]) {
-      const name = `records that stay overtaken ${isRestarted ? 'after a restart ' : ''}outlast a trim, and list no ranges`;
+      const name = `records that stay overtaken ${isRestarted ? 'after a restart ' : ''}are copied`;
       scenario(mode, kind, name, async ({ target, time, streamOf, append, run }) => {
         const handle = (value: string) => value.startsWith('b') || time.sleep(200);
         for (const value of inTurns('ab', 40)) await append([value]);

@@ -1,5 +1,5 @@
 /**
- * What a consumer owes, given what its operator has done: each record is handled, becomes a dead letter, or is reported.
+ * What a consumer owes, given what its operator has done: each record is handled, a dead letter, or reported.
  * It knows only the manual. Where that allows two outcomes, as for a move after a crash, nothing is owed.
  */
 import assert from 'node:assert/strict';

@@ -49,7 +49,7 @@ export function leavesMemory(reason: CopyReason | undefined): boolean {
   return reason === 'failed' || reason === 'slow' || reason === 'room';
 }
 
-/** No copy may outlive a deletion deadline. A waiting record of such a stream has only its entry, whatever its reason. */
+/** No copy may outlive a deletion deadline. A waiting record of such a stream only gets its entry. */
 export function allowsContent({ deletionDeadline }: Stream['config']): boolean {
   return deletionDeadline === undefined;
 }

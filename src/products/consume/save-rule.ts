@@ -8,9 +8,9 @@ const UNSAVED_LETTER_BYTES: number = 8 * MIB;
 export type SaveReason = 'change' | 'slow' | 'start' | 'stall' | 'attempts' | 'letters' | 'culprit' | 'room' | 'stop';
 
 /**
- * When the question is asked: as a `timer` fires, before more `work` is taken on, before an `attempt` calls the handler,
- * after a suspect has run `alone`, when a key is `heldUp` by the full read-ahead, and once a `stop` has ended all
- * handlers. Except for the timer, what follows waits for the save.
+ * When the question is asked: as a `timer` fires, before more `work` is taken on, before an `attempt` calls the
+ * handler, after a suspect has run `alone`, when a key is `heldUp` by the full read-ahead, and once a `stop` has ended
+ * all handlers. Except for the timer, what follows waits for the save.
  */
 export type Moment = 'timer' | 'work' | 'attempt' | 'alone' | 'heldUp' | 'stop';
 
