@@ -285,6 +285,8 @@ export interface StreamFilter {
   readonly configured?: true | undefined;
   /** A hint, which may be ignored: streams for which `storeOffsets` has stored nothing are not needed. */
   readonly withOffsets?: true | undefined;
+  /** A hint, which may be ignored: streams of other names are not needed. */
+  readonly names?: readonly string[] | undefined;
 }
 
 /** Which objects are listed. */

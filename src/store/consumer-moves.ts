@@ -6,40 +6,46 @@ import { sideBySide } from '../base/side-by-side.ts';
 import { Turns } from '../base/turns.ts';
 import { selectStreams } from '../coordinator/select-streams.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
-import { REFERENCES_MAX } from '../limits/limits.ts';
-import { CONSUMER_NAME_PREFIX, isMoved, MOVED_KEY, prefixOf } from '../record/consumer-state.ts';
+import { CONSUMER_NAME_PREFIX, isMoved, MOVED_KEY, prefixOf, sourceIdOf } from '../record/consumer-state.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import { configOf } from '../stream/stream-options.ts';
 import type { StoreParts } from './parts.ts';
 
-/** While consumers have fewer streams than this, one listing answers for any number of names. */
-const LISTED_MAX = 256;
-
-/** By the id of their source. */
-type References = Map<number, Set<string>>;
-
 export class ConsumerMoves {
   readonly #parts: Pick<StoreParts, 'coordinator' | 'shared'>;
-  readonly #sourceIds: ReadonlySet<number>;
-  #noted: References = new Map();
-  /** Those that are marked or have no state. A shared store keeps none, because any process may start a consumer. */
-  readonly #settled: References = new Map();
+  /** In a local store, by source, the names of the `copies` that may have no mark. */
+  readonly #unmarked = new Map<number, Set<string>>();
+  /** By source, the references whose offsets were stored since the last round began. */
+  #noted = new Map<number, Set<string>>();
+  /** A read loop stores under one name again and again, and the hash in this one would take most of that time. */
+  #lastCopies = { sourceId: -1, reference: '', name: '' };
   readonly #turns = new Turns();
   #lastRound: Promise<void> | undefined;
   /** Whether the last round has yet to begin. */
   #isAhead = false;
 
-  /** `sourceIds`: in a local store, all sources that have consumers. */
-  constructor(parts: Pick<StoreParts, 'coordinator' | 'shared'>, sourceIds: ReadonlySet<number>) {
+  constructor(parts: Pick<StoreParts, 'coordinator' | 'shared'>) {
     this.#parts = parts;
-    this.#sourceIds = sourceIds;
+  }
+
+  /** For the `copies` of each consumer that is found or starts. A shared store has to look every time. */
+  watch(name: string): void {
+    if (!this.#parts.shared) add(this.#unmarked, sourceIdOf(name), name);
+  }
+
+  /** For the same, once they are marked or deleted. */
+  unwatch(name: string): void {
+    const names = this.#unmarked.get(sourceIdOf(name));
+    if (names?.delete(name) === true && names.size === 0) this.#unmarked.delete(sourceIdOf(name));
   }
 
   /** A local store marks at once, and returns that work, if any. A shared store calls `mark` before it writes. */
   note(sourceId: number, reference: string): Promise<void> | undefined {
     const { shared, coordinator } = this.#parts;
-    const mayHaveState = shared ? coordinator.supports('feeds') : this.#sourceIds.has(sourceId);
-    if (!mayHaveState || this.#settled.get(sourceId)?.has(reference) === true) return undefined;
+    const mayNeedMark = shared
+      ? coordinator.supports('feeds')
+      : this.#unmarked.get(sourceId)?.has(this.#copiesOf(sourceId, reference)) === true;
+    if (!mayNeedMark) return undefined;
     add(this.#noted, sourceId, reference);
     return shared ? undefined : this.mark();
   }
@@ -53,41 +59,26 @@ export class ConsumerMoves {
     return this.#turns.isIdle ? undefined : this.#lastRound;
   }
 
-  /** The source is deleted, or one of its consumers is about to clear its mark. */
-  reset(sourceId: number): void {
-    this.#settled.delete(sourceId);
+  #copiesOf(sourceId: number, reference: string): string {
+    if (sourceId !== this.#lastCopies.sourceId || reference !== this.#lastCopies.reference)
+      this.#lastCopies = { sourceId, reference, name: `${prefixOf(sourceId, reference)}copies` };
+    return this.#lastCopies.name;
   }
 
   async #markNoted(): Promise<void> {
     const noted = [...this.#noted].flatMap(([id, references]) => Array.from(references, (each) => [id, each] as const));
+    const names = new Set(noted.map(([id, reference]) => this.#copiesOf(id, reference)));
     this.#noted = new Map();
     this.#isAhead = false;
     try {
-      const found = await this.#find(new Set(noted.map(([id, reference]) => `${prefixOf(id, reference)}copies`)));
-      const unmarked = found.filter((copies) => !isMoved(copies));
+      const found = await selectStreams(this.#parts.coordinator, { prefix: CONSUMER_NAME_PREFIX, names: [...names] });
+      const unmarked = found.filter((copies) => names.has(copies.name) && !isMoved(copies));
       await sideBySide(unmarked, (copies) => unlessGone(this.#setMark(copies), undefined));
     } catch (error) {
       for (const [id, reference] of noted) add(this.#noted, id, reference);
       throw error;
     }
-    for (const [id, reference] of this.#parts.shared ? [] : noted) {
-      if (this.#settled.get(id)?.size === REFERENCES_MAX) this.reset(id);
-      add(this.#settled, id, reference);
-    }
-  }
-
-  async #find(names: ReadonlySet<string>): Promise<StreamDescription[]> {
-    const { coordinator } = this.#parts;
-    if (names.size > 1) {
-      const listed = await selectStreams(coordinator, { prefix: CONSUMER_NAME_PREFIX, limit: LISTED_MAX });
-      if (listed.length < LISTED_MAX) return listed.filter(({ name }) => names.has(name));
-    }
-    const found: StreamDescription[] = [];
-    await sideBySide([...names], async (name) => {
-      const stream = await coordinator.findStream(name);
-      if (stream !== undefined) found.push(stream);
-    });
-    return found;
+    for (const name of names) this.unwatch(name);
   }
 
   /** The coordinator still takes this while the store closes and writes its last offsets. */
@@ -98,6 +89,6 @@ export class ConsumerMoves {
   }
 }
 
-function add(references: References, sourceId: number, reference: string): void {
-  references.set(sourceId, (references.get(sourceId) ?? new Set<string>()).add(reference));
+function add(sets: Map<number, Set<string>>, sourceId: number, text: string): void {
+  sets.set(sourceId, (sets.get(sourceId) ?? new Set<string>()).add(text));
 }

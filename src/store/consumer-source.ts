@@ -135,14 +135,21 @@ export class ConsumerSource {
   /** Whether somebody has stored the offset of the consumer with these copies. It must guard that offset by now. */
   async wasMoved(copies: Stream): Promise<boolean> {
     await this.#states.moves.mark();
-    this.#states.moves.reset(this.stream.streamId);
+    this.#states.moves.watch(copies.name);
     return isMoved(await this.store.catalogue.describe(copies.streamId));
   }
 
   /** Once the consumer has saved what the move has changed. */
   async clearMove(copies: Stream): Promise<void> {
-    await this.store.catalogue.change(copies, ({ metadata }) => {
-      const others = Object.entries(metadata ?? {}).filter(([key]) => key !== MOVED_KEY);
+    await this.removeMetadata(copies, [MOVED_KEY]);
+    // A batch that was built before the start may have met the old mark meanwhile.
+    await this.#states.moves.mark();
+    this.#states.moves.watch(copies.name);
+  }
+
+  async removeMetadata(part: Stream, keys: readonly string[]): Promise<void> {
+    await this.store.catalogue.change(part, ({ metadata }) => {
+      const others = Object.entries(metadata ?? {}).filter(([key]) => !keys.includes(key));
       return { metadata: others.length === 0 ? null : Object.fromEntries(others) };
     });
   }

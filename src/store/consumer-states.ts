@@ -54,7 +54,7 @@ export class ConsumerStates implements ConsumerTies {
   constructor(parts: Parts, streams: () => OpenStreams) {
     this.#parts = parts;
     this.#streams = streams;
-    this.moves = new ConsumerMoves(parts, this.sourceIds);
+    this.moves = new ConsumerMoves(parts);
   }
 
   /** Other coordinators would have to list all streams to find these. */
@@ -90,7 +90,10 @@ export class ConsumerStates implements ConsumerTies {
   }
 
   async findSources(): Promise<void> {
-    for (const { name } of await this.#list(CONSUMER_NAME_PREFIX)) this.sourceIds.add(sourceIdOf(name));
+    for (const { name } of await this.#list(CONSUMER_NAME_PREFIX)) {
+      this.sourceIds.add(sourceIdOf(name));
+      if (name.endsWith('copies')) this.moves.watch(name);
+    }
   }
 
   async withWaiting(
@@ -184,7 +187,6 @@ export class ConsumerStates implements ConsumerTies {
     const [first] = ids.keys();
     if (first === undefined) return;
     for (const id of ids.keys()) for (const known of [this.sourceIds, this.#opened]) known.delete(id);
-    for (const id of ids.keys()) this.moves.reset(id);
     try {
       const streams = await this.#list(ids.size === 1 ? consumerPrefixOf(first) : CONSUMER_NAME_PREFIX);
       const orphans = streams.filter(({ name }) => ids.has(sourceIdOf(name)));
@@ -318,6 +320,7 @@ export class ConsumerStates implements ConsumerTies {
       const some = streams.filter(({ name }) => name.endsWith(part));
       await sideBySide(some, async ({ name, streamId }) => {
         await this.#streams().delete(name, streamId);
+        this.moves.unwatch(name);
       });
     }
   }

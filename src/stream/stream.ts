@@ -420,7 +420,7 @@ export class Stream {
     const admit = (end: number): Promise<void> | undefined => {
       if (offset >= end) throw beyondLast(this.name, offset, end - 1);
       this.#context.offsetStored(this.#state.streamId, reference, offset);
-      // The hold stops no call on the stream, but closing waits for it.
+      // Closing waits for every hold.
       return this.#context.consumers.moves.note(this.streamId, reference)?.finally(this.#context.order.hold({}));
     };
     await changeOffset(this.#context, this.#state, reference, offset, () => {

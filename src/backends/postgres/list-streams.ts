@@ -29,7 +29,7 @@ function nameKeyOf(name: string): Buffer {
 }
 
 export async function listStreams(database: Database, filter: StreamFilter): Promise<StreamDescription[]> {
-  const { prefix = '', after = '', limit = Infinity, streamIds, configured, withOffsets } = filter;
+  const { prefix = '', after = '', limit = Infinity, streamIds, configured, withOffsets, names } = filter;
   if (isIndexName(prefix) && withOffsets !== true)
     return inSlices(applyFilterSliced(await listIndexes(database), filter));
   const values: unknown[] = [];
@@ -38,6 +38,7 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
   if (streamIds !== undefined) conditions.push(`stream_id = ANY (${parameter(streamIds.map(storableId))}::bigint[])`);
   if (configured === true) conditions.push(`config - 'metadata' <> ALL (${parameter(DEFAULT_SETTINGS)}::jsonb[])`);
   if (withOffsets === true) conditions.push(`stream_id IN (SELECT stream_id FROM ${database.tables.consumer_offsets})`);
+  if (names !== undefined) conditions.push(`name = ANY (${parameter(names.filter(isStorable))}::text[])`);
   // `starts_with` alone cannot use the index of names.
   if (isConsumerName(prefix)) conditions.push(`name BETWEEN ${CONSUMER_NAME_BOUNDS.map(parameter).join(' AND ')}`);
   // Sorting what is sorted already takes this thread only one pass.

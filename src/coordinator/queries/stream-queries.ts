@@ -46,6 +46,11 @@ function* streamRows(state: State, filter: StreamFilter): Sliced<StreamRow[]> {
     });
     return yield* applyFilterSliced(named, others);
   }
+  if (filter.names !== undefined)
+    return yield* applyFilterSliced(
+      [...new Set(filter.names)].flatMap((name) => state.streams.named(name) ?? []),
+      filter,
+    );
   if (isIndexName(filter.prefix ?? '')) {
     const indexes = Array.from(state.feeds.keys(), (streamId) => state.stream(streamId));
     return yield* applyFilterSliced(indexes, filter);

@@ -26,10 +26,7 @@ export async function askForOthers(consumer: Consumer, wasStopped: boolean): Pro
   const { copies, stopping } = consumer;
   if (wasStopped) {
     const { patience, waited } = (await metadataOf(consumer, copies)) ?? {};
-    if ((patience ?? waited) !== undefined)
-      await consumer.source.store.catalogue.change(copies, ({ metadata }) => ({
-        metadata: metadata?.['moved'] === true ? { moved: true } : null,
-      }));
+    if ((patience ?? waited) !== undefined) await consumer.source.removeMetadata(copies, ['patience', 'waited']);
     return;
   }
   // Newcomers share an open question. One that asks again after the answer must not hide it from the others.
