@@ -45,6 +45,8 @@ export interface ConsumerSummary {
   /** Each record up to this offset or position is handled, is a dead letter, or waits. -1 for none. */
   offset: number;
   finished?: FinishedRecords | undefined;
+  /** The source's at the last save. Earlier releases write none, or carry it over. */
+  readonly epoch?: number;
   waiting: number;
   deadLetters: number;
   /** The name of their stream. */

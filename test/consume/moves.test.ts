@@ -108,6 +108,38 @@ for (const mode of MODES) {
     });
   }
 
+  scenario(mode, 'stream', 'a move back that is overtaken and forgotten keeps the waiting records', async (scene) => {
+    const { gaps, skipped } = gapsIn();
+    await scene.append(['a0', ...series('b', 5), 'c0']);
+    await scene.run((value) => value.startsWith('b') || fail(), 500);
+    await (await scene.streamOf('a')).trim(5);
+    await scene.source.storeOffset('c', 2, { durable: true });
+    await scene.target.removeOffset('c');
+    assert.deepEqual(
+      [(await scene.run(String, undefined, { skipped })).sort(), gaps],
+      [
+        ['a0', 'b4', 'c0'],
+        [0, 5],
+      ],
+    );
+  });
+
+  scenario(mode, 'stream', 'a batch stores its offset only once the mark is durable', async (scene, t) => {
+    const { store, source, time } = scene;
+    const { coordinator } = (await scene.streamOf('a')).readParts().context;
+    const configure = coordinator.configureStream.bind(coordinator);
+    const audit = await store.stream('audit');
+    const seen: number[] = [];
+    await scene.overtake();
+    t.mock.method(coordinator, 'configureStream', async (...given: Parameters<typeof configure>) => {
+      await time.sleep(500);
+      seen.push((await audit.info()).records);
+      return configure(...given);
+    });
+    await store.batch().append(audit, ['moved']).storeOffset(source, 'c', 0).commit();
+    assert.deepEqual(seen, [0]);
+  });
+
   scenario(mode, 'stream', 'a trim into the last finished records ends an idle consumer', async (scene) => {
     const { gaps, skipped } = gapsIn();
     await scene.append(['a0', ...series('b', 3)]);
@@ -187,6 +219,37 @@ scenario(
   },
 );
 
+scenario('local', 'stream', 'a truncation of all records drops the copies, even if a trim follows', async (scene) => {
+  const stream = await scene.streamOf('a');
+  await scene.append(series('a', 3));
+  await scene.run(fail, 500);
+  await stream.truncate({ after: -1 });
+  await scene.append(series('c', 7));
+  await stream.trim(6);
+  assert.deepEqual(await scene.run(String, undefined, { skipped: String }), ['c6']);
+});
+
+scenario('local', 'stream', 'an old truncation does not widen the gap of a forgotten consumer', async (scene) => {
+  const { gaps, skipped } = gapsIn();
+  const stream = await scene.streamOf('a');
+  await scene.append(series('a', 5));
+  await scene.run(String);
+  await stream.truncate({ after: 2 });
+  await scene.run(String);
+  await scene.append(series('c', 3));
+  await stream.trim(5);
+  await scene.target.removeOffset('c');
+  assert.deepEqual([await scene.run(String, undefined, { skipped }), gaps], [['c2'], [3, 5]]);
+});
+
+scenario('local', 'stream', 'a batch of a read loop beside a consumer takes effect in its call', async (scene) => {
+  const stream = await scene.streamOf('a');
+  await scene.overtake();
+  const committed = scene.store.batch().append(stream, ['x']).storeOffset(stream, 'loop', 0).commit();
+  assert.equal((await stream.info()).nextOffset, 8);
+  await committed;
+});
+
 test('a newcomer whose consumer is deleted while it waits for an answer says so', async (t) => {
   const machine = new Machine(t, 'shared', SEED);
   const host = await machine.boot();
@@ -218,11 +281,11 @@ for (const mode of MODES) {
         const counted = () => lookups.reduce((sum, { mock }) => sum + mock.callCount(), 0);
         for (let offset = 0; offset < 100; offset += 1) await source.storeOffset('loop', offset);
         await source.storeOffset('loop', 99, { durable: true });
-        assert.equal(counted(), mode === 'local' && consumers === 0 ? 0 : 1);
+        assert.equal(counted(), mode === 'local' ? 0 : 1);
         const batch = store.batch();
         for (const name of [...series('group', 20), 'c']) batch.storeOffset(source, name, 0);
         await batch.commit();
-        assert.ok(counted() <= (consumers > 128 ? 23 : 2), String(counted()));
+        assert.equal(counted(), mode === 'local' ? Math.min(1, consumers) : 2);
         if (consumers > 0) assert.ok(await target.wasMoved(await target.openPart('c', 'copies')));
       },
     );

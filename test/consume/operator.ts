@@ -191,7 +191,7 @@ class Operator {
       work.hasBegun = true;
       tell(() => {
         if (work.provesState) ledger.entries.hasState = true;
-        // Once a trim has passed its place, nothing tells that it was truncated.
+        // After a move, and a trim beyond its place, nothing tells that it was truncated.
         const isHidden = isStream && jobs[offset]?.removal !== undefined;
         assert.ok(known.has(id) || id >= firstNewId || isHidden, `job ${id} runs although it was truncated`);
       });

@@ -7,8 +7,14 @@ import { sideBySide } from '../../base/side-by-side.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { Consumer } from './consumer.ts';
 import { Copier, type FailedAttempt } from './copier.ts';
-import { copyReason, leavesMemory, looksBehindReadAhead, type RecordFacts } from './copy-rule.ts';
-import { type Situation, SLOW_AFTER } from './copy-rule.ts';
+import {
+  copyReason,
+  leavesMemory,
+  looksBehindReadAhead,
+  type RecordFacts,
+  type Situation,
+  SLOW_AFTER,
+} from './copy-rule.ts';
 import type { DeadLetter } from './dead-letters.ts';
 import { encodeSpans, extend, outside, type Span, within } from './finished.ts';
 import { bytesOf, placeOf, queueIdOf, type QueueState, type SourceRecord, type Summary } from './format.ts';

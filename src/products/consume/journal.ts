@@ -201,7 +201,8 @@ export class Journal {
     // The spans of an earlier run may exceed a lower `maxRecordBytes`. Without them, a crash only repeats records.
     const without = this.spareBytes(summary.finished, NUMBER_BYTES) >= 0 ? {} : { spans: '', records: 0 };
     const finished = summary.finished && { ...summary.finished, ...without, at: this.end };
-    step.state.push({ key: KIND.summary, value: JSON.stringify({ ...summary, finished }) });
+    const epoch = this.storesOffset ? this.#consumer.epoch : summary.epoch;
+    step.state.push({ key: KIND.summary, value: JSON.stringify({ ...summary, finished, epoch }) });
     if (this.storesOffset) step.offset = summary.offset;
     this.#step = new Step(step.end);
     // Without a delay if it can, because a store that is closing takes the batch only now.

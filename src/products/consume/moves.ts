@@ -16,7 +16,6 @@ export interface Start {
   readonly consumer: Consumer;
   readonly journal: Journal;
   readonly backlog: Backlog;
-  readonly isNew: boolean;
   /** Somebody has stored an offset since the last start, perhaps the same one. */
   readonly wasMoved: boolean;
 }
@@ -39,7 +38,7 @@ export async function followOffset(start: Start): Promise<Span[]> {
     summary.finished &&= { ...summary.finished, spans: encodeSpans(kept) };
     await journal.flush();
     await consumer.source.removeOffset(consumer.settings.reference);
-    return startAtFirst(start, kept);
+    return startAtFirst({ ...start, wasMoved: false }, kept);
   } else {
     const overtaken = outside(spans, summary.offset + 1, spans.at(-1)?.[1] ?? 0);
     const dropped = overtaken.reduce((sum, [from, to]) => sum + to - from, summary.waiting);
@@ -52,18 +51,21 @@ export async function followOffset(start: Start): Promise<Span[]> {
 }
 
 /** No offset is stored: it is -1, or it was overtaken and forgotten, deleted, or truncated with all records. */
-async function startAtFirst({ consumer, journal, backlog, isNew }: Start, spans: Span[]): Promise<Span[]> {
+async function startAtFirst({ consumer, journal, backlog, wasMoved }: Start, spans: Span[]): Promise<Span[]> {
   const { summary } = journal;
   const first = await firstPlace(consumer);
   if (summary.offset < 0 && first === 0) return spans;
   journal.touch();
   const isOvertaken = first > summary.offset + 1;
-  // If a truncation has removed all records, those up to the old offset were new ones too.
-  const from = consumer.epoch > 0 && !isNew ? 0 : summary.offset + 1;
-  for (const gap of outside(spans, from, first)) consumer.missed(...gap);
-  if (!isOvertaken) await backlog.dropAfter(-1);
+  const isTruncated = consumer.epoch > (summary.epoch ?? 0);
+  const kept = isOvertaken && !wasMoved ? spans : [];
+  // Nothing tells any more how far back a move or a truncation has taken the offset.
+  for (const gap of outside(kept, isTruncated || wasMoved ? 0 : summary.offset + 1, first)) consumer.missed(...gap);
+  // Only an offset that was forgotten leaves waiting records: those that the source no longer has.
+  const isForgotten = (isOvertaken || wasMoved) && !(isTruncated && summary.epoch !== undefined);
+  await backlog.dropAfter(isForgotten ? first - 1 : -1);
   summary.offset = first - 1;
-  return isOvertaken ? spans : [];
+  return kept;
 }
 
 /** A truncation gives the places of finished records to new ones, which have a later epoch. */

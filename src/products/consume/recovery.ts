@@ -34,7 +34,8 @@ export async function claim(consumer: Consumer, isResumed: boolean): Promise<Cla
   const fresh = { version: SINGLE_VERSIONS.consumerState, reference: settings.reference, waiting: 0, deadLetters: 0 };
   // Until the queues are recovered, a crash must not turn the records that a shutdown interrupted into suspects.
   const phase = before?.phase === 'running' ? 'running' : 'paused';
-  const journal = new Journal(consumer, { ...fresh, caution: 0, ...before, offset, phase, deadLetter }, ends);
+  const known = before ?? { ...fresh, caution: 0, epoch: consumer.epoch };
+  const journal = new Journal(consumer, { ...known, offset, phase, deadLetter }, ends);
   // In a local store, the lock fences out other processes. An earlier instance in this one may have left a save behind.
   const needsNoFence = !source.isShared && !isResumed && nextOffset === durableOffset;
   if (needsNoFence && before !== undefined && (before.deadLetter ?? deadLetter) === deadLetter) journal.sleep();
@@ -48,7 +49,7 @@ export async function recover(consumer: Consumer, { journal, before }: Claim, is
   const { summary } = journal;
   const backlog = new Backlog(consumer, journal, await readQueues(consumer, summary));
   const wasMoved = await consumer.source.wasMoved(consumer.copies);
-  backlog.resume(await followOffset({ consumer, journal, backlog, isNew: before === undefined, wasMoved }));
+  backlog.resume(await followOffset({ consumer, journal, backlog, wasMoved }));
   journal.storesOffset = true;
   if (consumer.settings.retryWaiting && !isResumed)
     for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: 0 });

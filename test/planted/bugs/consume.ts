@@ -45,7 +45,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
     source: '.finally(order.hold(source))',
     replacement: '',
     breaks: 'the records after a stored offset run again',
-    caughtBy: test('consume/moves', 'a power cut at any write of a batch'),
+    caughtBy: test('consume/moves', 'only once the mark is durable'),
   },
   {
     name: 'closing drops an append together with an abandoned save',
