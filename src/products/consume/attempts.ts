@@ -6,7 +6,7 @@ import type { Backlog } from './backlog.ts';
 import { type Caution, crashError } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { deadLettersOf, isEcho, reasonOf } from './dead-letters.ts';
-import { placeOf, type SourceRecord } from './format.ts';
+import { DUE, placeOf, type SourceRecord } from './format.ts';
 import type { Failure } from './options.ts';
 import type { Item, Queue } from './queue.ts';
 import type { Retries } from './retries.ts';
@@ -50,7 +50,7 @@ export class Attempts {
       this.#report(error, { ...record, value: null }, { attempt: 0, isDeadLetter: true });
       return this.#giveUp(item, record, 0, error);
     }
-    if (queue.due === false) return this.#failed(item, record, crashError());
+    if (queue.due === DUE.afterCrash) return this.#failed(item, record, crashError());
     backlog.update(queue, { isRunning: true });
     const saved = saver.saveIfDue('attempt', queue);
     caution.countAttempt(queue);
@@ -112,7 +112,7 @@ export class Attempts {
     const { consumer, backlog } = this.#parts;
     const { queue } = item;
     // An attempt that ended the process was counted at the start.
-    const isCrash = queue.due === false;
+    const isCrash = queue.due === DUE.afterCrash;
     const attempts = queue.attempts + (isCrash ? 0 : 1);
     let delay: number | false = 0;
     try {
@@ -125,7 +125,7 @@ export class Attempts {
     this.#report(error, record, { attempt: attempts, isDeadLetter: delay === false });
     if (delay === false) return this.#giveUp(item, record, attempts, error);
     // The clock counts whole milliseconds.
-    const due = delay === 0 ? 0 : consumer.source.clock.now() + delay + 1;
+    const due = delay === 0 ? DUE.now : consumer.source.clock.now() + delay + 1;
     backlog.update(queue, { attempts, due, isRunning: false, crashes: isCrash ? queue.crashes : 0 });
     return true;
   }

@@ -17,7 +17,7 @@ import {
 } from './copy-rule.ts';
 import type { DeadLetter } from './dead-letters.ts';
 import { encodeSpans, extend, outside, type Span, within } from './finished.ts';
-import { bytesOf, placeOf, queueIdOf, type QueueState, type SourceRecord, type Summary } from './format.ts';
+import { bytesOf, DUE, placeOf, queueIdOf, type QueueState, type SourceRecord, type Summary } from './format.ts';
 import type { Journal } from './journal.ts';
 import { Loader } from './loading.ts';
 import { type Item, Queue } from './queue.ts';
@@ -147,7 +147,7 @@ export class Backlog {
     const stored = await this.#isolate(queue, () => 0);
     if (queue.onDisk === 0) return required(queue.items[0], 'a queue has a record');
     const { entry } = stored;
-    const isAlone = queue.due !== 0;
+    const isAlone = queue.due !== DUE.now;
     const record =
       (isAlone ? undefined : this.#loader.keptRecord(entry)) ?? (await this.#loader.record(entry, isAlone));
     return { queue, place: entry.place, index: 0, bytes: 0, since: 0, overtakenAt: Infinity, record, stored };
@@ -171,7 +171,8 @@ export class Backlog {
     if (queue.onDisk > 0) queue.onDisk -= 1;
     else this.#release(required(queue.items.shift(), 'a queue has a record'));
     item.record = undefined;
-    queue.attempts = queue.due = queue.crashes = 0;
+    queue.attempts = queue.crashes = 0;
+    queue.due = DUE.now;
     queue.isRunning = false;
     queue.busySince = Infinity;
     return queue.onDisk + queue.items.length > 0 || !this.queues.delete(queue.id);
@@ -281,7 +282,7 @@ export class Backlog {
       const entry =
         this.#copier.entries.get(offset) ??
         this.#loader.keptEntry(offset) ??
-        (await this.#loader.entry(offset, queue.due !== 0 && size === 1));
+        (await this.#loader.entry(offset, queue.due !== DUE.now && size === 1));
       if (size === 1) return { offset, entry };
       this.#begin(queue);
       splitTree(queue.trees, indexOf(), required(entry.subtrees, 'a root names its subtrees'));

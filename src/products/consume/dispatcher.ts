@@ -7,6 +7,7 @@ import { Turns } from '../../base/turns.ts';
 import { Attempts, type Parts } from './attempts.ts';
 import { isSuspect, timeAlone } from './caution.ts';
 import type { Records } from './consumer.ts';
+import { DUE } from './format.ts';
 import type { Queue } from './queue.ts';
 import { Schedule } from './schedule.ts';
 import { Scout } from './scout.ts';
@@ -160,7 +161,7 @@ export class Dispatcher {
         this.#enqueue(queue);
         this.#dispatch();
       });
-    } else if (isSuspect(queue) && queue.due !== false) {
+    } else if (isSuspect(queue) && queue.due !== DUE.afterCrash) {
       this.#isPaused = this.#suspects.isIdle;
       this.#suspects.take(() => this.#runAlone(queue)).catch(consumer.fail);
     } else void this.#run(queue);

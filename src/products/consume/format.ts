@@ -15,13 +15,16 @@ export interface Summary extends ConsumerSummary {
   caution: number;
 }
 
+/** The values of `QueueState.due` that are no time. */
+export const DUE = { now: 0, afterCrash: false } as const;
+
 /** The waiting records of one key. All but `trees` is about the first of them. */
 export interface QueueState {
   /** See `trees.ts`. */
   trees: number[];
   /** Those that have failed. */
   attempts: number;
-  /** The time of the next attempt, or `false` if the last one has ended the process. */
+  /** The time of the next attempt, `DUE.now`, or `DUE.afterCrash` if the last one has ended the process. */
   due: number | false;
   isRunning: boolean;
   /** Crashes in a row during which it ran. */

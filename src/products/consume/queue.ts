@@ -1,12 +1,12 @@
 /** The unfinished records of one key. */
 import type { DeadLetter } from './dead-letters.ts';
-import type { Entry, QueueState, SourceRecord } from './format.ts';
+import { DUE, type Entry, type QueueState, type SourceRecord } from './format.ts';
 
 export class Queue implements QueueState {
   readonly id: string;
   trees: number[] = [];
   attempts = 0;
-  due: number | false = 0;
+  due: number | false = DUE.now;
   isRunning = false;
   crashes = 0;
   /** The work time since which a handler has held it, or `Infinity`. */

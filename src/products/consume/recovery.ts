@@ -6,7 +6,7 @@ import { Backlog } from './backlog.ts';
 import { isSuspect, levelAfterCrash, suspected } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { openDeadLetters } from './dead-letters.ts';
-import { KIND, type QueueState, type Summary } from './format.ts';
+import { DUE, KIND, type QueueState, type Summary } from './format.ts';
 import { alreadyRunning, askForOthers } from './instances.ts';
 import { Journal } from './journal.ts';
 import { incomplete } from './loading.ts';
@@ -52,13 +52,13 @@ export async function recover(consumer: Consumer, { journal, before }: Claim, is
   backlog.resume(await followOffset({ consumer, journal, backlog, wasMoved }));
   journal.storesOffset = true;
   if (consumer.settings.retryWaiting && !isResumed)
-    for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: 0 });
+    for (const queue of backlog.queues.values()) if (queue.due) backlog.update(queue, { due: DUE.now });
   const hasCrashed = before?.phase === 'running' && !isResumed;
   const running = [...backlog.queues.values()].filter(({ isRunning }) => isRunning);
   const [suspect, ...others] = running.filter(isSuspect);
   const afterCrash = (queue: Queue): Partial<QueueState> =>
     queue === suspect && others.length === 0
-      ? { attempts: queue.attempts + 1, due: false }
+      ? { attempts: queue.attempts + 1, due: DUE.afterCrash }
       : suspected(queue, summary.caution);
   for (const queue of running) backlog.update(queue, { ...(hasCrashed && afterCrash(queue)), isRunning: false });
   summary.caution = hasCrashed ? levelAfterCrash(summary.caution) : 0;

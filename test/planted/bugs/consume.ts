@@ -82,8 +82,8 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'consume runs suspects beside other records',
     file: 'src/products/consume/dispatcher.ts',
-    source: 'isSuspect(queue) && queue.due !== false',
-    replacement: 'isSuspect(queue) && queue.due === false',
+    source: 'isSuspect(queue) && queue.due !== DUE.afterCrash',
+    replacement: 'isSuspect(queue) && queue.due === DUE.afterCrash',
     breaks: 'only the record that ends the process gets the blame',
     caughtBy: test('consume/crashes', 'local: a record that ends the process'),
   },
