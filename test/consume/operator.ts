@@ -74,7 +74,10 @@ class Operator {
     for (let round = 0; round < ROUNDS; round += 1) {
       const { release } = this.#history;
       if (release !== undefined && !this.#hasPending && this.#random.below(2) === 0) await this.#boot(release);
-      await this.#round(this.#pick(ENDINGS));
+      // A later move would excuse what an earlier one has lost.
+      const ending = this.#hasPending && this.#random.below(3) === 0 ? 'drain' : this.#pick(ENDINGS);
+      // After a trim, `untilIdle` may never stop the release.
+      await this.#round(ending === 'drain' && this.#build === release ? 'stop' : ending);
       if (this.#host.isDead || this.#build !== this.#subject) await this.#boot(this.#subject);
       for (let left = this.#random.below(4); left > 0; left -= 1) await this.#act(this.#pick(WHILE_STOPPED));
     }
@@ -147,8 +150,8 @@ class Operator {
     const resets: Action[] = [];
     const pause = () => machine.finish(machine.time.sleep(this.#pick(PAUSES)));
     const waitsForWork = isRelease || this.#random.below(4) > 0;
-    for (let waited = 0; waitsForWork && !run.hasBegun() && waited < 6_000; waited += 200)
-      await machine.finish(machine.time.sleep(this.#ledger.entries.jobs.some(({ owed }) => owed) ? 200 : 0));
+    for (let waited = 0; waitsForWork && !run.hasBegun() && waited < 6_000; waited += 20)
+      await machine.finish(machine.time.sleep(this.#ledger.entries.jobs.some(({ owed }) => owed) ? 20 : 0));
     for (let left = this.#pick([0, 0, 1, 2, 3]); left > 0; left -= 1) {
       await pause();
       const ownsOffset = run.hasBegun() && resets.length === 0;
