@@ -77,6 +77,7 @@ suite('consumers on PostgreSQL', { skip: 'missing' in found && found.missing }, 
   for (const locale of shortOrLong(['en-u-ka-shifted'], ['en-u-ka-shifted', 'en-US', 'da-u-kn-ka-shifted']))
     test(`consumers are found without reading idle streams, in the collation ${locale}`, (t) => looksUp(t, locale));
   test('waiting records survive the replica and a move to a shared store', survivesMove);
+  test('the unchanged offset replays through a backup, and from another process', replaysAfterMove);
 });
 
 async function refusesSecond(t: TestContext): Promise<void> {
@@ -306,11 +307,46 @@ async function looksUp(t: TestContext, locale: string): Promise<void> {
         WHERE model.name = 's'; ANALYZE streams`);
     lists.resetCalls();
     assert.deepEqual(await countsOf(stream), [{ reference: 'c', offset: 0, lag: 1, waiting: 1, deadLetters: 0 }]);
-    const [text, values] = lists.calls.find((call) => String(call.arguments[1]).includes('consumer1/of-'))!.arguments;
-    const plan = JSON.stringify((await admin.query(`EXPLAIN ANALYZE ${text}`, [...values])).rows);
-    assert.match(plan, /Index Scan[^"]*actual[^"]*rows=2\b/);
-    assert.doesNotMatch(plan, /Rows Removed/);
+    await stream.storeOffset('c', 0, { durable: true });
+    // The listing finds both streams of the consumer, and the write of its offset one.
+    for (const [end, rows] of [
+      ['/of-\\d+/$', 2],
+      ['copies$', 1],
+    ] as const) {
+      const found = lists.calls.find((call) => call.arguments[1].some((value) => new RegExp(end).test(String(value))));
+      const [text, values] = found!.arguments;
+      const plan = JSON.stringify((await admin.query(`EXPLAIN ANALYZE ${text}`, [...values])).rows);
+      assert.match(plan, new RegExp(`Index Scan[^"]*actual[^"]*rows=${rows}\\b`));
+      assert.doesNotMatch(plan, /Rows Removed/);
+    }
   }
+}
+
+async function replaysAfterMove(t: TestContext): Promise<void> {
+  const [folder, { place, join }] = [new StoreFolder(t), newStore(t)];
+  const local = await folder.open();
+  const stream = await local.stream('s');
+  await stream.appendMany(keyed('a', 'b', 'c'));
+  const interrupt = async (source: typeof stream) => {
+    const seen: number[] = [];
+    const consumer = start(
+      t,
+      source,
+      (record, call) => (record.offset === 1 ? hang(record, call) : seen.push(record.offset)),
+      { concurrency: 3 },
+    );
+    await consumer.when(() => seen.includes(2));
+    await consumer.stop();
+  };
+  await interrupt(stream);
+  await stream.storeOffset('c', 0);
+  await local.backup(`${folder.dir}-backup`);
+  await restore(`${folder.dir}-backup`, { coordinator: postgres(place.database), objects: place.dir });
+  const [worker, operator] = [await join(), await join()];
+  // This ends only if the last record runs again.
+  await interrupt(worker.stream);
+  await operator.store.batch().storeOffset(operator.stream, 'c', 0).commit();
+  assert.deepEqual((await drain(t, worker.stream)).values, ['b', 'c']);
 }
 
 async function survivesMove(t: TestContext): Promise<void> {
