@@ -46,6 +46,15 @@ for (const mode of MODES) {
       });
     }
 
+    scenario(mode, kind, 'overtaken records are copied after a restart without a free slot', async (scene) => {
+      const handle = (value: string) => value.startsWith('b') || scene.time.sleep(200);
+      for (const value of inTurns('ab', 40)) await scene.append([value]);
+      const handled = [...(await scene.run(handle, 500)), ...(await scene.run(handle, 1_300, { concurrency: 1 }))];
+      const stream = await scene.streamOf('a');
+      await stream.trim((await stream.info()).nextOffset);
+      assert.deepEqual([...handled, ...(await scene.run(String))].sort(), inTurns('ab', 40).sort());
+    });
+
     scenario(mode, kind, 'a backlog that nothing overtakes is not copied', async ({ source, time, append, run }) => {
       await append(['b0']);
       await append(series('a', 50));

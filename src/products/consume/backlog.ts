@@ -90,6 +90,11 @@ export class Backlog {
     return outside(this.#inherited, from, to);
   }
 
+  /** Whether records that an earlier run has left overtaken have yet to be read. */
+  get hasUnreadOvertaken(): boolean {
+    return this.next < (this.#inherited.at(-1)?.[0] ?? 0);
+  }
+
   get isFull(): boolean {
     return this.#held.size >= this.#consumer.settings.readAhead || this.#bytes >= BYTES_IN_MEMORY;
   }

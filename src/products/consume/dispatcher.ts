@@ -73,8 +73,14 @@ export class Dispatcher {
   }
 
   readonly #dispatch = (): void => {
-    const { consumer, saver } = this.#parts;
+    const { consumer, backlog, saver } = this.#parts;
     if (consumer.stopping.aborted) return;
+    // The run before had these in memory. They need no slot to be read, or they could stay overtaken without a copy.
+    while (backlog.hasUnreadOvertaken && this.#hasRoom()) {
+      const queue = this.#takeNew(this.#schedule.now());
+      if (queue !== undefined) this.#schedule.add(queue, 0);
+      saver.noteChange();
+    }
     while (!this.#isPaused && this.#running.size < consumer.settings.concurrency) {
       const [now, { firstTurn }] = [this.#schedule.now(), this.#schedule];
       const takesNew = this.#intakeTurn < firstTurn && this.#hasRoom();
