@@ -62,11 +62,14 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
       // Only while a call waits: a reading that is dropped half way must not stay on the signal.
       const signal = this.#signal;
       const leave = signal && onAbort(signal, () => this.#fail(readAborted(signal)));
-      this.#answer = (batch) => {
+      // V8 allocates a function literal that is assigned to a property in the old generation. From there, it would keep
+      // the promise and its batch until a full collection.
+      const answer = (batch: Soon<Batch | undefined>): void => {
         this.#answer = undefined;
         leave?.();
         resolve(batch);
       };
+      this.#answer = answer;
       resume(this.#steps, promise).then(
         (batch) => this.#answer?.(this.#take(batch)),
         (error: unknown) => this.#fail(error),
