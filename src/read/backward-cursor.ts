@@ -22,7 +22,7 @@ import type { Halt } from './halt.ts';
 import { LostObjects } from './lost-objects.ts';
 import type { BatchReadOptions } from './read-options.ts';
 import { RunsBefore } from './runs-before.ts';
-import { batchesOf, type Steps, wait } from './steps.ts';
+import { batchesOf, close, type Steps, wait } from './steps.ts';
 import { TimeFilter } from './time-filter.ts';
 import { TimeScan } from './time-scan.ts';
 
@@ -90,9 +90,10 @@ class BackwardCursor {
     let pause = loopShare.pause(READ_COST);
     if (pause !== undefined) yield pause;
     for (this.#check(); this.#end > this.#lowest; this.#check()) {
+      let runs: AsyncGenerator<RecordBatch, undefined> | undefined;
       try {
         const first = tail.unflushed.firstOffset(this.#target.streamId) ?? Infinity;
-        const runs = this.#end <= first ? this.#readRuns() : undefined;
+        if (this.#end <= first) runs = this.#readRuns();
         let batch = runs === undefined ? this.#readMemory(first) : (yield* wait(runs.next())).value;
         for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
           // A truncation while the batch was on its way may have voided it.
@@ -110,6 +111,8 @@ class BackwardCursor {
         }
       } catch (error) {
         yield lostObjects.lookAgain(error);
+      } finally {
+        close(runs);
       }
     }
   }
@@ -156,7 +159,7 @@ class BackwardCursor {
     return undefined;
   }
 
-  /** The same for the runs that one lookup finds. It holds nothing that would have to be closed. */
+  /** The same for the runs that one lookup finds. */
   async *#readRuns(): AsyncGenerator<RecordBatch, undefined> {
     const { coordinator, removals, segments } = this.#source;
     let lookedAt = removals.count;

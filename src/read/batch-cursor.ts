@@ -24,7 +24,7 @@ import { type Outages, Patience } from './outages.ts';
 import type { BatchReadOptions } from './read-options.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
-import { batchesOf, type Steps, wait } from './steps.ts';
+import { batchesOf, close, type Steps, wait } from './steps.ts';
 import type { StoredRange } from './stream-info.ts';
 import { TimeFilter } from './time-filter.ts';
 import { TimeScan } from './time-scan.ts';
@@ -191,12 +191,12 @@ class ForwardCursor {
       if (pause !== undefined) yield pause;
       while (this.#offset < this.#endOffset) {
         const before = this.#offset;
+        let runs: AsyncGenerator<RecordBatch, undefined> | undefined;
         try {
           this.#check();
           if (this.#isAtEnd()) return this.#target.ended?.(before);
           follower.look();
-          const runs =
-            before < (tail.unflushed.firstOffset(streamId) ?? Infinity) ? this.#readRuns(locator) : undefined;
+          if (before < (tail.unflushed.firstOffset(streamId) ?? Infinity)) runs = this.#readRuns(locator);
           let batch = runs === undefined ? this.#readMemory() : (yield* wait(runs.next())).value;
           for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
             lostObjects.found();
@@ -215,6 +215,8 @@ class ForwardCursor {
           yield* this.#release(false);
           yield lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
           continue;
+        } finally {
+          close(runs);
         }
         patience.succeeded();
         if (this.#holdsBack) yield* this.#hold(undefined, false);
@@ -319,7 +321,7 @@ class ForwardCursor {
     return RecordBatch.decode(frames, origin, this.#offset, Infinity, this.#memory);
   }
 
-  /** The batches of the runs that one lookup finds. It holds nothing that would have to be closed. */
+  /** The batches of the runs that one lookup finds. */
   async *#readRuns(locator: Locator): AsyncGenerator<RecordBatch, undefined> {
     const { segments, watcher, tail } = this.#source;
     const options = this.#options;

@@ -50,7 +50,14 @@ export function* stepsOf<Batch>(batches: AsyncGenerator<Batch>): Steps<Batch> {
     for (let next = yield* wait(batches.next()); next.done !== true; next = yield* wait(batches.next()))
       yield next.value;
   } finally {
-    // It ends once the request that it may be waiting for does.
-    batches.return(undefined).catch(() => undefined);
+    close(batches);
   }
+}
+
+/**
+ * Ends a generator, once the request that it may be waiting for does. V8 counts a function's work when it returns or
+ * loops, so a generator that is always dropped at its first `yield` is never optimized.
+ */
+export function close(batches: AsyncGenerator | undefined): void {
+  batches?.return(undefined).catch(() => undefined);
 }
