@@ -9,6 +9,8 @@ import { systemTimers, type Timers } from './timers.ts';
 const LOOK_INTERVAL = 50;
 /** Bun has another collector, and walks the whole heap to measure it. */
 const IS_V8: boolean = !('Bun' in globalThis);
+/** With the first, V8 aborts the process at any change of a flag. The second would stop working. */
+const FIXING_FLAGS = /^--(?:freeze[-_]flags|expose[-_]gc[-_]as)/;
 
 export interface Heap {
   /** Bytes of buffers and of objects, garbage included. */
@@ -40,7 +42,9 @@ export class GarbageLimit {
   }
 }
 
-let collector: (() => unknown) | undefined = globalThis.gc;
+type Collector = (options?: { readonly type: 'minor' }) => unknown;
+
+let collector: Collector | undefined;
 
 const THIS_HEAP: Heap = {
   measure: () => {
@@ -55,13 +59,18 @@ export function collectGarbage(): void {
   (collector ??= exposedCollector())?.();
 }
 
-/** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */
-function exposedCollector(): (() => void) | undefined {
+/** The same for the young generation alone, whose cost does not depend on the old one. */
+export function collectYoungGarbage(): void {
+  (collector ??= exposedCollector())?.({ type: 'minor' });
+}
+
+/** `undefined` in a runtime whose flags cannot be set, or if another thread has reset the flag meanwhile. */
+function exposedCollector(): Collector | undefined {
   const find = (): typeof collector => runInNewContext('globalThis.gc') as typeof collector;
   try {
     // The flag is one for the whole process, and stays on if the application has set it.
     const present = find();
-    if (present !== undefined) return present;
+    if (present !== undefined || process.execArgv.some((flag) => FIXING_FLAGS.test(flag))) return present;
     v8().setFlagsFromString('--expose-gc');
     const exposed = find();
     v8().setFlagsFromString('--no-expose-gc');

@@ -1,9 +1,11 @@
 /**
  * Lets the event loop turn. Reads that memory answers wait for nothing: a loop of them takes no turn of the event loop,
- * and timers, sockets and the acknowledgements of writes would wait until it ends.
+ * and timers, sockets and the acknowledgements of writes would wait until it ends. Since every reader
+ * counts its work here, this is also where its dead buffers are seen to.
  */
 import { KIB, MIB } from '../limits/limits.ts';
 import { setImmediate } from './event-loop.ts';
+import { youngBuffers } from './young-buffers.ts';
 
 /** A turn costs microseconds; reading so many bytes takes a millisecond or more. */
 const BYTES_A_TURN: number = MIB;
@@ -19,6 +21,7 @@ export class LoopShare {
    * turns anyway: a handler that fell behind the others would need a commit of its own for its append.
    */
   pause(bytes: number): Promise<void> | undefined {
+    youngBuffers?.spent(bytes);
     this.#bytes += bytes;
     if (this.#bytes < BYTES_A_TURN / 2) return undefined;
     this.#turn ??= new Promise((resolve) => {

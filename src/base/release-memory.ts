@@ -6,6 +6,9 @@
 import { types } from 'node:util';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 
+/** A smaller buffer costs less as garbage than its release does. */
+const RELEASED_BYTES_MIN = 16_384;
+
 /** Its other end is closed: what is sent is nobody's any more. */
 let nowhere: MessagePort | undefined;
 
@@ -13,7 +16,7 @@ let nowhere: MessagePort | undefined;
  * Frees the memory behind `bytes`, all of it: views of it have no length any more. What the first turn of the event
  * loop releases goes at its end. Memory that Node shares between small buffers, and what cannot be detached, stays.
  */
-export function releaseMemory({ buffer }: Uint8Array): void {
+export function releaseMemory({ buffer }: ArrayBufferView): void {
   if (!types.isArrayBuffer(buffer)) return;
   nowhere ??= openNowhere();
   try {
@@ -21,6 +24,15 @@ export function releaseMemory({ buffer }: Uint8Array): void {
   } catch {
     // It cannot be sent. The collector has it, as before.
   }
+}
+
+/** Whether the bytes are large, and have their memory to themselves. */
+export function isWorthReleasing({ byteLength, buffer }: ArrayBufferView): boolean {
+  return byteLength >= RELEASED_BYTES_MIN && byteLength === buffer.byteLength;
+}
+
+export function releaseIfWorthIt(bytes: ArrayBufferView): void {
+  if (isWorthReleasing(bytes)) releaseMemory(bytes);
 }
 
 function openNowhere(): MessagePort {

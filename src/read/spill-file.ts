@@ -8,6 +8,7 @@ import { crypto } from '../base/built-ins.ts';
 import type { Clock } from '../base/clock.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { createNameless, type SpillPlace } from '../base/nameless-file.ts';
+import { youngBuffers } from '../base/young-buffers.ts';
 import { MIB } from '../limits/limits.ts';
 import { BlockingReads } from '../object/blocking-reads.ts';
 
@@ -53,6 +54,7 @@ export class SpillFile {
     }
     last.bytes.set(bytes, position - last.position);
     this.size += bytes.length;
+    youngBuffers?.spent(bytes.length);
     return position;
   }
 
@@ -62,6 +64,7 @@ export class SpillFile {
     if (held !== undefined) return held.bytes.subarray(position - held.position, position - held.position + length);
     const file = this.#file;
     if (file === undefined || this.#isClosed) return undefined;
+    youngBuffers?.spent(length);
     const lead = position % CIPHER_BLOCK_BYTES;
     const bytes = Buffer.allocUnsafe(lead + length);
     try {
