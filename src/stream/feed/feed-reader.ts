@@ -110,12 +110,14 @@ class FeedCursor {
       this.#missed?.check();
       records += window.taken;
       this.#left -= window.taken;
-      if (this.#left === 0) return;
+      if (this.#left === 0) return window.release();
       await loopShare.pause(window.taken * (RECORD_COST + held.bytes / held.end));
     }
     this.#size.passed(window, records);
     this.#missed?.leave(window.slot);
     this.#position = plan.positionOf(window.slot);
+    // Not in a `finally`: a reading that was interrupted still hands out the rest of its batch.
+    window.release();
     if (this.#position < Math.min(feedEnd, this.#settings.to) || this.#halt.isSet) return;
     if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
   }

@@ -122,6 +122,12 @@ export class FeedWindow {
     }
   }
 
+  /** Its memory has probably reached the old generation, where only a full collection would free it. */
+  release(): void {
+    this.held.release();
+    this.plan.release();
+  }
+
   #nextSlots(count: number, doubted: Set<Strand>): number[] {
     const { held } = this;
     const slots: number[] = [];

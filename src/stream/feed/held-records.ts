@@ -1,9 +1,13 @@
 /**
  * The records of a window by slot, copied out of their frames and kept outside the heap. They arrive in any order.
  * When there are too many, the window ends earlier.
+ *
+ * A large window lives long enough to reach the old generation, where only a full collection would free it. So its
+ * slabs serve the next window too, and a record is handed out as a copy.
  */
 import { bufferOver } from '../../base/buffer-over.ts';
 import { copyShort } from '../../base/bytes.ts';
+import { releaseIfWorthIt } from '../../base/release-memory.ts';
 import { ABSENT } from '../../record/frame-format.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../../record/header-format.ts';
 import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
@@ -12,13 +16,23 @@ import type { FeedRecord } from './read-options.ts';
 
 /** A row is these fields, the key field and the value. */
 const ROW = { offset: 0, timestamp: 8, epoch: 16, strand: 20, keyWord: 24, valueBytes: 28, content: 32 } as const;
-/** A record that the application keeps retains its slab. */
 const SLAB_BITS = 17;
 const SLAB_BYTES: number = 2 ** SLAB_BITS;
+/** Of the copies that share their memory. A record that the application keeps retains all of it. */
+const COPIES_BYTES: number = 2 ** 16;
 /** Up to here a loop copies faster than two views can be made. */
 const LOOP_BYTES_MAX = 256;
 /** Slab 0, so that no row has the address 0. */
-const NO_SLAB = new DataView(new ArrayBuffer(0));
+const NO_SLAB: Slab = slabOf(0);
+/** Free slabs of the full size. Held weakly: reused while readers catch up, collected after that. */
+const spares: WeakRef<Slab>[] = [];
+
+/** Asking a view for its memory is slow. */
+interface Slab {
+  readonly memory: ArrayBuffer;
+  readonly view: DataView;
+  readonly bytes: Uint8Array;
+}
 
 export interface WindowLimits {
   readonly slots: number;
@@ -34,11 +48,13 @@ export class HeldRecords {
   #count = 0;
   readonly #limits: WindowLimits;
   readonly #addresses: Uint32Array;
-  #slabs: DataView[] = [NO_SLAB];
-  #memories: ArrayBuffer[] = [NO_SLAB.buffer];
+  #slabs: Slab[] = [NO_SLAB];
   /** Of the last slab. */
   #used = 0;
   #capacity = 0;
+  /** Where the next records are copied to, and how much of it is left. */
+  #copies: Slab = NO_SLAB;
+  #copiesLeft = 0;
 
   constructor(slots: number, limits: WindowLimits) {
     this.end = slots;
@@ -58,7 +74,7 @@ export class HeldRecords {
     slab.setUint32(at + ROW.strand, strand, true);
     slab.setUint32(at + ROW.keyWord, place.keyWord, true);
     slab.setInt32(at + ROW.valueBytes, place.valueBytes, true);
-    copy(source, place.contentAt, slab, at + ROW.content, bytes);
+    copy(source, place.contentAt, this.#slabOf(slot), at + ROW.content, bytes);
     if (this.bytes > this.#limits.bytes || this.#count > 2 * this.#limits.records) this.#shorten();
   }
 
@@ -83,13 +99,13 @@ export class HeldRecords {
 
   record(slot: number, position: number, stream: string): FeedRecord {
     const slab = this.#slab(slot);
-    const memory = this.#memories[(this.#addresses[slot] as number) >>> SLAB_BITS] as ArrayBuffer;
     const at = this.#at(slot);
-    const content = at + ROW.content;
     const keyWord = slab.getUint32(at + ROW.keyWord, true);
     const valueBytes = slab.getInt32(at + ROW.valueBytes, true);
+    const content = this.#copyOut(slab, at + ROW.content, keyFieldBytes(keyWord) + Math.max(0, valueBytes));
+    const { memory, view } = this.#copies;
     const hasHeaders = headerCount(keyWord) > 0;
-    const keyBytes = hasHeaders ? innerKeyBytes(slab, content) : keyWord === ABSENT ? -1 : keyWord;
+    const keyBytes = hasHeaders ? innerKeyBytes(view, content) : keyWord === ABSENT ? -1 : keyWord;
     return {
       position,
       stream,
@@ -97,13 +113,38 @@ export class HeldRecords {
       timestamp: slab.getFloat64(at + ROW.timestamp, true),
       key: keyBytes < 0 ? null : bufferOver(memory, hasHeaders ? content + KEY_PREFIX_BYTES : content, keyBytes),
       value: valueBytes < 0 ? null : bufferOver(memory, content + keyFieldBytes(keyWord), valueBytes),
-      headers: hasHeaders ? readHeaders(slab, content, keyWord) : NO_HEADERS,
+      headers: hasHeaders ? readHeaders(view, content, keyWord) : NO_HEADERS,
       epoch: slab.getUint32(at + ROW.epoch, true),
     };
   }
 
-  #slab(slot: number, slabs: readonly DataView[] = this.#slabs): DataView {
-    return slabs[(this.#addresses[slot] as number) >>> SLAB_BITS] as DataView;
+  /** Lets other windows have the memory. No record may be asked for or added afterwards. */
+  release(): void {
+    giveUp(this.#slabs);
+    releaseIfWorthIt(this.#addresses);
+    this.#slabs = [];
+    this.#copies = NO_SLAB;
+    this.end = 0;
+  }
+
+  /** Returns where the copy begins in `#copies`. */
+  #copyOut(slab: DataView, from: number, bytes: number): number {
+    if (bytes >= this.#copiesLeft) {
+      this.#copiesLeft = Math.max(bytes, Math.min(COPIES_BYTES, this.bytes));
+      this.#copies = slabOf(this.#copiesLeft);
+    }
+    const at = this.#copies.bytes.length - this.#copiesLeft;
+    this.#copiesLeft -= bytes;
+    copy(slab, from, this.#copies, at, bytes);
+    return at;
+  }
+
+  #slab(slot: number, slabs: readonly Slab[] = this.#slabs): DataView {
+    return this.#slabOf(slot, slabs).view;
+  }
+
+  #slabOf(slot: number, slabs: readonly Slab[] = this.#slabs): Slab {
+    return slabs[(this.#addresses[slot] as number) >>> SLAB_BITS] as Slab;
   }
 
   #at(slot: number): number {
@@ -115,9 +156,7 @@ export class HeldRecords {
       // Room for the remaining slots, if their records are like this one.
       this.#capacity = bytes * Math.max(1, Math.min(this.end - this.#count, Math.floor(SLAB_BYTES / bytes)));
       this.#used = 0;
-      const memory = new ArrayBuffer(this.#capacity);
-      this.#memories.push(memory);
-      this.#slabs.push(new DataView(memory));
+      this.#slabs.push(slabFor(this.#capacity));
       this.bytes += this.#capacity;
     }
     const at = this.#used;
@@ -131,7 +170,6 @@ export class HeldRecords {
   #shorten(): void {
     const slabs = this.#slabs;
     this.#slabs = [NO_SLAB];
-    this.#memories = [NO_SLAB.buffer];
     this.bytes = this.#count = this.#used = this.#capacity = 0;
     for (let slot = this.next(0); slot < this.end; slot = this.next(slot + 1)) {
       const slab = this.#slab(slot, slabs);
@@ -139,13 +177,34 @@ export class HeldRecords {
       const keyBytes = keyFieldBytes(slab.getUint32(from + ROW.keyWord, true));
       const bytes = ROW.content + keyBytes + Math.max(0, slab.getInt32(from + ROW.valueBytes, true));
       const at = this.#allocate(slot, bytes);
-      copy(slab, from, this.#slab(slot), at, bytes);
+      copy(slab, from, this.#slabOf(slot), at, bytes);
       if (2 * this.bytes >= this.#limits.bytes || this.#count === this.#limits.records) this.end = slot + 1;
     }
+    giveUp(slabs);
   }
 }
 
-function copy(source: DataView, from: number, target: DataView, to: number, bytes: number): void {
-  if (bytes <= LOOP_BYTES_MAX) copyShort(source, from, bytes, target, to);
-  else new Uint8Array(target.buffer).set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), to);
+function slabOf(bytes: number): Slab {
+  const memory = new ArrayBuffer(bytes);
+  return { memory, view: new DataView(memory), bytes: new Uint8Array(memory) };
+}
+
+/** One that is more than half as large as a full one is a full one, which can be used again. */
+function slabFor(bytes: number): Slab {
+  if (2 * bytes <= SLAB_BYTES || bytes > SLAB_BYTES) return slabOf(bytes);
+  let slab: Slab | undefined;
+  while (slab === undefined && spares.length > 0) slab = spares.pop()?.deref();
+  return slab ?? slabOf(SLAB_BYTES);
+}
+
+function giveUp(slabs: readonly Slab[]): void {
+  for (const slab of slabs) {
+    if (slab.bytes.length === SLAB_BYTES) spares.push(new WeakRef(slab));
+    else releaseIfWorthIt(slab.bytes);
+  }
+}
+
+function copy(source: DataView, from: number, target: Slab, to: number, bytes: number): void {
+  if (bytes <= LOOP_BYTES_MAX) copyShort(source, from, bytes, target.view, to);
+  else target.bytes.set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), to);
 }

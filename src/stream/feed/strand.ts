@@ -100,6 +100,8 @@ export class StrandBuilder {
   /** First offset, count and strand of each entry, in the order of their slots. */
   #rows = new Float64Array(2 * FIELDS);
   #end = 0;
+  /** After `finish`: all memory of the strands, and of the entries by slot. */
+  columns: readonly Float64Array[] = [];
 
   get size(): number {
     return this.#streamIds.length;
@@ -132,6 +134,7 @@ export class StrandBuilder {
   finish(): Strand[] {
     const rows = this.#rows;
     const entries = new Float64Array(this.#end);
+    this.columns = [rows, entries];
     let total = 0;
     const ends = this.#lengths.map((length) => (total += length) - length);
     for (let row = 0, slot = 0; row < total; row += FIELDS) {

@@ -1,4 +1,5 @@
 /** The entries that a reader resolves together. Their positions outside gaps are numbered from 0, as slots. */
+import { releaseIfWorthIt } from '../../base/release-memory.ts';
 import { Slicer } from '../../base/slices.ts';
 import { KIB } from '../../limits/limits.ts';
 import { FeedEntries, GAP, isGap } from '../../record/feed-entries.ts';
@@ -22,6 +23,7 @@ export class WindowPlan {
   readonly #to: number;
   #slotsMax: number;
   #builder = new StrandBuilder();
+  #columns: readonly Float64Array[] = [];
   /** From each of these slots on, a position is its slot plus the shift of the same index. */
   readonly #starts: number[] = [];
   readonly #shifts: number[] = [];
@@ -37,8 +39,14 @@ export class WindowPlan {
     await this.#addPages(index, check);
     this.strands = this.#builder.finish();
     const entries = this.#builder.bySlot();
+    this.#columns = this.#builder.columns;
     this.#builder = new StrandBuilder();
     return entries;
+  }
+
+  /** Frees the entries. Neither they nor the strands may be searched afterwards. */
+  release(): void {
+    this.#columns.forEach(releaseIfWorthIt);
   }
 
   async #addPages(index: FeedIndex, check: () => void): Promise<void> {
