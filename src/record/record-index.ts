@@ -79,10 +79,13 @@ export function takeRows(count: number, frameBytes: number): FieldRows {
   return (frameBytes < 2 * MANY_ROWS.capacity * BYTES_PER_RECORD ? FEW_ROWS : MANY_ROWS).take(count);
 }
 
+const NO_BODY = new Uint8Array(0);
+const NO_FIELDS: RecordFields = allocateFields(0);
+
 /** What one batch is decoded into after the other: each overwrites the one before. */
 export class BatchMemory {
-  #body: Uint8Array = new Uint8Array(0);
-  #fields: RecordFields = allocateFields(0);
+  #body: Uint8Array = NO_BODY;
+  #fields: RecordFields = NO_FIELDS;
 
   /** Room for `bytes` of frames. */
   body(bytes: number): Uint8Array {

@@ -2,11 +2,14 @@
 import type { AppendCondition } from '../append/expected-offset.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
+import { copyOptions } from '../errors/option-names.ts';
+import type { BatchIterator } from '../read/batch-iterator.ts';
+import { RecordIterator } from '../read/record-iterator.ts';
 import { ListBatch } from '../record/list-batch.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { NewRecord, RecordOptions } from '../record/record-input.ts';
 import type { AppendControl } from './append-control.ts';
-import { checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
+import { type BatchReadOptions, checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { jsonInputs, storedValue } from './json-input.ts';
 import { JsonPublisher } from './json-publisher.ts';
@@ -78,7 +81,7 @@ export class JsonStream<T> {
 
   /** As `Stream.read`. */
   read(options?: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-    return readJson(READER, options, (plain) => this.#stream.read(plain), parsed<T>);
+    return readJson(READER, options, (plain) => recordsOf(this.#stream, plain, options), parsed<T>);
   }
 
   /** Reads as `read` does, in batches of the records at hand. A batch is never empty. */
@@ -86,7 +89,7 @@ export class JsonStream<T> {
     return readJsonBatches(
       READER,
       options,
-      (plain) => this.#stream.readBatches(plain),
+      (plain) => this.#stream.readBatches(reusing(plain, options) ?? plain),
       parsed<T>,
       (records, caughtUp) => new JsonBatch(records, caughtUp, options?.reverse === true),
     );
@@ -117,4 +120,20 @@ export class JsonStream<T> {
   info(): Promise<StreamInfo> {
     return this.#stream.info();
   }
+}
+
+function recordsOf(stream: Stream, plain?: ReadOptions, given?: JsonReadOptions): AsyncIterableIterator<StreamRecord> {
+  const options = reusing(plain, given);
+  if (options === undefined) return stream.read(plain);
+  return new RecordIterator(stream.readBatches(options) as BatchIterator, options.signal);
+}
+
+/**
+ * Parsing keeps nothing of a batch, so the next one can have its memory. `undefined` for a follower, which would hold
+ * that memory while it is idle, and for a reading with callbacks, which may keep their record or use their `this`.
+ */
+function reusing(plain: ReadOptions = {}, given?: JsonReadOptions): BatchReadOptions | undefined {
+  checkReadOptions(plain);
+  if (plain.follow === true || plain.skipped !== undefined || typeof given?.onInvalid === 'function') return undefined;
+  return { ...copyOptions(plain, READ_OPTIONS), reuse: true };
 }
