@@ -46,6 +46,8 @@ export interface Call {
    * run one at a time. Responses always keep their order.
    */
   admitNext(): void;
+  /** Frees the request's memory. The handler must have copied all bytes that it still needs. */
+  releaseRequest(): void;
   /** Runs `action` when the socket no longer needs the response's memory, or it is clear that none is sent. */
   whenSent(action: () => void): void;
 }

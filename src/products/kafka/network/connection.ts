@@ -1,6 +1,7 @@
 /** One client's connection: reads its requests as memory allows, runs them, and responds in their order. */
 import { setMaxListeners } from 'node:events';
 import type { Socket } from 'node:net';
+import { releaseIfWorthIt } from '../../../base/release-memory.ts';
 import type { Semaphore } from '../../../base/semaphore.ts';
 import { Signal } from '../../../base/signal.ts';
 import { Turns } from '../../../base/turns.ts';
@@ -161,10 +162,17 @@ export class Connection {
     pipeline.key = request.api.key;
     pipeline.requests += 1;
     pipeline.bytes += size;
-    const { version, clientId } = request;
+    const { version, clientId, frame } = request;
     return new Promise((admitNext) => {
       const actions: (() => void)[] = [];
-      const call: Call = { version, clientId, peer: this.#peer, admitNext, whenSent: (action) => actions.push(action) };
+      const call: Call = {
+        version,
+        clientId,
+        peer: this.#peer,
+        admitNext,
+        releaseRequest: () => releaseIfWorthIt(frame),
+        whenSent: (action) => actions.push(action),
+      };
       const response = this.#handle(request, call, charged);
       void this.#responses.take(async () => {
         const chunks = await response;

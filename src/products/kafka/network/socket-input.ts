@@ -1,18 +1,16 @@
 /** Reads exact numbers of bytes from a socket, and pauses it while nobody asks for them. */
 import type { Readable } from 'node:stream';
-import { releaseMemory } from '../../../base/release-memory.ts';
+import { isWorthReleasing, releaseMemory } from '../../../base/release-memory.ts';
 import { Signal } from '../../../base/signal.ts';
 import { KIB } from '../../../limits/limits.ts';
 
 /** Reading ahead a little also shows when a client leaves during a long poll. */
 const AHEAD_BYTES: number = 64 * KIB;
-/** From this size on, a chunk is freed as soon as it is read: as garbage, it would double what requests take. */
-const RELEASED_BYTES_MIN: number = 16 * KIB;
 
 export class SocketInput {
   readonly #socket: Readable;
   readonly #chunks: Buffer[] = [];
-  /** The memory of large chunks that share it with nothing. */
+  /** Memory that is freed as soon as its chunk is read: as garbage, it would double what requests take. */
   readonly #owned = new WeakSet<ArrayBufferLike>();
   readonly #changed = new Signal();
   #bytes = 0;
@@ -23,7 +21,7 @@ export class SocketInput {
     socket.on('data', (chunk: Buffer) => {
       if (this.#ended) return;
       this.#chunks.push(chunk);
-      if (chunk.length >= RELEASED_BYTES_MIN && chunk.length === chunk.buffer.byteLength) this.#owned.add(chunk.buffer);
+      if (isWorthReleasing(chunk)) this.#owned.add(chunk.buffer);
       this.#bytes += chunk.length;
       if (this.#bytes > AHEAD_BYTES) socket.pause();
       this.#changed.notify();

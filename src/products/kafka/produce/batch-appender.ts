@@ -71,7 +71,7 @@ export class BatchAppender {
         batch.producer === undefined
           ? appendPlain(stream, records, logAppendTime)
           : await this.#producers.append(stream, { partition, stamp: batch.producer, records, logAppendTime });
-      this.charge(BATCH_COST + bytes.length + memoryBytes, queued.durable);
+      this.#charge(BATCH_COST + bytes.length + memoryBytes, queued.durable);
       queued.durable.then(() => records.release()).catch(() => undefined);
       return queued;
     } finally {
@@ -90,7 +90,7 @@ export class BatchAppender {
   }
 
   /** Counts memory against the bound until the promise settles. */
-  charge(bytes: number, until: Promise<unknown>): void {
+  #charge(bytes: number, until: Promise<unknown>): void {
     const release = (): void => this.#budget.release(bytes);
     this.#budget.charge(bytes);
     until.then(release, release);

@@ -68,6 +68,8 @@ export const PRODUCE: Api<Parts> = defineApi({
     for (const { name, partitionData } of topicData) {
       for (const { index, records } of partitionData) await appends.queue(name, index, records ?? bytes.fallback);
     }
+    // Every batch is staged or refused by now. Kept until the answer, the request would reach the old generation.
+    call.releaseRequest();
     call.admitNext();
     const outcomes = await appends.outcomes(timeoutMs);
     if (acks === ACKS.none) {
@@ -93,7 +95,6 @@ class RequestAppends {
   readonly #parts: Parts;
   readonly #outcomes: Outcome[] = [];
   readonly #pending: Promise<void>[] = [];
-  #requestBytes = 0;
   #recordErrorsLeft = RECORD_ERRORS_MAX;
 
   constructor(acks: number, call: Call, parts: Parts) {
@@ -106,7 +107,6 @@ class RequestAppends {
     const { topics, appender } = this.#parts;
     const { version, peer } = this.#call;
     const position = this.#outcomes.push(TIMED_OUT) - 1;
-    this.#requestBytes = Math.max(this.#requestBytes, records.buffer.byteLength);
     await appender.loopShare.pause(BATCH_COST + records.length);
     let stream: Stream | undefined;
     try {
@@ -131,11 +131,9 @@ class RequestAppends {
 
   /** As in Kafka, the timeout applies only to `acks=all`, begins after the appends, and does not undo them. */
   async outcomes(timeout: number): Promise<readonly Outcome[]> {
-    const { context, appender } = this.#parts;
     const all = Promise.all(this.#pending);
     if (this.#acks !== ACKS.all || timeout <= 0) await all;
-    // The network layer stops counting the request with its answer, but the appends may still refer to it.
-    else if (!(await finishesWithin(all, timeout, context.timers))) appender.charge(this.#requestBytes, all);
+    else await finishesWithin(all, timeout, this.#parts.context.timers);
     return this.#outcomes;
   }
 
