@@ -1,10 +1,11 @@
 /** Decompresses the records of a batch, within a bound and without holding up the event loop. */
 import { promisify } from 'node:util';
-import zlib, { gunzip, gunzipSync } from 'node:zlib';
+import zlib, { gunzip, gunzipSync, type ZlibOptions } from 'node:zlib';
 import { loadXxhash, type Xxhash } from '../../../codec/foreign-checksums.ts';
 import { messageOf } from '../../../base/any-error.ts';
 import type { LoopShare } from '../../../base/loop-share.ts';
-import { MIB } from '../../../limits/limits.ts';
+import { releaseMemory } from '../../../base/release-memory.ts';
+import { KIB, MIB } from '../../../limits/limits.ts';
 import { CODEC } from './batch-format.ts';
 import { Input, malformed, Output, STEP_BYTES, tooLarge } from './codecs/buffers.ts';
 import { decodeLz4 } from './codecs/lz4.ts';
@@ -13,6 +14,8 @@ import { decodeZstd, isOneZstdFrame } from './codecs/zstd.ts';
 
 /** Above that of JSON, so that the output seldom has to grow. Pages that are not written take no memory. */
 const USUAL_RATIO = 8;
+/** Smaller memory may be Node's pool, which other buffers share. */
+const OWN_BYTES_MIN: number = 96 * KIB;
 /** A smaller batch is decoded sooner than it gets to the thread pool and back. */
 const ZSTD_BYTES_MIN = 4_096;
 
@@ -31,18 +34,28 @@ export async function decompress(codec: number, bytes: Buffer, maxBytes: number,
   return output.from(0);
 }
 
+/** Frees what `decompress` has returned. Several times the size of the request, it would cause most collections. */
+export function releaseDecompressed(bytes: Buffer): void {
+  if (bytes.buffer.byteLength > OWN_BYTES_MIN) releaseMemory(bytes);
+}
+
+/** Node's decoder keeps its last chunk until a full collection. If all of the output fits one, that is freed with it. */
+function optionsFor({ length }: Buffer, maxOutputLength: number): ZlibOptions {
+  return { maxOutputLength, chunkSize: Math.min(MIB, OWN_BYTES_MIN + USUAL_RATIO * length) };
+}
+
 /** From Node 22.15 on. `undefined` leaves the batch to `decodeZstd`, which says what is wrong with it. */
 async function zstdByNode(bytes: Buffer, maxBytes: number): Promise<Buffer | undefined> {
   const { zstdDecompress } = zlib as { readonly zstdDecompress?: typeof gunzip };
   if (zstdDecompress === undefined || bytes.length < ZSTD_BYTES_MIN || !isOneZstdFrame(bytes)) return undefined;
-  return promisify(zstdDecompress)(bytes, { maxOutputLength: maxBytes, chunkSize: MIB }).catch(() => undefined);
+  return promisify(zstdDecompress)(bytes, optionsFor(bytes, maxBytes)).catch(() => undefined);
 }
 
 async function decodeGzip(bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
   const small = bytes.length <= STEP_BYTES ? gunzipSmall(bytes, Math.min(MIB, maxBytes)) : undefined;
   await share.pause(small?.length ?? 0);
   try {
-    return small ?? (await promisify(gunzip)(bytes, { maxOutputLength: maxBytes, chunkSize: MIB }));
+    return small ?? (await promisify(gunzip)(bytes, optionsFor(bytes, maxBytes)));
   } catch (error) {
     const isTooLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
     throw isTooLarge ? tooLarge(maxBytes) : malformed(messageOf(error));
@@ -52,7 +65,7 @@ async function decodeGzip(bytes: Buffer, maxBytes: number, share: LoopShare): Pr
 /** Saves most batches the trip to the thread pool, which then reports any error. */
 function gunzipSmall(bytes: Buffer, maxOutputLength: number): Buffer | undefined {
   try {
-    return gunzipSync(bytes, { maxOutputLength });
+    return gunzipSync(bytes, optionsFor(bytes, maxOutputLength));
   } catch {
     return undefined;
   }

@@ -1,14 +1,13 @@
 /** Validates the records of a batch and stages them, without an object for each. */
 import { keepShape } from '../../../base/keep-shape.ts';
 import type { LoopShare } from '../../../base/loop-share.ts';
-import { releaseMemory } from '../../../base/release-memory.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
 import { RecordRanges, StagedRecords } from '../../../internal.ts';
-import { KIB, MIB } from '../../../limits/limits.ts';
+import { MIB } from '../../../limits/limits.ts';
 import { KafkaError } from '../errors.ts';
 import { CODEC } from './batch-format.ts';
 import { invalidRecord, type ProducedBatch } from './batch-reader.ts';
-import { decompress } from './decompress.ts';
+import { decompress, releaseDecompressed } from './decompress.ts';
 
 /** Records and headers of one batch together: each takes memory and time however small it is. */
 export const ENTRIES_MAX = 2_000_000;
@@ -17,8 +16,6 @@ const LIST_BYTES = 16;
 const RECORD_BYTES_MIN = 7;
 /** The most that a record without headers grows by when it is staged. */
 const STAGED_GROWTH = 12;
-/** A smaller decompressed batch may share its memory with other buffers. */
-const RELEASED_BYTES_MIN: number = 64 * KIB;
 const NO_TIMESTAMP = -1;
 /** So many refused records are named in a response. */
 export const RECORD_ERRORS_MAX = 1_000;
@@ -62,8 +59,7 @@ export async function readRecords(batch: ProducedBatch, rules: RecordRules, shar
       : invalidRecord(error.message);
   }
   const decoded = reader.finish();
-  // Several times the size of the request, it would cause most of the garbage collections.
-  if (codec !== CODEC.none && bytes.length >= RELEASED_BYTES_MIN) releaseMemory(bytes);
+  if (codec !== CODEC.none) releaseDecompressed(bytes);
   return decoded;
 }
 
