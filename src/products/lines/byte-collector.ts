@@ -2,6 +2,7 @@
  * Bytes that arrive in parts. They are copied: a part is a view of what one read of a socket gave, and a million views
  * of a byte each would take a hundred times the memory that the bytes take.
  */
+import { releaseIfWorthIt } from '../../base/release-memory.ts';
 
 const CAPACITY_MIN = 256;
 const EMPTY: Buffer = Buffer.alloc(0);
@@ -36,6 +37,12 @@ export class ByteCollector {
     const { bytes } = this;
     this.#length = 0;
     return bytes;
+  }
+
+  /** Frees the memory, of which nobody may keep a view; begins anew. */
+  release(): void {
+    releaseIfWorthIt(this.#memory);
+    this.take();
   }
 
   /** All bytes so far, which are the caller's from now on; begins anew. */

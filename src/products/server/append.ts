@@ -14,7 +14,7 @@ import { secondsWarning } from '../../text/seconds-warning.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
 import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
-import { bytesOf, mediaTypeOf } from './body.ts';
+import { mediaTypeOf, withBody } from './body.ts';
 import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { conditionally, passes } from './preconditions.ts';
@@ -137,8 +137,8 @@ async function appendOne(
   const { maxBodyBytes, maxLineBytes } = exchange.context.settings;
   // The store says what it takes; lines that carry a record take more bytes than it has.
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
-  // Wrapped, so that the value is not kept here while the answer is awaited.
-  const { answer } = await bytesOf(exchange, maxBytes).then((value) => {
+  // An append copies its value. The answer is wrapped, so that the body is freed without waiting for it.
+  const { answer } = await withBody(exchange, maxBytes, (value) => {
     const doubt = singleBodyWarning(value, mediaTypeOf(exchange));
     if (doubt !== undefined) exchange.warn(doubt);
     const signal = exchange.withdrawal;

@@ -1,6 +1,8 @@
 /** The bytes that a request brings. */
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
+import { releaseIfWorthIt } from '../../base/release-memory.ts';
+import { youngBuffers } from '../../base/young-buffers.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { KIB, METADATA_DEPTH_MAX } from '../../limits/limits.ts';
@@ -24,7 +26,7 @@ export function mediaTypeOf({ request }: Exchange): string {
 
 /**
  * The chunks of the body, without its content encoding. Throws 413 beyond `maxBytes`, as sent or as decoded, and
- * `ClientGone` when the client leaves midway.
+ * `ClientGone` when the client leaves midway. Each chunk is valid until the next one is asked for.
  */
 export function chunksOf({ request }: Exchange, maxBytes: number): Chunks {
   const encoding = (request.headers['content-encoding'] ?? 'identity').toLowerCase();
@@ -57,13 +59,19 @@ async function* bounded(chunks: Chunks, maxBytes: number, unit: string): AsyncGe
   for await (const chunk of chunks) {
     yield bytes + chunk.length > maxBytes ? chunk.subarray(0, maxBytes - bytes) : chunk;
     bytes += chunk.length;
+    youngBuffers?.spent(chunk.length);
     if (bytes > maxBytes) throw tooLarge(bytes, maxBytes, unit);
   }
 }
 
 async function* sentChunks(request: IncomingMessage): AsyncGenerator<Buffer> {
   try {
-    yield* request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
+    for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      // A tracer that listens may keep the chunk.
+      const isOurs = request.listenerCount('data') === 0;
+      yield chunk;
+      if (isOurs) releaseIfWorthIt(chunk);
+    }
   } catch {
     if (!request.complete) throw new ClientGone();
     // The client went after it had sent everything, and the iterator leaves what is buffered behind.
@@ -76,12 +84,12 @@ export function atomicBytesMax({ context }: Exchange): number {
   return Math.min(context.settings.maxBodyBytes, context.settings.maxLineBytes);
 }
 
-export function bytesOf(exchange: Exchange, maxBytes: number): Promise<Buffer> {
-  return withBody(exchange, maxBytes, (body) => Promise.resolve(body));
-}
-
-/** The memory of the body is accounted for until `use` is done with it. */
-export async function withBody<T>(exchange: Exchange, maxBytes: number, use: (body: Buffer) => Promise<T>): Promise<T> {
+/** The memory of the body is accounted for until `use` is done with it, and is then freed. */
+export async function withBody<T>(
+  exchange: Exchange,
+  maxBytes: number,
+  use: (body: Buffer) => T | Promise<T>,
+): Promise<T> {
   const bytes = new ByteCollector();
   const room = exchange.context.bodyMemory.claim(exchange);
   try {
@@ -89,15 +97,19 @@ export async function withBody<T>(exchange: Exchange, maxBytes: number, use: (bo
       bytes.push(chunk);
       await exchange.patiently(room.hold(bytes.length));
     }
-    return await use(bytes.take());
+    return await use(bytes.bytes);
   } finally {
+    bytes.release();
     room.release();
   }
 }
 
 /** The body as a JSON object. An empty body is `{}`. */
-export async function objectOf(exchange: Exchange): Promise<Record<string, unknown>> {
-  const bytes = await bytesOf(exchange, JSON_BYTES_MAX);
+export function objectOf(exchange: Exchange): Promise<Record<string, unknown>> {
+  return withBody(exchange, JSON_BYTES_MAX, (bytes) => parsedObject(exchange, bytes));
+}
+
+function parsedObject(exchange: Exchange, bytes: Buffer): Record<string, unknown> {
   if (bytes.length === 0) return {};
   checkIsJson(exchange);
   let problem = '';

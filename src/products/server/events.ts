@@ -14,10 +14,32 @@ const HEARTBEAT = ': heartbeat\n\n';
 const READ_WAIT = 20;
 const CHANGES: ReadonlySet<string> = new Set(['ERR_MILLRACE_STREAM_TRUNCATED', 'ERR_MILLRACE_STREAM_NOT_FOUND']);
 
-/** A reading whose first batch has been asked for. */
-export interface Begun<Batch> {
-  readonly batches: AsyncGenerator<Batch, undefined>;
-  readonly first: Promise<IteratorResult<Batch, undefined>>;
+/** A reading whose first batch has been asked for. It keeps no batch that it has given. */
+export class Begun<Batch> {
+  /** Settles with the first batch. */
+  readonly hasFirst: Promise<void>;
+  readonly #batches: AsyncGenerator<Batch, undefined>;
+  #first: Promise<IteratorResult<Batch, undefined>> | undefined;
+
+  constructor(batches: AsyncGenerator<Batch, undefined>) {
+    this.#batches = batches;
+    this.#first = batches.next();
+    this.hasFirst = this.#first.then(() => undefined);
+  }
+
+  /** Resolves with false at the end. A loop over the batches would keep its last one while it waits for the next. */
+  async useNext(use: (batch: Batch) => Promise<void>): Promise<boolean> {
+    const coming = this.#first ?? this.#batches.next();
+    this.#first = undefined;
+    const next = await coming;
+    if (next.done === true) return false;
+    await use(next.value);
+    return true;
+  }
+
+  async end(): Promise<void> {
+    await this.#batches.return(undefined);
+  }
 }
 
 export function isEventSource({ request }: Exchange): boolean {
@@ -54,24 +76,25 @@ export function refuse(exchange: Exchange, error: unknown, opening: () => string
 /** Sends the `opening`, then the events of each batch, until the reading ends. */
 export async function sendEvents<Batch>(
   exchange: Exchange,
-  { batches, first }: Begun<Batch>,
+  reading: Begun<Batch>,
   opening: () => string,
   eventsOf: (batch: Batch) => Iterable<string>,
 ): Promise<void> {
   const { response, context } = exchange;
-  await within(READ_WAIT, first);
+  await within(READ_WAIT, reading.hasFirst);
   if (!exchange.begin(EVENTS_MEDIA_TYPE, { 'x-accel-buffering': 'no' })) {
-    await batches.return(undefined);
+    await reading.end();
     return;
   }
   const heartbeat = setInterval(() => {
     if (!response.writableNeedDrain) response.write(HEARTBEAT);
   }, context.settings.heartbeatInterval);
+  const send = async (batch: Batch): Promise<void> => {
+    for (const events of eventsOf(batch)) await exchange.write(events);
+  };
   try {
     await exchange.write(opening());
-    for (let next = await first; next.done !== true; next = await batches.next()) {
-      for (const events of eventsOf(next.value)) await exchange.write(events);
-    }
+    while (await reading.useNext(send));
     await exchange.write(event('end', {}));
   } catch (error) {
     // A server that stops ends the answer, and the client connects again.
@@ -79,7 +102,7 @@ export async function sendEvents<Batch>(
     if (error.code !== 'ERR_MILLRACE_ABORTED') await exchange.write(event('problem', problemOf(error).problem));
   } finally {
     clearInterval(heartbeat);
-    await batches.return(undefined);
+    await reading.end();
   }
   // A connection that is kept would hold up the stop, and lead the client back to this server.
   const { socket } = exchange.request;

@@ -1,5 +1,6 @@
 /** One request and its answer, as handlers see them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isWorthReleasing, releaseMemory } from '../../base/release-memory.ts';
 import { ClientGone } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { badRequest } from './problem.ts';
@@ -113,12 +114,15 @@ export class Exchange {
     return false;
   }
 
-  /** Resolves when the client has taken enough for more; rejects with `ClientGone` when it never will. */
+  /**
+   * Resolves when the client has taken enough for more; rejects with `ClientGone` when it never will. Bytes are freed
+   * once they are sent.
+   */
   async write(text: string | Uint8Array): Promise<void> {
     const { response } = this;
     if (text.length === 0) return;
     if (response.destroyed) throw new ClientGone();
-    if (response.write(text)) return;
+    if (response.write(text, releasing(text))) return;
     await new Promise<void>((resolve, reject) => {
       const drained = (): void => {
         response.off('close', closed);
@@ -143,4 +147,12 @@ export class Exchange {
       socket.setTimeout(this.context.settings.idleTimeout);
     }
   }
+}
+
+/** After a failure, the socket may still refer to the memory. */
+function releasing(text: string | Uint8Array): ((error: unknown) => void) | undefined {
+  if (typeof text === 'string' || !isWorthReleasing(text)) return undefined;
+  return (error) => {
+    if (error === undefined || error === null) releaseMemory(text);
+  };
 }

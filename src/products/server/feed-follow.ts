@@ -3,7 +3,7 @@ import { quote } from '../../errors/quote.ts';
 import type { Feed, FeedReadFrom, FeedReadOptions, FeedRecord } from '../../index.ts';
 import { feedLineOf, groupsOf } from '../lines/feed-lines.ts';
 import { feedOf } from './context.ts';
-import { checkRoomToFollow, event, refuse, RETRY, sendEvents, serverStopping } from './events.ts';
+import { Begun, checkRoomToFollow, event, refuse, RETRY, sendEvents, serverStopping } from './events.ts';
 import { fingerprintOf } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedFeedToken } from './feed-history.ts';
@@ -69,10 +69,9 @@ async function send(
     for await (const group of groupsOf(feed.readBatchesFor(consumer, options))) yield eventsOf(group, gaps, token);
     if (gaps.length > 0) yield gapEvents(gaps, Infinity);
   };
-  const batches = texts();
   await sendEvents(
     exchange,
-    { batches, first: batches.next() },
+    new Begun(texts()),
     () => opening() + early,
     (text) => [text],
   );

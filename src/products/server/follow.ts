@@ -5,7 +5,7 @@ import { notCheckedInTime, type ReadStart, reliesOnOrder } from '../../internal.
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import { streamOf } from './context.ts';
 import {
-  type Begun,
+  Begun,
   checkRoomToFollow,
   event,
   isEventSource,
@@ -52,7 +52,7 @@ async function findStart(exchange: Exchange, position: FollowPosition): Promise<
   try {
     await within(START_WAIT, started);
   } finally {
-    await batches.return(undefined);
+    await batches.end();
   }
 }
 
@@ -105,7 +105,7 @@ async function send(
     },
   } as ReadOptions;
   let begun: ReadStart | undefined;
-  const { batches, first, started } = startReading(stream, reading, position, (start) => {
+  const { batches, started } = startReading(stream, reading, position, (start) => {
     begun = start;
     tell();
   });
@@ -116,10 +116,11 @@ async function send(
     position.delivered();
     for (const part of partsOf(batch)) yield eventsOf(part, position);
   };
-  await sendEvents(exchange, { batches, first }, () => position.tell(), events);
+  await sendEvents(exchange, batches, () => position.tell(), events);
 }
 
-interface Reading extends Begun<RecordBatch> {
+interface Reading {
+  readonly batches: Begun<RecordBatch>;
   /** Settles once the start and its evidence are known, or the reading has ended without them. */
   readonly started: Promise<void>;
 }
@@ -142,9 +143,9 @@ function startReading(
       resolve(position.completeToken().then(() => onStart?.(start)));
     },
   });
-  const first = batches.next();
-  const read = first.then(() => resolve()).then(() => started);
-  return { batches, first, started: Promise.race([started, read]) };
+  const begun = new Begun(batches);
+  const read = begun.hasFirst.then(() => resolve()).then(() => started);
+  return { batches: begun, started: Promise.race([started, read]) };
 }
 
 function eventsOf(batch: RecordBatch, position: FollowPosition): string {
