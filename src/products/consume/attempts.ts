@@ -7,7 +7,7 @@ import { type Caution, crashError } from './caution.ts';
 import type { Consumer } from './consumer.ts';
 import { deadLettersOf, isEcho, reasonOf } from './dead-letters.ts';
 import { DUE, placeOf, type SourceRecord } from './format.ts';
-import type { Failure } from './options.ts';
+import type { Attempt, Failure } from './options.ts';
 import type { Item, Queue } from './queue.ts';
 import type { Retries } from './retries.ts';
 import type { Saver } from './saver.ts';
@@ -26,6 +26,16 @@ export interface Parts {
 
 /** Milliseconds after its timeout at which a handler gets a warning. */
 const STUCK_AFTER = 5_000;
+
+const CONTROLLER = Symbol('controller');
+/** Node makes a signal when it is first asked for, which costs more than an empty job. */
+const LAZY_SIGNAL: PropertyDescriptor = {
+  enumerable: true,
+  configurable: true,
+  get(this: { readonly [CONTROLLER]: AbortController }): AbortSignal {
+    return this[CONTROLLER].signal;
+  },
+};
 
 export class Attempts {
   readonly #parts: Parts;
@@ -75,13 +85,7 @@ export class Attempts {
 
   #call(item: Item, view: unknown, controller: AbortController): unknown {
     const { handler, timeout } = this.#parts.consumer.settings;
-    const result = handler(view, {
-      attempt: item.queue.attempts + 1,
-      // Node makes a signal when it is first asked for, which costs more than an empty job.
-      get signal() {
-        return controller.signal;
-      },
-    });
+    const result = handler(view, attemptOf(item.queue.attempts + 1, controller));
     return timeout === Infinity ? result : this.#inTime(item, Promise.resolve(result), controller);
   }
 
@@ -150,6 +154,12 @@ export class Attempts {
     this.#parts.saver.countLetters(letters);
     return this.#parts.backlog.finish(item, letters);
   }
+}
+
+/** All share one getter. V8 would allocate that of a literal in the old generation, anew for each attempt. */
+function attemptOf(attempt: number, controller: AbortController): Attempt {
+  const given = Object.defineProperty({ attempt }, CONTROLLER, { value: controller });
+  return Object.defineProperty(given, 'signal', LAZY_SIGNAL) as Attempt;
 }
 
 /** Without the error's other properties, in which HTTP clients keep credentials. */

@@ -24,10 +24,10 @@ export class Dispatcher {
   readonly #attempts: Attempts;
   readonly #schedule: Schedule<Queue>;
   readonly #scout: Scout;
-  readonly #running = new Set<Queue>();
   readonly #ended = new Signal();
   readonly #taken = new Signal();
   readonly #suspects = new Turns();
+  #running = 0;
   #isPaused = false;
   #intake: { readonly records: Records; next: number } | undefined;
   #intakeTurn = 0;
@@ -81,7 +81,7 @@ export class Dispatcher {
       if (queue !== undefined) this.#schedule.add(queue, 0);
       saver.noteChange();
     }
-    while (!this.#isPaused && this.#running.size < consumer.settings.concurrency) {
+    while (!this.#isPaused && this.#running < consumer.settings.concurrency) {
       const [now, { firstTurn }] = [this.#schedule.now(), this.#schedule];
       const takesNew = this.#intakeTurn < firstTurn && this.#hasRoom();
       if ((!takesNew && firstTurn === Infinity) || !this.#isInSlice(now)) break;
@@ -175,7 +175,7 @@ export class Dispatcher {
 
   async #run(queue: Queue): Promise<void> {
     const { consumer, saver } = this.#parts;
-    this.#running.add(queue);
+    this.#running += 1;
     consumer.workTime.begin();
     saver.countAttempt();
     try {
@@ -185,7 +185,7 @@ export class Dispatcher {
     }
     // Otherwise new keys would get one turn for a whole round of retries that fail.
     if (queue.attempts > 1) this.#intakeTurn = 0;
-    this.#running.delete(queue);
+    this.#running -= 1;
     consumer.workTime.end();
     saver.noteChange();
     this.#ended.notify();
@@ -206,7 +206,7 @@ export class Dispatcher {
   }
 
   async #fewerThan(handlers: number): Promise<void> {
-    while (this.#running.size >= handlers) await this.#ended.wait();
+    while (this.#running >= handlers) await this.#ended.wait();
   }
 
   #enqueue(queue: Queue): void {
