@@ -56,6 +56,7 @@ export class LaneFollower {
   /** Reads what was written since, and syncs it: the writer may be ahead of its own sync, or was killed before it. */
   async read(): Promise<void> {
     const { slotSequence: flushed } = this.#flushed;
+    this.live.spares.polled();
     this.#overwritten = [-1, this.#overwritten[0]];
     if (this.#failed !== undefined && this.#failed.filling > flushed) throw this.#failed.error;
     const files = await this.live.open();
@@ -102,7 +103,7 @@ export class LaneFollower {
   release(flushed: LaneStart): void {
     this.#flushed = flushed;
     if (this.#entered <= flushed.slotSequence) this.#due = flushed.blockSequence + 1;
-    for (const slot of this.live.slots) slot.release(flushed.slotSequence);
+    for (const slot of this.live.slots) slot.release(flushed.slotSequence, this.live.spares);
   }
 
   /** The copy of an unflushed filling that has blocks. */
@@ -114,7 +115,7 @@ export class LaneFollower {
 
   /** Frees the copy too. No `read` may be under way. */
   async close(): Promise<void> {
-    for (const slot of this.live.slots) slot.release(Infinity);
+    this.live.free();
     await this.live.close();
   }
 

@@ -21,6 +21,7 @@ import {
   type RecoveryInput,
 } from './recovery.ts';
 import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
+import { SpareCopies } from './spare-copies.ts';
 
 interface OpenSlot {
   readonly file: FileHandle;
@@ -43,6 +44,7 @@ export class LiveLane {
   readonly lane: number;
   readonly geometry: RingGeometry;
   readonly slots: readonly LiveSlot[];
+  readonly spares: SpareCopies;
   readonly #place: LanePlace;
   readonly #opened: OpenSlot[] = [];
   #ring: SharedArrayBuffer | undefined;
@@ -59,9 +61,10 @@ export class LiveLane {
     this.lane = lane;
     this.geometry = geometry;
     const { slotBytes } = geometry;
+    this.spares = new SpareCopies(slotBytes);
     this.slots = Array.from({ length: geometry.slots }, (_, index) => {
       const allocate = (): Uint8Array =>
-        memory === 'ring' ? new Uint8Array(this.ring, slotBase(geometry, index), slotBytes) : new Uint8Array(slotBytes);
+        memory === 'ring' ? new Uint8Array(this.ring, slotBase(geometry, index), slotBytes) : this.spares.take();
       return new LiveSlot(allocate, { lane, storeId: place.storeId });
     });
   }
@@ -141,7 +144,7 @@ export class LiveLane {
       }));
       return { files, blocks };
     } finally {
-      for (const copy of this.slots) copy.release(Infinity);
+      this.free();
     }
   }
 
@@ -169,6 +172,12 @@ export class LiveLane {
     } finally {
       await file.close();
     }
+  }
+
+  /** Frees the copy, which must be one in `slots`. */
+  free(): void {
+    for (const copy of this.slots) copy.release(Infinity, this.spares);
+    this.spares.clear();
   }
 
   async close(): Promise<void> {

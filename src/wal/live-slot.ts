@@ -1,7 +1,6 @@
 /** Copies a slot file into memory while its writer may go on. Needs only read access, and takes no lock. */
 import { viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
-import { releaseMemory } from '../base/release-memory.ts';
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -18,6 +17,7 @@ import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { fileError } from './recovery.ts';
 import { blockAt, checkingWork, findBlocksSliced, type FoundBlock, type ScanIdentity } from './scan.ts';
+import type { SpareCopies } from './spare-copies.ts';
 import { readUnflushed } from './sparse-read.ts';
 
 const HEADER = new Uint8Array(BLOCK_HEADER_BYTES);
@@ -58,10 +58,10 @@ export class LiveSlot {
     return this.#end - FIRST_BLOCK_POSITION;
   }
 
-  /** Frees the copy, unless its chain is of a later filling than `flushedFilling`. Strays are known without it. */
-  release(flushedFilling: number): void {
+  /** Gives up the copy, unless its chain is of a later filling than `flushedFilling`. Strays are known without it. */
+  release(flushedFilling: number, spares: SpareCopies): void {
     if (this.#image === undefined || this.filling > flushedFilling) return;
-    releaseMemory(this.#image.bytes);
+    spares.giveBack(this.#image.bytes, this.heldBytes);
     this.#image = this.#last = undefined;
     this.#chain = [];
     this.#end = this.#storedEnd = FIRST_BLOCK_POSITION;
