@@ -70,6 +70,8 @@ const ROWS = Object.entries({
   'src/backends/': EVERYTHING,
   'src/backup/': BACKUP,
   'src/testing/': ['compaction/', 'deletion/', 'docs/', 'faults/', 'wal/'],
+  'src/read/': ['read/collections.'],
+  'src/stream/': ['read/collections.'],
   'src/': [],
   'workers/': [],
   'wasm/': [],

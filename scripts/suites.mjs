@@ -48,6 +48,7 @@ export const SUITES = {
     'object/s3/slow-link.',
     'package/',
     'read/batch-memory.',
+    'read/collections.',
     'read/overtaken-readers.',
     'read/reading-backwards.',
     'read/reading-from-gaps.',

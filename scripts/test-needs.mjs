@@ -86,6 +86,7 @@ export const LONG = [
   'kill/kill.',
   'kill/steps.',
   'package/package.',
+  'read/collections.',
   'server/dashboard.',
   'store/full-heap.',
   'store/model.',

@@ -7,8 +7,8 @@ import { KIB, MIB } from '../limits/limits.ts';
 import { v8 } from './built-ins.ts';
 import { collectYoungGarbage } from './garbage-limit.ts';
 
-/** The rest of V8's 64 MiB is for buffers that are in use, such as a feed's window, and for those that died old. */
-export const YOUNG_BYTES_MAX: number = 16 * MIB;
+/** V8 also counts buffers against the old generation's allowance, which can be as little as a tenth of its size. */
+export const YOUNG_BYTES_MAX: number = 8 * MIB;
 /** Of work between two looks, which take half a microsecond each. */
 const LOOK_BYTES: number = 512 * KIB;
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -49,4 +50,15 @@ test('a collection leaves on the flag that the application has set', (t) => {
   t.after(() => setFlagsFromString('--no-expose-gc'));
   collectGarbage();
   assert.equal(runInNewContext('typeof gc'), 'function');
+});
+
+test('flags that the application has fixed are left alone', () => {
+  const script = `import { runInNewContext } from 'node:vm';
+    import { collectYoungGarbage } from '${new URL('../../src/base/garbage-limit.js', import.meta.url).href}';
+    collectYoungGarbage();
+    console.log(runInNewContext('[typeof gc, typeof sweep].join()'));`;
+  const run = (flag: string): string =>
+    execFileSync(process.execPath, [flag, '--input-type=module', '--eval', script], { encoding: 'utf8' });
+  assert.equal(run('--freeze-flags-after-init'), 'undefined,undefined\n');
+  assert.equal(run('--expose-gc-as=sweep'), 'undefined,function\n');
 });

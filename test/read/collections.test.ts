@@ -1,0 +1,21 @@
+/** Readers beside an application's heap, each of whose full collections marks all of it. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { RUNTIMES } from '../package/runtimes.ts';
+import { StoreFolder } from '../support/test-store.ts';
+
+const PROGRAM = join(import.meta.dirname, 'collections-program.js');
+const THIS_NODE = { name: `Node ${process.version}`, command: [process.execPath], missing: false } as const;
+
+for (const { name, command, missing } of [THIS_NODE, ...RUNTIMES.filter((each) => each.name.startsWith('Node'))]) {
+  test(`on ${name}, no reader causes full collections, or changes a flag or a global`, { skip: missing }, async (t) => {
+    const { stdout } = await promisify(execFile)(command[0], [PROGRAM, new StoreFolder(t).parent]);
+    const counts = Object.entries(JSON.parse(stdout) as Record<string, number>);
+    // V8 may have one due at any time.
+    const frequent = counts.filter(([, count]) => count > 1);
+    assert.deepEqual({ readers: counts.length, frequent }, { readers: 16, frequent: [] });
+  });
+}
