@@ -110,7 +110,10 @@ class FeedCursor {
       this.#missed?.check();
       records += window.taken;
       this.#left -= window.taken;
-      if (this.#left === 0) return window.release();
+      if (this.#left === 0) {
+        window.release();
+        return;
+      }
       await loopShare.pause(window.taken * (RECORD_COST + held.bytes / held.end));
     }
     this.#size.passed(window, records);

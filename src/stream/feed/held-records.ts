@@ -22,17 +22,24 @@ const SLAB_BYTES: number = 2 ** SLAB_BITS;
 const COPIES_BYTES: number = 2 ** 16;
 /** Up to here a loop copies faster than two views can be made. */
 const LOOP_BYTES_MAX = 256;
-/** Slab 0, so that no row has the address 0. */
-const NO_SLAB: Slab = slabOf(0);
-/** Free slabs of the full size. Held weakly: reused while readers catch up, collected after that. */
-const spares: WeakRef<Slab>[] = [];
 
-/** Asking a view for its memory is slow. */
-interface Slab {
+/** A class, because V8 would learn from the lasting slabs to make all of one literal in the old generation. */
+class Slab {
   readonly memory: ArrayBuffer;
   readonly view: DataView;
   readonly bytes: Uint8Array;
+
+  constructor(bytes: number) {
+    this.memory = new ArrayBuffer(bytes);
+    this.view = new DataView(this.memory);
+    this.bytes = new Uint8Array(this.memory);
+  }
 }
+
+/** Slab 0, so that no row has the address 0. */
+const NO_SLAB: Slab = new Slab(0);
+/** Free slabs of the full size. Held weakly: reused while readers catch up, collected after that. */
+const spares: WeakRef<Slab>[] = [];
 
 export interface WindowLimits {
   readonly slots: number;
@@ -131,7 +138,7 @@ export class HeldRecords {
   #copyOut(slab: DataView, from: number, bytes: number): number {
     if (bytes >= this.#copiesLeft) {
       this.#copiesLeft = Math.max(bytes, Math.min(COPIES_BYTES, this.bytes));
-      this.#copies = slabOf(this.#copiesLeft);
+      this.#copies = new Slab(this.#copiesLeft);
     }
     const at = this.#copies.bytes.length - this.#copiesLeft;
     this.#copiesLeft -= bytes;
@@ -184,17 +191,12 @@ export class HeldRecords {
   }
 }
 
-function slabOf(bytes: number): Slab {
-  const memory = new ArrayBuffer(bytes);
-  return { memory, view: new DataView(memory), bytes: new Uint8Array(memory) };
-}
-
 /** One that is more than half as large as a full one is a full one, which can be used again. */
 function slabFor(bytes: number): Slab {
-  if (2 * bytes <= SLAB_BYTES || bytes > SLAB_BYTES) return slabOf(bytes);
+  if (2 * bytes <= SLAB_BYTES || bytes > SLAB_BYTES) return new Slab(bytes);
   let slab: Slab | undefined;
   while (slab === undefined && spares.length > 0) slab = spares.pop()?.deref();
-  return slab ?? slabOf(SLAB_BYTES);
+  return slab ?? new Slab(SLAB_BYTES);
 }
 
 function giveUp(slabs: readonly Slab[]): void {

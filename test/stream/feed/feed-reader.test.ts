@@ -357,3 +357,28 @@ test('what a lagging standby lacks is an outage, not a removal', async (t) => {
   const lag = new StandbyLag(place, [{ streamId: 1, isFeed: true, nextOffset: 4 }]);
   assert.throws(() => lag.checkAbsent(2), coded('ERR_MILLRACE_UNAVAILABLE'));
 });
+
+test('records stay as they are while later windows and other readers use the memory of theirs', async (t) => {
+  const { store, feed, streams } = await setUp(t, 4);
+  const sizes = [0, 10, 300, 3_000, 3_000, 3_000];
+  const valueOf = (at: number): string =>
+    `${at}`.padEnd(at % 500 === 499 ? 200_000 : sizes[at % sizes.length]!, `,${at}`);
+  const append = (at: number) => streams[at % 4]!.append(valueOf(at), { key: `k${at}`, headers: [['at', `${at}`]] });
+  await Promise.all(Array.from({ length: 6_000 }, (_, at) => append(at)));
+  await store.flush();
+  const kept = await Promise.all([collect(feed.read()), collect(feed.read({ limit: 5_000 }))]);
+  await collect(feed.read({ from: 1_000 }));
+  const all = await expected(store);
+  assert.deepEqual(kept, [all, all.slice(0, 5_000)]);
+});
+
+test('a reading that the close of its store interrupts hands out no record of another store', async (t) => {
+  const [first, second] = [await setUp(t, 1), await setUp(t, 1)];
+  await first.a.appendMany(new Array<string>(200).fill('1'.repeat(3_000)));
+  await second.a.appendMany(new Array<string>(2_000).fill('2'.repeat(3_000)));
+  const records = first.feed.read({ follow: true });
+  await records.next();
+  await first.store.close();
+  await collect(second.feed.read());
+  assert.equal(String(((await records.next()).value as FeedRecord).value), '1'.repeat(3_000));
+});
