@@ -129,6 +129,8 @@ export function readBatchesFrom(...given: Parameters<typeof stepsFrom>): AsyncGe
   return batchesOf(stepsFrom(...given));
 }
 
+type RunBatches = AsyncGenerator<RecordBatch, undefined>;
+
 class ForwardCursor {
   readonly #source: BatchSource;
   readonly #target: CursorTarget;
@@ -187,30 +189,16 @@ class ForwardCursor {
     const lostObjects = new LostObjects(coordinator);
     const patience = new Patience(outages, follow, this.#halt);
     try {
-      let pause = loopShare.pause(READ_COST);
+      const pause = loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
       while (this.#offset < this.#endOffset) {
         const before = this.#offset;
-        let runs: AsyncGenerator<RecordBatch, undefined> | undefined;
+        let runs: RunBatches | undefined;
         try {
-          this.#check();
-          if (this.#isAtEnd()) return this.#target.ended?.(before);
+          if (this.#endsHere()) return;
           follower.look();
           if (before < (tail.unflushed.firstOffset(streamId) ?? Infinity)) runs = this.#readRuns(locator);
-          let batch = runs === undefined ? this.#readMemory() : (yield* wait(runs.next())).value;
-          for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
-            lostObjects.found();
-            patience.succeeded();
-            const isGap = batch.nextOffset === this.#offset;
-            const asked = this.#take(batch);
-            if (this.#holdsBack) yield* this.#hold(asked, isGap);
-            else if (asked !== undefined) yield asked;
-            if (this.#offset >= this.#endOffset || this.#givesUp()) return;
-            pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.#filter && loopShare.pause(READ_COST);
-            if (pause !== undefined) yield pause;
-            this.#check();
-            if (this.#isAtEnd()) return this.#target.ended?.(this.#offset);
-          }
+          if (yield* this.#pass(runs, lostObjects, patience)) return;
         } catch (error) {
           yield* this.#release(false);
           yield lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
@@ -238,6 +226,28 @@ class ForwardCursor {
     }
   }
 
+  /**
+   * Yields what the runs have, or without them the next batch in memory. Returns whether the reading has ended. As a
+   * part of `batches`, it would keep its last batch while a follower waits.
+   */
+  *#pass(runs: RunBatches | undefined, lostObjects: LostObjects, patience: Patience): Steps<RecordBatch, boolean> {
+    const { loopShare } = this.#source;
+    let batch = runs === undefined ? this.#readMemory() : (yield* wait(runs.next())).value;
+    for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
+      lostObjects.found();
+      patience.succeeded();
+      const isGap = batch.nextOffset === this.#offset;
+      const asked = this.#take(batch);
+      if (this.#holdsBack) yield* this.#hold(asked, isGap);
+      else if (asked !== undefined) yield asked;
+      if (this.#offset >= this.#endOffset || this.#givesUp()) return true;
+      const pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.#filter && loopShare.pause(READ_COST);
+      if (pause !== undefined) yield pause;
+      if (this.#endsHere()) return true;
+    }
+    return false;
+  }
+
   /** Throws when the reading cannot go on. */
   #check(): void {
     checkReadable(this.#source, this.#options.signal, this.#halt);
@@ -246,8 +256,12 @@ class ForwardCursor {
     this.#truncations = count;
   }
 
-  #isAtEnd(): boolean {
-    return this.#options.follow !== true && this.#target.endsAt?.(this.#offset) === true;
+  /** Whether the end is known without a lookup. Throws as `#check`. */
+  #endsHere(): boolean {
+    this.#check();
+    if (this.#options.follow === true || this.#target.endsAt?.(this.#offset) !== true) return false;
+    this.#target.ended?.(this.#offset);
+    return true;
   }
 
   #wasTruncated(since: number): boolean {
@@ -322,7 +336,7 @@ class ForwardCursor {
   }
 
   /** The batches of the runs that one lookup finds. */
-  async *#readRuns(locator: Locator): AsyncGenerator<RecordBatch, undefined> {
+  async *#readRuns(locator: Locator): RunBatches {
     const { segments, watcher, tail } = this.#source;
     const options = this.#options;
     const readBytes = this.#readBytes();

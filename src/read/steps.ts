@@ -6,7 +6,7 @@
 export type Soon<Value> = Value | Promise<Value>;
 
 /** After a promise, it is resumed with that promise's value or error. */
-export type Steps<Batch> = Generator<Batch | Promise<unknown>, void, unknown>;
+export type Steps<Batch, Result = void> = Generator<Batch | Promise<unknown>, Result, unknown>;
 
 /** Also for a promise of another realm. */
 export function isPromise<Value extends object, Later>(value: Value | Promise<Later> | void): value is Promise<Later> {

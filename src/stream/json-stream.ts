@@ -3,7 +3,7 @@ import type { AppendCondition } from '../append/expected-offset.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { copyOptions } from '../errors/option-names.ts';
-import type { BatchIterator } from '../read/batch-iterator.ts';
+import { BatchIterator } from '../read/batch-iterator.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import { ListBatch } from '../record/list-batch.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
@@ -124,8 +124,9 @@ export class JsonStream<T> {
 
 function recordsOf(stream: Stream, plain?: ReadOptions, given?: JsonReadOptions): AsyncIterableIterator<StreamRecord> {
   const options = reusing(plain, given);
-  if (options === undefined) return stream.read(plain);
-  return new RecordIterator(stream.readBatches(options) as BatchIterator, options.signal);
+  const batches = options && stream.readBatches(options);
+  // A tracer may have wrapped the method.
+  return batches instanceof BatchIterator ? new RecordIterator(batches, plain?.signal) : stream.read(plain);
 }
 
 /**
