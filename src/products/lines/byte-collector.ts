@@ -42,7 +42,8 @@ export class ByteCollector {
   /** Frees the memory, of which nobody may keep a view; begins anew. */
   release(): void {
     releaseIfWorthIt(this.#memory);
-    this.take();
+    this.#memory = EMPTY;
+    this.#length = 0;
   }
 
   /** All bytes so far, which are the caller's from now on; begins anew. */
