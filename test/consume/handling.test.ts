@@ -251,3 +251,16 @@ test('whatever a handler throws ends as a dead letter', async (t) => {
   await start(t, stream, ({ offset }) => Promise.reject(thrown[offset]), { attempts: 1 }).shows(stream, { lag: 0 });
   assert.equal((await stream.lags())[0]?.deadLetters, thrown.length);
 });
+
+test('the second argument of a handler keeps its signal when it is spread, inherited from or proxied', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  await stream.appendMany(['a', 'b']);
+  const given: { attempt: number; signal: AbortSignal }[] = [];
+  await consume(stream, 'c', (_, attempt) => void given.push(attempt), { untilIdle: true });
+  for (const attempt of given) {
+    assert.deepEqual(attempt, { attempt: 1, signal: attempt.signal });
+    for (const copy of [{ ...attempt }, Object.create(attempt) as typeof attempt, new Proxy(attempt, {})])
+      assert.equal(copy.signal, attempt.signal);
+  }
+  assert.equal(new Set(given.map(({ signal }) => signal)).size, 2);
+});

@@ -95,7 +95,7 @@ export class Client {
     };
     const actions: (() => void)[] = [];
     const whenSent = (action: () => void): unknown => (this.unsent ?? actions).push(action);
-    const call = { version, clientId: '', peer: this.#peer, admitNext: () => undefined, whenSent };
+    const call = { version, clientId: '', peer: this.#peer, admitNext() {}, releaseRequest() {}, whenSent };
     const response = overWire(api.response, await api.handle(overWire(api.request, fields), call, this.#world));
     for (const action of actions) action();
     return response;

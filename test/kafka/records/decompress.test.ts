@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { it } from 'node:test';
+import zlib from 'node:zlib';
 import { LoopShare } from '../../../src/base/loop-share.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { CODES, KafkaError } from '../../../src/products/kafka/errors.ts';
 import { CODEC } from '../../../src/products/kafka/records/batch-format.ts';
-import { decompress } from '../../../src/products/kafka/records/decompress.ts';
+import { decompress, releaseDecompressed } from '../../../src/products/kafka/records/decompress.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { COMPRESSED_SAMPLES, rawSnappy, SAMPLE_BODY } from './compressed-samples.ts';
 
@@ -134,4 +135,22 @@ it('lets the event loop turn for each mebibyte of a bomb', async () => {
     TOO_LARGE,
   );
   assert.ok(turns >= 15, `${turns} turns`);
+});
+
+it('gives a usual batch no buffer of a MiB, and frees none that is shared', async () => {
+  const records = Buffer.from(Buffer.from(new SeededRandom(1).bytes(8_192)).toString('hex'));
+  const { zstdCompressSync } = zlib as { zstdCompressSync?: typeof zlib.gzipSync };
+  for (const [codec, compress] of [
+    [CODEC.gzip, zlib.gzipSync],
+    [CODEC.zstd, zstdCompressSync],
+  ] as const) {
+    if (compress === undefined) continue;
+    const decoded = await decode(codec, compress(records), 64 * MIB);
+    assert.deepEqual([decoded, decoded.buffer.byteLength < MIB / 4], [records, true]);
+    releaseDecompressed(decoded);
+    assert.equal(decoded.length, 0);
+  }
+  const pooled = Buffer.from('shared');
+  releaseDecompressed(pooled);
+  assert.equal(String(pooled), 'shared');
 });

@@ -364,3 +364,16 @@ test('a reader frees each slot when it is flushed, and the rest when it closes',
   await reader.close();
   assert.deepEqual(new Set([...copies].map(({ byteLength }) => byteLength)), new Set([0]));
 });
+
+test('a copy that served an earlier filling shows only the records of its own', async (t) => {
+  const { writer, stream, poll, seen, warnings } = await start(t, { slotBytes: 4 * MIB });
+  for (const [round, count] of [200, 120, 1, 150, 2].entries()) {
+    const values = numbered(count, `${round}`.repeat(10_000));
+    const from = await stream.appendMany(values);
+    await poll();
+    assert.deepEqual(await texts(seen.read({ from })), values);
+    await writer.flush();
+    await poll();
+  }
+  assert.deepEqual(warnings, []);
+});

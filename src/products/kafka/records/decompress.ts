@@ -39,7 +39,7 @@ export function releaseDecompressed(bytes: Buffer): void {
   if (bytes.buffer.byteLength > OWN_BYTES_MIN) releaseMemory(bytes);
 }
 
-/** Node's decoder keeps its last chunk until a full collection. If all of the output fits one, that is freed with it. */
+/** Node's decoder keeps its last chunk until a full collection. If the output fits one, that is freed with it. */
 function optionsFor({ length }: Buffer, maxOutputLength: number): ZlibOptions {
   return { maxOutputLength, chunkSize: Math.min(MIB, OWN_BYTES_MIN + USUAL_RATIO * length) };
 }
