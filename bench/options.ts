@@ -46,8 +46,8 @@ const REPEATS_DEFAULT = 2;
 const SUSTAINED_DEFAULT = 8e9;
 const SUSTAINED_QUICK = 256 * MIB;
 export const BALLAST_DEFAULT: number = 64 * GIB;
-const SIZE = /^(\d+(?:\.\d+)?) ?(B|kB|MB|GB)?$/i;
-const UNITS: Readonly<Record<string, number>> = { b: 1, kb: 1e3, mb: 1e6, gb: 1e9 };
+const SIZE = /^(\d+(?:\.\d+)?) ?(B|kB|MB|GB|MiB)?$/i;
+const UNITS: Readonly<Record<string, number>> = { b: 1, kb: 1e3, mb: 1e6, gb: 1e9, mib: 2 ** 20 };
 
 /** Throws an error that says what is wrong. */
 export function parseBenchOptions(args: readonly string[]): BenchOptions {
@@ -126,3 +126,4 @@ export const SAVED_RESULTS: string = join(SOURCES, 'results.json');
 /** Of the last run of `bench:peers` from the current directory. */
 export const lastPeerResults = (): string => join(workingDirectory(undefined), 'millrace-peers.json');
 export const COMMITTED_PEER_RESULTS: string = join(SOURCES, 'peers', 'results.json');
+export const COMMITTED_HEAP_RESULTS: string = join(SOURCES, 'peers', 'results-heap.json');

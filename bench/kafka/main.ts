@@ -6,22 +6,25 @@ import { makeScratch } from '../scratch.ts';
 import { rotated, spreadOf } from '../statistics.ts';
 import { type BrokerKind, withBroker } from './brokers.ts';
 import { buildTools, CLIENT_SOURCE } from './client.ts';
+import { codecCost, CODECS, writeRecords } from './codecs.ts';
 import { type Audience, deliveryCost } from './delivery.ts';
 
 const HELP = `usage: npm run bench:kafka -- [options]
 
 Runs rdkafka_performance against the listener. Producing is compared with appendMany, which stores the same records,
 and consuming with librdkafka's mock broker.
-Each broker is a process of its own, and is warmed up first. All records have the same, compressible value.
+Each broker is a process of its own, and is warmed up first. Except under codecs, all records have the same,
+compressible value.
 
 Producing: idempotent, acks=all, linger.ms=5, timed from the first acknowledgement.
+Codecs: kcat produces JSON of 1 KiB in batches of 16 KiB, with each codec and without one.
 Consuming: the mock keeps 5 MiB of a partition, so both brokers are filled with 48 partitions of 4 MB. One consumer
 reads them all, timed from the first record. The store is flushed first, and its files are in the page cache.
 CPU: all threads of the store's process, with the flush. appendMany gets ready-made batches of 1 MB, five at a time.
 Delivering: the CPU time to take one record from kafkajs and hand it to every group, before the next is sent. Each group
 is a kcat process, which uses no fetch session.
 
-  --only <part>     produce, consume or deliver
+  --only <part>     produce, codecs, consume or deliver
   --partitions <n>  partitions to produce to (default 1); the client keeps about one batch of each in flight
   --runs <n>        runs of each measurement, of which the median counts (default 3)
   --quick           one small run, which only shows that the benchmark works
@@ -37,11 +40,18 @@ const PARTITION_BYTES = 4_000_000;
 const WARM_UP_COUNT = 300_000;
 const RATE_TARGET = 0.6;
 const CPU_TARGET = 1.5;
+const CODEC_COUNT = 100_000;
+const CODEC_TARGET = 1.5;
 const DELIVERIES = [
   { name: '1,000 quiet partitions', own: { quiet: 1_000, groups: 1 }, baseline: { quiet: 1, groups: 1 }, target: 2.5 },
   { name: '20 groups', own: { quiet: 0, groups: 20 }, baseline: { quiet: 0, groups: 1 }, target: 5 },
 ];
-const PARTS = { produce: measureProducing, consume: measureConsuming, deliver: measureDelivering };
+const PARTS = {
+  produce: measureProducing,
+  codecs: measureCodecs,
+  consume: measureConsuming,
+  deliver: measureDelivering,
+};
 
 const { values } = parseArgs({
   options: {
@@ -85,6 +95,15 @@ async function measureProducing(dir: string): Promise<void> {
     ];
     compare(`produce ${name}, records/s, against appendMany`, ...columns('rate'), '>=', RATE_TARGET);
     compare(`produce ${name}, CPU ns/record, against appendMany`, ...columns('cpu'), '<=', CPU_TARGET);
+  }
+}
+
+async function measureCodecs(dir: string): Promise<void> {
+  const count = CODEC_COUNT / divisor;
+  writeRecords(dir, count);
+  for (const codec of CODECS) {
+    const costs = await inTurns(codec, 'none', (side) => codecCost(dir, side, count));
+    compare(`16 KiB of ${codec}, CPU ns/record, against none`, ...costs, '<=', CODEC_TARGET);
   }
 }
 

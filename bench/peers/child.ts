@@ -8,6 +8,7 @@ import { diskBytes } from './disk.ts';
 import { Followers } from './following.ts';
 import { measureHttp } from './http/measure.ts';
 import { Producer } from './ingest.ts';
+import { ADDED_MEMORY, growLiveHeap } from './live-heap.ts';
 import { messagePool, type Shape } from './messages.ts';
 import { OpenLoop } from './open-loop.ts';
 import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
@@ -51,6 +52,8 @@ export interface PeerJob {
   readonly reads: number;
   /** Records a second, of an open loop. */
   readonly rate?: number | undefined;
+  /** Of the live objects that the process holds. */
+  readonly heapBytes?: number | undefined;
 }
 
 /** What a step answers: values by figure. */
@@ -64,8 +67,12 @@ const job = jobOf<PeerJob>();
 const peer = allPeers(job.against).find(({ name }) => name === job.peer);
 if (peer === undefined) throw new Error(`unknown peer ${job.peer}`);
 const clock = job.step === 'trickle' ? new FastClock() : undefined;
+// A load only prepares the step that is measured.
+const hostBytes = job.heapBytes === undefined || job.step.startsWith('load') ? NaN : growLiveHeap(job.heapBytes);
 await peer.load?.();
-await answer(await stepOf(job.step)(peer, job));
+const values = await stepOf(job.step)(peer, job);
+const peakBytes = values['peak memory'] ?? process.resourceUsage().maxRSS * KIB;
+await answer({ ...values, ...known({ [ADDED_MEMORY.name]: peakBytes - hostBytes }) });
 
 function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
   if (step === 'inbox' || step === 'accounts' || step === 'orders') {

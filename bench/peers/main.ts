@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { machineFacts, requireDisk } from '../../src/products/command/machine.ts';
-import { COMMITTED_PEER_RESULTS, lastPeerResults, makeDirectory } from '../options.ts';
+import { COMMITTED_HEAP_RESULTS, COMMITTED_PEER_RESULTS, lastPeerResults, makeDirectory } from '../options.ts';
 import { commandOf, millraceVersion } from '../provenance.ts';
 import { writeResults } from '../results.ts';
 import { summariseSteal } from '../steal.ts';
@@ -10,6 +10,7 @@ import { allPeers } from './adapters.ts';
 import { CHECKOUT } from './adapters/millrace.ts';
 import { writePool } from './corpora.ts';
 import { workloadAbsence } from './http/workloads.ts';
+import { ADDED_MEMORY } from './live-heap.ts';
 import { chosen, parsePeerOptions, PEER_HELP, type PeerBenchOptions } from './options.ts';
 import { peerResultsText } from './output.ts';
 import { ownWorkloads } from './own-workloads.ts';
@@ -54,7 +55,7 @@ async function run(options: PeerBenchOptions): Promise<void> {
   save(results, options);
 }
 
-function save(results: PeerResults, { json, publish }: PeerBenchOptions): void {
+function save(results: PeerResults, { json, publish, heapBytes }: PeerBenchOptions): void {
   makeDirectory(dirname(lastPeerResults()));
   writeResults(lastPeerResults(), results);
   say(`saved in ${lastPeerResults()}, which npm run bench:report shows as a page`);
@@ -65,7 +66,7 @@ function save(results: PeerResults, { json, publish }: PeerBenchOptions): void {
   const hasFailed = results.workloads.some(({ rows }) => rows.some(({ failure }) => failure !== undefined));
   if (hasFailed) process.exitCode = EXIT_FAILED;
   if (publish && hasFailed) say('not published, because a run has failed');
-  else if (publish) writeResults(COMMITTED_PEER_RESULTS, results);
+  else if (publish) writeResults(heapBytes === undefined ? COMMITTED_PEER_RESULTS : COMMITTED_HEAP_RESULTS, results);
 }
 
 async function comparePeers(
@@ -106,7 +107,12 @@ async function comparePeers(
     minutes: (Date.now() - started.getTime()) / 60_000,
     peers: descriptions,
     absent,
-    workloads: workloads.map(({ name, what, figures }) => ({ name, what, figures, rows: rows.get(name)! })),
+    workloads: workloads.map(({ name, what, figures }) => ({
+      name,
+      what,
+      figures: options.heapBytes === undefined ? figures : [...figures, ADDED_MEMORY],
+      rows: rows.get(name)!,
+    })),
   };
 }
 

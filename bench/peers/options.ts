@@ -37,6 +37,8 @@ export interface PeerBenchOptions {
   readonly settleMinutes: number;
   readonly dir: string;
   readonly ballastBytes: number;
+  /** Of the live objects that each engine's process holds. */
+  readonly heapBytes: number | undefined;
   readonly help: boolean;
 }
 
@@ -69,11 +71,13 @@ npm run bench:report. Relative paths start at the checkout, except that of --rec
                     the ingest that sets its rate
   --skip <names>    leave out workloads whose name contains one of these
   --peers <names>   run engines whose name contains one of these; the baseline is named floor
+  --heap <size>     give each engine's process this much of live objects, as an application has, and report memory
+                    above them; the judged workloads are then scanning, following and the inbox server
   --ballast <size>  fill up to this much free memory before each run (default 64GB, quick 0)
   --dir <path>      working directory, on a real disk (default .data in the checkout)
   --json <file>     also write the results to this file
   --publish         run all judged workloads for at least three rounds, with no time limit and no other build, and
-                    replace the published results in bench/peers/results.json
+                    replace the published results in bench/peers/results.json, or with --heap in results-heap.json
 `;
 
 const ROUNDS_DEFAULT = 3;
@@ -100,6 +104,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
       skip: { type: 'string', multiple: true, default: [] },
       peers: { type: 'string', multiple: true, default: [] },
       ballast: { type: 'string' },
+      heap: { type: 'string' },
       dir: { type: 'string' },
       json: { type: 'string' },
       records: { type: 'string' },
@@ -139,6 +144,7 @@ export function parsePeerOptions(args: readonly string[]): PeerBenchOptions {
     settleMinutes: parsePositive('settle', values.settle) ?? 0,
     dir: workingDirectory(values.dir),
     ballastBytes: parseSize('ballast', values.ballast, isShort ? 0 : BALLAST_DEFAULT),
+    heapBytes: values.heap === undefined ? undefined : parseSize('heap', values.heap, 0),
     help: values.help,
   };
 }

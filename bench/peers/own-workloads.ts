@@ -1,19 +1,12 @@
 /** The short set of workloads that `--records` runs. */
 import { MIB } from '../../src/limits/limits.ts';
-import type { Figure } from '../workload.ts';
-import { INGEST_FIGURES, type PeerWorkload, READ_FIGURES } from './workloads.ts';
+import { FOLLOW_FIGURES, INGEST_FIGURES, type PeerWorkload, READ_FIGURES } from './workloads.ts';
 
 const WINDOW = 4_096;
 /** Of the records in flight. */
 const WINDOW_BYTES: number = 16 * MIB;
 const FOLLOWED_STREAMS = 16;
 const FOLLOW_WINDOW = 64;
-const FOLLOW_FIGURES: readonly Figure[] = [
-  ...INGEST_FIGURES.slice(0, 3),
-  { name: 'follower p50', unit: 'ms', better: 'lower' },
-  { name: 'follower p99', unit: 'ms', better: 'lower' },
-  ...INGEST_FIGURES.slice(3),
-];
 
 /** `recordBytes` is the mean size of the records in the file `pool`. Large records have fewer in flight. */
 export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] {

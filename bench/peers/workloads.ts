@@ -47,6 +47,12 @@ export const INGEST_FIGURES: readonly Figure[] = [
   RECORDS,
   { name: 'duration', unit: 'seconds', better: 'lower' },
 ];
+export const FOLLOW_FIGURES: readonly Figure[] = [
+  ...INGEST_FIGURES.slice(0, 3),
+  { name: 'follower p50', unit: 'ms', better: 'lower' },
+  { name: 'follower p99', unit: 'ms', better: 'lower' },
+  ...INGEST_FIGURES.slice(3),
+];
 const OPEN_LOOP_FIGURES: readonly Figure[] = [
   { name: 'offered', unit: 'records/s', better: 'higher' },
   { name: 'achieved', unit: 'records/s', better: 'higher' },
@@ -136,6 +142,16 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
   ['read-1k', BESIDE_LOG],
   ['reopen', []],
 ]);
+/** The same with `--heap`. */
+const HEAP_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['http-inbox-128', RIVALS],
+  ['follow-1k', RIVALS],
+  ['read-1k', [...RIVALS, 'async-append-only-log']],
+]);
+
+function judgedWorkloads({ heapBytes }: PeerBenchOptions): ReadonlyMap<string, readonly string[]> {
+  return heapBytes === undefined ? JUDGED_WORKLOADS : HEAP_WORKLOADS;
+}
 
 const WIDE_INGEST = { kind: 'ingest', window: WIDE, streams: 1, bytes: INGEST_BYTES, figures: INGEST_FIGURES } as const;
 
@@ -205,6 +221,16 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     recordBytes: KIB,
     figures: OPEN_LOOP_FIGURES,
   },
+  {
+    ...WIDE_INGEST,
+    name: 'follow-1k',
+    what: '1 KiB records to four streams with a reader that follows each, 1,024 in flight',
+    kind: 'follow',
+    recordBytes: KIB,
+    window: 1_024,
+    streams: 4,
+    figures: FOLLOW_FIGURES,
+  },
   ...SIZES.slice(0, 2).map(({ label, text, bytes }): PeerWorkload => ({
     name: `read-${label}`,
     what: `${text} records in one stream, in the page cache: a sequential scan and random gets`,
@@ -228,11 +254,9 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
 ];
 
 /** Those asked for, and the one that an open loop among them needs. */
-export function workloadsFor(
-  { judged, only, skip }: PeerBenchOptions,
-  all: readonly PeerWorkload[] = PEER_WORKLOADS,
-): PeerWorkload[] {
-  const offered = all.filter(({ name }) => !judged || JUDGED_WORKLOADS.has(name));
+export function workloadsFor(options: PeerBenchOptions, all: readonly PeerWorkload[] = PEER_WORKLOADS): PeerWorkload[] {
+  const { judged, only, skip } = options;
+  const offered = all.filter(({ name }) => !judged || judgedWorkloads(options).has(name));
   const asked = chosen(offered, only).filter(({ name }) => !skip.some((part) => name.includes(part)));
   const paced = asked.some(({ kind }) => kind === 'open loop');
   return offered.filter((workload) => asked.includes(workload) || (paced && workload.name === PACED_BY));
@@ -249,10 +273,10 @@ export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBench
   if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
   if (peer.name === 'millrace' || peer.name === AGAINST) return true;
-  if (options.records !== undefined)
-    return RIVALS.includes(peer.name) || (options.peers.length > 0 && kind !== 'follow');
+  if (kind === 'follow') return RIVALS.includes(peer.name);
+  if (options.records !== undefined) return RIVALS.includes(peer.name) || options.peers.length > 0;
   if (!options.judged || options.peers.length > 0) return true;
-  return JUDGED_WORKLOADS.get(name)?.includes(peer.name) ?? false;
+  return judgedWorkloads(options).get(name)?.includes(peer.name) ?? false;
 }
 
 /** Everything of a job but its step. */
@@ -280,6 +304,7 @@ export function jobFor(
     timed: judgedLength(peer, workload, options),
     awaitsGrowth: window < WIDE && !options.quick && workload.pool === undefined,
     reads: Math.ceil(Math.min(READS, READ_BYTES / recordBytes) * share),
+    heapBytes: options.heapBytes,
   };
 }
 
@@ -313,7 +338,7 @@ export function ingestSeconds({ seconds, quick, records }: PeerBenchOptions): nu
 
 function judgedLength(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): RunLength | undefined {
   const { name, window, recordBytes } = workload;
-  if (options.seconds !== undefined || !JUDGED_WORKLOADS.has(name)) return undefined;
+  if (options.seconds !== undefined || !judgedWorkloads(options).has(name)) return undefined;
   const share = options.quick ? QUICK_SHARE : 1;
   const records = window <= FEW ? 0 : Math.min(JUDGED_MIN.records, JUDGED_MIN.bytes / recordBytes);
   return {
@@ -323,8 +348,13 @@ function judgedLength(peer: Peer, workload: PeerWorkload, options: PeerBenchOpti
   };
 }
 
-/** How long the runs were, for the output. */
+/** How long the runs were, and beside which heap, for the output. */
 export function lengthText(options: PeerBenchOptions): string {
+  const { heapBytes } = options;
+  if (heapBytes !== undefined) {
+    const heap = `Each engine's process holds ${Math.round(heapBytes / MIB)} MiB of live objects.`;
+    return `${heap} ${lengthText({ ...options, heapBytes: undefined })}`;
+  }
   const limit = `at most ${ingestSeconds(options)} s`;
   if (options.records !== undefined) return `Appends are timed for ${limit}, after a warm-up of half of that.`;
   if (options.quick || options.seconds !== undefined) return `Ingests last ${limit}, not the length that targets need.`;

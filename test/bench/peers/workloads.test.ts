@@ -145,3 +145,15 @@ suite('corpora', () => {
     assert.equal(Math.round(Buffer.concat(pool).length / pool.length), REAL_RECORD_BYTES);
   });
 });
+
+test('with a live heap, scanning, following and the inbox server are judged, and all engines get that heap', () => {
+  const args = ['--publish', '--heap', '300MiB'];
+  const options = parsePeerOptions(args);
+  const names = workloadsFor(options).map(({ name }) => name);
+  assert.deepEqual(names, ['http-inbox-128', 'follow-1k', 'read-1k']);
+  assert.deepEqual(enginesOf('follow-1k', ...args).toSorted(), ['better-sqlite3', 'lmdb', 'millrace', AGAINST]);
+  assert.equal(lengthOf('millrace', 'follow-1k', ...args)?.enough?.seconds, 5);
+  for (const peer of PEERS) assert.equal(jobFor(peer, workloadOf('read-1k'), '', options).heapBytes, 300 * 2 ** 20);
+  assert.match(lengthText(options), /holds 300 MiB of live objects/);
+  assert.throws(() => parsePeerOptions(['--heap', 'much']), /--heap must be a size/);
+});
