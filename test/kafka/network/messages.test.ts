@@ -68,6 +68,7 @@ suite('Kafka messages', () => {
           ...request,
           peer,
           admitNext: () => undefined,
+          releaseRequest: () => undefined,
           whenSent: (action: () => void) => sent.push(action),
         };
         try {

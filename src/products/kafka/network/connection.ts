@@ -28,6 +28,9 @@ const LINGER = 1_000;
 const LONG_REQUEST_ELEMENTS = 25_000;
 const TLS_HANDSHAKE = 0x1603;
 
+/** The bytes in the request's body are views of `frame`. */
+type Received = Request & { readonly frame: Buffer };
+
 export class Connection {
   /** Resolves when the socket is closed and no request runs. */
   readonly finished: Promise<void>;
@@ -113,7 +116,7 @@ export class Connection {
     while (pipeline.requests >= PIPELINE_REQUESTS || pipeline.bytes >= PIPELINE_BYTES) await this.#progress.wait();
     const charged = size + pipeline.bytes > SMALL_REQUEST_BYTES ? Math.min(size, this.#chargeMax) : 0;
     if (charged > 0 && !(await this.#reserve(charged))) return false;
-    let request: Request | undefined;
+    let request: Received | undefined;
     try {
       request = await this.#receive(size);
     } finally {
@@ -140,7 +143,7 @@ export class Connection {
   }
 
   /** The request, once it may start; `undefined` if there is none to run. */
-  async #receive(size: number): Promise<Request | undefined> {
+  async #receive(size: number): Promise<Received | undefined> {
     const { login, context } = this.#parts;
     const late = (): void => this.#cutOff(`a request of ${size} bytes did not arrive within ${BODY_TIMEOUT} ms`);
     const cancel = size > this.#input.bytes ? context.timers.after(BODY_TIMEOUT, late) : undefined;
@@ -153,11 +156,11 @@ export class Connection {
     }
     const request = readRequest(frame, login.step === 'done');
     if (request.api.key !== this.#pipeline.key) await this.#responses.settled();
-    return this.#stopping.signal.aborted ? undefined : request;
+    return this.#stopping.signal.aborted ? undefined : Object.assign(request, { frame });
   }
 
   /** Resolves when the next request may start. */
-  #start(request: Request, size: number, charged: number): Promise<void> {
+  #start(request: Received, size: number, charged: number): Promise<void> {
     const pipeline = this.#pipeline;
     pipeline.key = request.api.key;
     pipeline.requests += 1;

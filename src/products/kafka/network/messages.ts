@@ -15,8 +15,6 @@ export interface Request {
   readonly correlationId: number;
   readonly clientId: string;
   readonly body: unknown;
-  /** The bytes in `body` are views of it. */
-  readonly frame: Buffer;
   /** Of all its arrays together. */
   readonly elements?: number;
 }
@@ -63,13 +61,13 @@ export function readRequest(frame: Buffer, isAuthenticated: boolean): Request {
   }
   const [first, last] = api.versions;
   if (version < first || version > last) {
-    if (api === API_VERSIONS) return { api: TOO_NEW, version: 0, correlationId, clientId, body: undefined, frame };
+    if (api === API_VERSIONS) return { api: TOO_NEW, version: 0, correlationId, clientId, body: undefined };
     throw new ProtocolViolation(`the version of ${api.name} must be from ${first} to ${last}, not ${version}`);
   }
   reader.version = version;
   reader.flexible = version >= api.flexibleFrom;
   reader.skipTags();
-  return { api, version, correlationId, clientId, body: api.request.read(reader), frame, elements: reader.elements };
+  return { api, version, correlationId, clientId, body: api.request.read(reader), elements: reader.elements };
 }
 
 export function writeResponse({ api, version, correlationId }: Request, response: unknown): Uint8Array[] {

@@ -34,12 +34,15 @@ export async function decompress(codec: number, bytes: Buffer, maxBytes: number,
   return output.from(0);
 }
 
-/** Frees what `decompress` has returned. Several times the size of the request, it would cause most collections. */
+/** Frees what `decompress` has returned. It is larger than the request, and would cause most collections. */
 export function releaseDecompressed(bytes: Buffer): void {
   if (bytes.buffer.byteLength > OWN_BYTES_MIN) releaseMemory(bytes);
 }
 
-/** Node's decoder keeps its last chunk until a full collection. If the output fits one, that is freed with it. */
+/**
+ * Node's decoder keeps its last chunk until a full collection. An output that fits one chunk is a view of it, so the
+ * chunk is made large enough for `releaseDecompressed` to free it.
+ */
 function optionsFor({ length }: Buffer, maxOutputLength: number): ZlibOptions {
   return { maxOutputLength, chunkSize: Math.min(MIB, OWN_BYTES_MIN + USUAL_RATIO * length) };
 }
