@@ -73,7 +73,7 @@ class BackwardCursor {
     this.#firstOffset = start.firstOffset;
     this.#lowest = (start.endOffset ?? -1) + 1;
     this.#halt = halt;
-    this.#memory = options.reuse === true ? new BatchMemory() : undefined;
+    this.#memory = options.reuse === true || halt.reusesMemory ? new BatchMemory() : undefined;
     this.#scan = new BackwardScan(source.segments, this.#memory);
     this.#filter = TimeFilter.of(options);
     this.#timeScan = this.#filter && new TimeScan(source.segments, this.#filter, this.#memory, true);

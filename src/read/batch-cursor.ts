@@ -168,7 +168,7 @@ class ForwardCursor {
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
     this.#filter = TimeFilter.of(options);
     this.#holdsBack = this.#filter !== undefined && options.follow === true;
-    this.#memory = options.reuse === true && !this.#holdsBack ? new BatchMemory() : undefined;
+    this.#memory = (options.reuse === true || halt.reusesMemory) && !this.#holdsBack ? new BatchMemory() : undefined;
     this.#timeScan = this.#filter && new TimeScan(source.segments, this.#filter, this.#memory, false);
     this.#seek(start.timestamp);
     this.#offset = start.offset;

@@ -50,6 +50,10 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
     this.#answer?.(undefined);
   }
 
+  override reuseMemory(): void {
+    this.#halt.reusesMemory = true;
+  }
+
   #take(found: Batch | undefined): Batch | undefined {
     const batch = found?.first(this.#left);
     if (batch === undefined || batch.length === this.#left) this.#stop();

@@ -4,6 +4,8 @@ import { Follower } from './followers.ts';
 export class Halt {
   readonly follower: Follower = new Follower();
   isSet = false;
+  /** As the option `reuse`, for a reader that passes on the options of its caller. */
+  reusesMemory = false;
   /** Fails the calls that wait for a batch. */
   onInterrupt: (error: unknown) => void = () => undefined;
 

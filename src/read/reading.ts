@@ -16,6 +16,9 @@ export abstract class Reading<Item extends object> implements AsyncGenerator<Ite
   /** A `pull` that waits is answered with the end, and so is every later one. */
   abstract end(): void;
 
+  /** As the option `reuse`. It must be called before the first `pull`. */
+  reuseMemory?(): void;
+
   [Symbol.asyncIterator](): this {
     return this;
   }

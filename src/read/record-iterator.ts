@@ -37,6 +37,10 @@ export class RecordIterator<Item extends object = StreamRecord> extends Reading<
     this.#batches.end();
   }
 
+  override reuseMemory(): void {
+    this.#batches.reuseMemory?.();
+  }
+
   #advance(): Soon<Item | undefined> {
     this.#batch = undefined;
     const next = this.#batches.pull();

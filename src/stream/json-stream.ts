@@ -2,14 +2,12 @@
 import type { AppendCondition } from '../append/expected-offset.ts';
 import { takeNoOptions } from '../errors/ignored-options.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
-import { copyOptions } from '../errors/option-names.ts';
-import { BatchIterator } from '../read/batch-iterator.ts';
-import { RecordIterator } from '../read/record-iterator.ts';
 import { ListBatch } from '../record/list-batch.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import type { NewRecord, RecordOptions } from '../record/record-input.ts';
 import type { AppendControl } from './append-control.ts';
-import { type BatchReadOptions, checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
+import { checkReadOptions, READ_OPTIONS, type ReadOptions } from '../read/read-options.ts';
+import { Reading } from '../read/reading.ts';
 import type { StreamInfo } from '../read/stream-info.ts';
 import { jsonInputs, storedValue } from './json-input.ts';
 import { JsonPublisher } from './json-publisher.ts';
@@ -81,7 +79,7 @@ export class JsonStream<T> {
 
   /** As `Stream.read`. */
   read(options?: JsonReadOptions): AsyncGenerator<JsonRecord<T>, undefined> {
-    return readJson(READER, options, (plain) => recordsOf(this.#stream, plain, options), parsed<T>);
+    return readJson(READER, options, (plain) => reusing(this.#stream.read(plain), options), parsed<T>);
   }
 
   /** Reads as `read` does, in batches of the records at hand. A batch is never empty. */
@@ -89,7 +87,7 @@ export class JsonStream<T> {
     return readJsonBatches(
       READER,
       options,
-      (plain) => this.#stream.readBatches(reusing(plain, options) ?? plain),
+      (plain) => reusing(this.#stream.readBatches(plain), options),
       parsed<T>,
       (records, caughtUp) => new JsonBatch(records, caughtUp, options?.reverse === true),
     );
@@ -122,19 +120,12 @@ export class JsonStream<T> {
   }
 }
 
-function recordsOf(stream: Stream, plain?: ReadOptions, given?: JsonReadOptions): AsyncIterableIterator<StreamRecord> {
-  const options = reusing(plain, given);
-  const batches = options && stream.readBatches(options);
-  // A tracer may have wrapped the method.
-  return batches instanceof BatchIterator ? new RecordIterator(batches, plain?.signal) : stream.read(plain);
-}
-
 /**
- * Parsing keeps nothing of a batch, so the next one can have its memory. `undefined` for a follower, which would hold
- * that memory while it is idle, and for a reading with callbacks, which may keep their record or use their `this`.
+ * Parsing keeps nothing of a batch, so the next one can have its memory. A follower would hold that memory while it is
+ * idle, and `onInvalid` may keep its record. So may a tracer that has wrapped the reading.
  */
-function reusing(plain: ReadOptions = {}, given?: JsonReadOptions): BatchReadOptions | undefined {
-  checkReadOptions(plain);
-  if (plain.follow === true || plain.skipped !== undefined || typeof given?.onInvalid === 'function') return undefined;
-  return { ...copyOptions(plain, READ_OPTIONS), reuse: true };
+function reusing<Items>(items: Items, options: JsonReadOptions | undefined): Items {
+  const mayKeep = options?.follow === true || typeof options?.onInvalid === 'function';
+  if (!mayKeep && items instanceof Reading) items.reuseMemory?.();
+  return items;
 }

@@ -150,8 +150,14 @@ async function readersIn(dir: string) {
     'json batches': passes(() => readAll(stream.json().readBatches())),
     follower: passes((pass) => Promise.all([following(followed, pass), fill([followed])])),
     feed: passes(() => readAll(feed.read())),
-    consume: passes((pass) => consume(stream, `pass-${pass}`, () => undefined, { concurrency: 32, untilIdle: true })),
-    export: passes(() => copyRecords(storeAccessOf(store), exported, nowhere())),
+    consume: passes(async (pass) => {
+      let handled = 0;
+      await consume(stream, `pass-${pass}`, () => void (handled += 1), { concurrency: 32, untilIdle: true });
+      assert.equal(handled, RECORDS);
+    }),
+    export: passes(async () =>
+      assert.equal((await copyRecords(storeAccessOf(store), exported, nowhere())).records, RECORDS),
+    ),
     'http range': () => elsewhere('get', `${base}/streams/s/records?limit=${RECORDS}`),
     'http events': () => elsewhere('get', `${base}/streams/s/follow?from=0&limit=${RECORDS}`),
     'http append': () => elsewhere('post', `${base}/streams/t/records?format=lines`),

@@ -11,7 +11,7 @@ const PROGRAM = join(import.meta.dirname, 'collections-program.js');
 const THIS_NODE = { name: `Node ${process.version}`, command: [process.execPath], missing: false } as const;
 
 for (const { name, command, missing } of [THIS_NODE, ...RUNTIMES.filter((each) => each.name.startsWith('Node'))]) {
-  test(`on ${name}, no reader causes full collections, or changes a flag or a global`, { skip: missing }, async (t) => {
+  test(`on ${name}, no reader causes two full collections, or changes a flag`, { skip: missing }, async (t) => {
     const { stdout } = await promisify(execFile)(command[0], [PROGRAM, new StoreFolder(t).parent]);
     const counts = Object.entries(JSON.parse(stdout) as Record<string, number>);
     // V8 may have one due at any time.

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Feed, Stream, StreamRecord } from '../../src/index.ts';
 import { Begun } from '../../src/products/server/events.ts';
+import { BatchMemory } from '../../src/record/record-index.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { collect, numbered, openStore } from '../support/test-store.ts';
 
@@ -69,16 +70,15 @@ test('a JSON view reads into one memory, of which neither a record nor a callbac
   const expected = await collect(json.read({ follow: true, limit: COUNT }));
   await stream.appendMany(values);
   await store.flush();
-  const reads = t.mock.method(stream, 'readBatches');
+  const bodies = t.mock.method(BatchMemory.prototype, 'body');
   assert.deepEqual(await collect(json.read({ onInvalid: 'skip' })), expected);
   assert.deepEqual(
     (await collect(json.readBatches({ limit: COUNT }))).flatMap((batch) => [...batch]),
     expected,
   );
-  assert.deepEqual(
-    reads.mock.calls.map((call) => call.arguments[0]?.reuse),
-    [true, true],
-  );
+  assert.equal(new Set(bodies.mock.calls.map((call) => call.this)).size, 2);
+  // It is no documented option here, but earlier releases took it.
+  assert.equal((await collect(json.readBatches({ reuse: false, limit: 1 } as object))).length, 1);
   for (const read of ['read', 'readBatches'] as const) {
     const invalid: StreamRecord[] = [];
     await collect<unknown>(json[read]({ onInvalid: (record) => invalid.push(record) }));
