@@ -1,8 +1,9 @@
 /**
- * Bounds the buffers that wait for a garbage collection in a thread that is millrace's own. V8 starts one for their
- * sake only after 32 to 64 MiB, in each thread, and the allocator keeps most of what is freed then.
+ * Runs garbage collections, and bounds the buffers that wait for one in a thread that is millrace's own. V8 starts one
+ * for their sake only after 32 to 64 MiB, in each thread, and the allocator keeps most of what is freed then.
  */
 import { runInNewContext } from 'node:vm';
+import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { v8 } from './built-ins.ts';
 import { systemTimers, type Timers } from './timers.ts';
 
@@ -11,6 +12,13 @@ const LOOK_INTERVAL = 50;
 const IS_V8: boolean = !('Bun' in globalThis);
 /** With the first, V8 aborts the process at any change of a flag. The second would stop working. */
 const FIXING_FLAGS = /^--(?:freeze[-_]flags|expose[-_]gc[-_]as)/;
+const FIXED = 'millrace:fixed-flags';
+// Flags hold for the process, but a thread may have an `execArgv` of its own.
+if (process.execArgv.some((flag) => FIXING_FLAGS.test(flag))) setEnvironmentData(FIXED, true);
+
+export function maySetFlags(): boolean {
+  return getEnvironmentData(FIXED) !== true;
+}
 
 export interface Heap {
   /** Bytes of buffers and of objects, garbage included. */
@@ -64,13 +72,14 @@ export function collectYoungGarbage(): void {
   (collector ??= exposedCollector())?.({ type: 'minor' });
 }
 
-/** `undefined` in a runtime whose flags cannot be set, or if another thread has reset the flag meanwhile. */
+/** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */
 function exposedCollector(): Collector | undefined {
   const find = (): typeof collector => runInNewContext('globalThis.gc') as typeof collector;
   try {
     // The flag is one for the whole process, and stays on if the application has set it.
     const present = find();
-    if (present !== undefined || process.execArgv.some((flag) => FIXING_FLAGS.test(flag))) return present;
+    if (present !== undefined) return present;
+    if (!maySetFlags()) return () => undefined;
     v8().setFlagsFromString('--expose-gc');
     const exposed = find();
     v8().setFlagsFromString('--no-expose-gc');

@@ -52,13 +52,13 @@ test('a collection leaves on the flag that the application has set', (t) => {
   assert.equal(runInNewContext('typeof gc'), 'function');
 });
 
-test('flags that the application has fixed are left alone', () => {
-  const script = `import { runInNewContext } from 'node:vm';
-    import { collectYoungGarbage } from '${new URL('../../src/base/garbage-limit.js', import.meta.url).href}';
-    collectYoungGarbage();
-    console.log(runInNewContext('[typeof gc, typeof sweep].join()'));`;
-  const run = (flag: string): string =>
-    execFileSync(process.execPath, [flag, '--input-type=module', '--eval', script], { encoding: 'utf8' });
-  assert.equal(run('--freeze-flags-after-init'), 'undefined,undefined\n');
-  assert.equal(run('--expose-gc-as=sweep'), 'undefined,function\n');
+test('flags that the application has fixed are left alone, also by a thread that was not given them', () => {
+  const url = new URL('../../src/base/garbage-limit.js', import.meta.url).href;
+  const collect = `import('${url}').then((module) => module.collectYoungGarbage())`;
+  const script = `${collect}
+    .then(() => events.once(new worker_threads.Worker("${collect}", { eval: true, execArgv: [] }), 'exit'))
+    .then(([code]) => console.log(code, vm.runInNewContext('[typeof gc, typeof sweep].join()')));`;
+  const run = (flag: string): string => execFileSync(process.execPath, [flag, '--eval', script], { encoding: 'utf8' });
+  assert.equal(run('--freeze-flags-after-init'), '0 undefined,undefined\n');
+  assert.equal(run('--expose-gc-as=sweep'), '0 undefined,function\n');
 });

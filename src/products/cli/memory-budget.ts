@@ -1,6 +1,6 @@
 /** A command owns its process, so it applies the memory budget to the main thread's heap too. */
 import { v8 } from '../../base/built-ins.ts';
-import { GarbageLimit } from '../../base/garbage-limit.ts';
+import { GarbageLimit, maySetFlags } from '../../base/garbage-limit.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
 
 /** Throws if the budget is malformed, also for a command that opens no store. */
@@ -9,7 +9,7 @@ export function applyMemoryBudget(): void {
   if (garbageBytes === Infinity) return;
   // Every request passes through this thread, and its collections are the longest.
   new GarbageLimit(2 * garbageBytes).look();
-  process.on('worker', (worker) => worker.once('online', stopYoungGrowth));
+  if (maySetFlags()) process.on('worker', (worker) => worker.once('online', stopYoungGrowth));
 }
 
 /** Under load it would grow to 32 MiB. Its size cannot be set in a running process, and each new thread resets this. */
