@@ -81,6 +81,7 @@ for (const diskless of [false, true]) {
     recover();
     await until('the server has seen the end', async () => seen[0]!.socket.destroyed);
     const last = await stream.appendMany(['last']);
+    assert.ok(last > 0);
     assert.deepEqual(await texts(stream.read({ to: last })), values.slice(0, last));
   });
 }

@@ -97,6 +97,7 @@ class FeedCursor {
     }
   }
 
+  /** It releases the window in no `finally`: a reading that was interrupted still hands out the rest of its batch. */
   async *#serveWindow(feedEnd: number): AsyncGenerator<FeedWindow, void> {
     const { loopShare } = this.#context;
     const window = await this.#load(feedEnd);
@@ -119,7 +120,6 @@ class FeedCursor {
     this.#size.passed(window, records);
     this.#missed?.leave(window.slot);
     this.#position = plan.positionOf(window.slot);
-    // Not in a `finally`: a reading that was interrupted still hands out the rest of its batch.
     window.release();
     if (this.#position < Math.min(feedEnd, this.#settings.to) || this.#halt.isSet) return;
     if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;

@@ -136,8 +136,10 @@ export class HeldRecords {
 
   /** Returns where the copy begins in `#copies`. */
   #copyOut(slab: DataView, from: number, bytes: number): number {
-    if (bytes >= this.#copiesLeft) {
-      this.#copiesLeft = Math.max(bytes, Math.min(COPIES_BYTES, this.bytes));
+    // Not even an empty record gets the memory of `NO_SLAB`, which its reader could detach.
+    const room = Math.max(1, bytes);
+    if (room > this.#copiesLeft) {
+      this.#copiesLeft = room * Math.max(1, Math.floor(Math.min(COPIES_BYTES, this.bytes) / room));
       this.#copies = new Slab(this.#copiesLeft);
     }
     const at = this.#copies.bytes.length - this.#copiesLeft;
@@ -161,9 +163,10 @@ export class HeldRecords {
   #allocate(slot: number, bytes: number): number {
     if (this.#used + bytes > this.#capacity) {
       // Room for the remaining slots, if their records are like this one.
-      this.#capacity = bytes * Math.max(1, Math.min(this.end - this.#count, Math.floor(SLAB_BYTES / bytes)));
+      const slab = slabFor(bytes * Math.max(1, Math.min(this.end - this.#count, Math.floor(SLAB_BYTES / bytes))));
+      this.#capacity = slab.bytes.length;
       this.#used = 0;
-      this.#slabs.push(slabFor(this.#capacity));
+      this.#slabs.push(slab);
       this.bytes += this.#capacity;
     }
     const at = this.#used;

@@ -382,3 +382,10 @@ test('a reading that the close of its store interrupts hands out no record of an
   await collect(second.feed.read());
   assert.equal(String(((await records.next()).value as FeedRecord).value), '1'.repeat(3_000));
 });
+
+test('a large record that is kept retains no more than its own size', async (t) => {
+  const { feed, a } = await setUp(t, 1);
+  await a.appendMany(new Array<Buffer>(20).fill(Buffer.alloc(33_000)));
+  const sizes = (await collect(feed.read())).map(({ value }) => value!.buffer.byteLength);
+  assert.deepEqual(sizes, new Array(20).fill(33_000));
+});
