@@ -115,7 +115,7 @@ class FeedCursor {
         window.release();
         return;
       }
-      await loopShare.pause(window.taken * (RECORD_COST + held.bytes / held.end));
+      await loopShare.pause(window.taken * (RECORD_COST + held.meanBytes));
     }
     this.#size.passed(window, records);
     this.#missed?.leave(window.slot);

@@ -2,6 +2,7 @@
  * Hands out the records of a window in the order of their positions. A reader may take long over them, so each is first
  * held against what was removed since it was loaded.
  */
+import { MIB } from '../../limits/limits.ts';
 import type { StreamContext } from '../context.ts';
 import type { HeldRecords } from './held-records.ts';
 import type { MissedRecords } from './missed-records.ts';
@@ -12,6 +13,8 @@ import { WindowLoader } from './window-loader.ts';
 import type { WindowPlan } from './window-plan.ts';
 
 const BATCH_RECORDS_MAX = 2_048;
+/** Of records of the window's mean size. All copies of a batch are alive together, and should die young. */
+const BATCH_BYTES_MAX: number = 4 * MIB;
 
 /** As a batch, it has the records that the last `prepare` found. */
 export class FeedWindow {
@@ -101,10 +104,11 @@ export class FeedWindow {
 
   /** Makes the next batch. False when the window has no more, or must be loaded again from `slot`. */
   async prepare(limit: number): Promise<boolean> {
+    const most = Math.min(BATCH_RECORDS_MAX, Math.ceil(BATCH_BYTES_MAX / this.held.meanBytes));
     // A reader that itself removes records ends every batch early.
-    let count = Math.min(BATCH_RECORDS_MAX, this.taken === 0 ? Infinity : 4 * this.taken);
+    let count = Math.min(most, this.taken === 0 ? Infinity : 4 * this.taken);
     this.taken = 0;
-    for (; ; count = BATCH_RECORDS_MAX) {
+    for (; ; count = most) {
       const doubted = new Set<Strand>();
       this.#preparedAt = this.#changes();
       this.#batch = this.#nextSlots(count, doubted);

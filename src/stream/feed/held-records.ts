@@ -38,8 +38,8 @@ class Slab {
 
 /** Slab 0, so that no row has the address 0. */
 const NO_SLAB: Slab = new Slab(0);
-/** Free slabs of the full size. Held weakly: reused while readers catch up, collected after that. */
-const spares: WeakRef<Slab>[] = [];
+/** Free slabs by their size. Held weakly: reused while readers catch up, collected after that. */
+const spares = new Map<number, WeakRef<Slab>[]>();
 
 export interface WindowLimits {
   readonly slots: number;
@@ -67,6 +67,11 @@ export class HeldRecords {
     this.end = slots;
     this.#limits = limits;
     this.#addresses = new Uint32Array(slots);
+  }
+
+  /** What a record takes, and at least 1. */
+  get meanBytes(): number {
+    return Math.max(1, this.bytes / Math.max(1, this.#count));
   }
 
   add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordContent): void {
@@ -164,10 +169,11 @@ export class HeldRecords {
     if (this.#used + bytes > this.#capacity) {
       // Room for the remaining slots, if their records are like this one.
       const slab = slabFor(bytes * Math.max(1, Math.min(this.end - this.#count, Math.floor(SLAB_BYTES / bytes))));
-      this.#capacity = slab.bytes.length;
+      // A larger slab has one row, because an address has only so many bits for its place.
+      this.#capacity = Math.min(slab.bytes.length, SLAB_BYTES);
       this.#used = 0;
       this.#slabs.push(slab);
-      this.bytes += this.#capacity;
+      this.bytes += slab.bytes.length;
     }
     const at = this.#used;
     this.#addresses[slot] = (this.#slabs.length - 1) * SLAB_BYTES + at;
@@ -194,18 +200,23 @@ export class HeldRecords {
   }
 }
 
-/** One that is more than half as large as a full one is a full one, which can be used again. */
+/** One of over half the usual size is rounded up to a power of two, so that it can be used again. */
 function slabFor(bytes: number): Slab {
-  if (2 * bytes <= SLAB_BYTES || bytes > SLAB_BYTES) return new Slab(bytes);
+  if (2 * bytes <= SLAB_BYTES) return new Slab(bytes);
+  const size = 2 ** Math.ceil(Math.log2(bytes));
+  const free = spares.get(size) ?? [];
   let slab: Slab | undefined;
-  while (slab === undefined && spares.length > 0) slab = spares.pop()?.deref();
-  return slab ?? new Slab(SLAB_BYTES);
+  while (slab === undefined && free.length > 0) slab = free.pop()?.deref();
+  return slab ?? new Slab(size);
 }
 
 function giveUp(slabs: readonly Slab[]): void {
   for (const slab of slabs) {
-    if (slab.bytes.length === SLAB_BYTES) spares.push(new WeakRef(slab));
-    else releaseIfWorthIt(slab.bytes);
+    const size = slab.bytes.length;
+    if (size < SLAB_BYTES) continue;
+    const free = spares.get(size) ?? [];
+    free.push(new WeakRef(slab));
+    spares.set(size, free);
   }
 }
 
