@@ -72,7 +72,7 @@ export const NO_THREADS = [
 ];
 
 /** Files that take minutes by themselves. */
-export const SLOW = ['kafka/long-lists.', 'object/s3/real-server.', 'package/oldest-peers.'];
+export const SLOW = ['kafka/long-lists.', 'object/s3/real-server.', 'package/oldest-peers.', 'read/collections.'];
 
 /** Files that take about as long as a whole group. Each has its own process, and they start first. */
 export const LONG = [
@@ -86,7 +86,6 @@ export const LONG = [
   'kill/kill.',
   'kill/steps.',
   'package/package.',
-  'read/collections.',
   'server/dashboard.',
   'store/full-heap.',
   'store/model.',

@@ -5,12 +5,20 @@
  */
 import type { LRUCache } from 'lru-cache';
 import { assert } from '../base/assert.ts';
+import { setImmediate } from '../base/event-loop.ts';
+import { isWorthReleasing, releaseMemory } from '../base/release-memory.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { lru } from '../base/lru.ts';
 
 interface CachedBatch {
   readonly batch: RecordBatch;
   readonly bytes: number;
+  readonly body: Uint8Array | undefined;
+}
+
+/** It has reached the old generation. Reads that were just given its batch have their copy by the end of the turn. */
+function free({ body }: CachedBatch): void {
+  if (body !== undefined && isWorthReleasing(body)) setImmediate(() => releaseMemory(body));
 }
 
 export class BatchCache<Name extends string | number> {
@@ -26,7 +34,7 @@ export class BatchCache<Name extends string | number> {
   constructor(maxBytes: number, grown?: (bytes: number) => void) {
     this.#grown = grown;
     this.#maxBytes = maxBytes;
-    this.#batches = lru(maxBytes, { weigh: ({ bytes }) => bytes });
+    this.#batches = lru(maxBytes, { weigh: ({ bytes }) => bytes, dispose: free });
     this.#passed = lru(maxBytes, { weigh: (bytes) => bytes });
   }
 
@@ -62,10 +70,11 @@ export class BatchCache<Name extends string | number> {
     this.#reading.delete(name);
   }
 
-  keep(name: Name, batch: RecordBatch, bytes: number): void {
+  /** `body`: the batch's memory, which is freed when it is evicted. */
+  keep(name: Name, batch: RecordBatch, bytes: number, body?: Uint8Array): void {
     assert(!this.#batches.has(name), 'a batch is kept once');
     const before = this.#batches.calculatedSize;
-    this.#batches.set(name, { batch, bytes });
+    this.#batches.set(name, { batch, bytes, body });
     this.#evict(before);
   }
 

@@ -4,6 +4,7 @@
  */
 import { alignUp } from '../base/bytes.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
+import { youngBuffers } from '../base/young-buffers.ts';
 import { copyOut, decompressForNow } from '../codec/compression.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
@@ -217,6 +218,7 @@ export class SegmentAccess {
     length: number,
     use: (bytes: Uint8Array) => Promise<void>,
   ): Promise<void> {
+    youngBuffers?.spent(length);
     const into = length > MIB ? undefined : this.#readMemory.buffer(length);
     try {
       await use(await readRange(this.#sourceOf(run, undefined), run.objectKey, position, length, into));
@@ -278,8 +280,10 @@ export class SegmentAccess {
   async #load(name: number, reader: SegmentReader, index: number, run: FoundRun): Promise<RecordBatch> {
     try {
       const chunk = await reader.chunk(index, run.firstOffset);
-      const batch = batchOf(chunk, 0, run.endOffset);
-      this.#cache.keep(name, batch, chunk.header.rawBytes);
+      const body = copyOut(restored(chunk, decompressForNow), undefined);
+      const batch = RecordBatch.decode(body, originOf(chunk), 0, run.endOffset);
+      this.#cache.keep(name, batch, body.length, body);
+      youngBuffers?.spent(body.length);
       return batch;
     } finally {
       this.#loading.delete(name);

@@ -28,6 +28,8 @@ import { RawClient } from '../support/kafka.ts';
 const VALUE = JSON.stringify('x'.repeat(4_094));
 /** 128 MiB. Three passes are counted. A reader that leaves them to full collections has one for every 100 MB. */
 const RECORDS = 32_768;
+const LARGE = Buffer.alloc(300_000);
+const LARGE_RECORDS = 450;
 const PASSES = 3;
 /** About 400 MiB. V8 allows buffers a tenth of that, and Node 20 by itself collects them only after 32 MiB. */
 const LIVE_OBJECTS = 5_000_000;
@@ -128,6 +130,8 @@ async function readersIn(dir: string) {
   const stream = await store.stream('s');
   await fill([stream]);
   await fill(await Promise.all([0, 1, 2, 3].map((part) => store.stream(`part-${part}`))));
+  const large = await store.feed('large', { prefix: 'big' });
+  await (await store.stream('big')).appendMany(new Array<Buffer>(LARGE_RECORDS).fill(LARGE));
   await store.flush();
   const followed = await store.stream('followed');
   const server = await serve(store, { port: 0 });
@@ -150,6 +154,15 @@ async function readersIn(dir: string) {
     'json batches': passes(() => readAll(stream.json().readBatches())),
     follower: passes((pass) => Promise.all([following(followed, pass), fill([followed])])),
     feed: passes(() => readAll(feed.read())),
+    'feed of large records': passes(async () => {
+      let bytes = 0;
+      for await (const batch of large.readBatches()) for (const { value } of batch) bytes += value!.length;
+      assert.equal(bytes, LARGE.length * LARGE_RECORDS);
+    }),
+    // Each chunk is asked for twice, and so enters the cache.
+    get: passes(async () => {
+      for (let offset = 0; offset < RECORDS; offset += 8) assert.equal((await stream.get(offset))?.offset, offset);
+    }),
     consume: passes(async (pass) => {
       let handled = 0;
       await consume(stream, `pass-${pass}`, () => void (handled += 1), { concurrency: 32, untilIdle: true });
@@ -185,8 +198,8 @@ async function countCollections(dir: string): Promise<void> {
   }).observe({ entryTypes: ['gc'] });
   const counts: Record<string, number> = {};
   for (const [name, read] of Object.entries(readers)) {
-    // The growth of its first window is worth a collection to V8.
-    if (name === 'feed') await read();
+    // The growth of a first window, or of the cache, is worth a collection to V8.
+    if (name.startsWith('feed') || name === 'get') await read();
     // The observer is told in a later turn.
     await sleep(10);
     collections = 0;

@@ -16,6 +16,6 @@ for (const { name, command, missing } of [THIS_NODE, ...RUNTIMES.filter((each) =
     const counts = Object.entries(JSON.parse(stdout) as Record<string, number>);
     // V8 may have one due at any time.
     const frequent = counts.filter(([, count]) => count > 1);
-    assert.deepEqual({ readers: counts.length, frequent }, { readers: 16, frequent: [] });
+    assert.deepEqual({ readers: counts.length, frequent }, { readers: 18, frequent: [] });
   });
 }

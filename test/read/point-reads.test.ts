@@ -78,3 +78,21 @@ test('cached chunks of different objects are told apart', async (t) => {
     for (const [offset, value] of values.entries()) assert.equal(String((await stream.get(offset))?.value), value);
   }
 });
+
+test('records of cached chunks stay whole while other reads evict and free those chunks', async (t) => {
+  const store = await openStore(t, { cacheBytes: 200_000, wal: { slots: 4, slotBytes: 2 * 1024 * 1024 } });
+  const stream = await store.stream('a');
+  const random = new SeededRandom(5);
+  const values = Array.from({ length: 400 }, (_, index) =>
+    index < 200 ? Buffer.from(random.bytes(4_000)) : Buffer.alloc(4_000, `${index}`),
+  );
+  await stream.appendMany(values);
+  await store.flush();
+  const found = await Promise.all(values.map((_, offset) => stream.get(offset)));
+  for (const offset of values.keys()) found.push(await stream.get(offset));
+  await new Promise((resolve) => setImmediate(resolve));
+  assert.deepEqual(
+    found.map((record) => record?.value),
+    [...values, ...values],
+  );
+});
