@@ -16,15 +16,22 @@ import { decodeZstd, isOneZstdFrame } from './codecs/zstd.ts';
 const USUAL_RATIO = 8;
 /** Smaller memory may be Node's pool, which other buffers share. */
 const OWN_BYTES_MIN: number = 96 * KIB;
-/** A smaller batch is decoded sooner than it gets to the thread pool and back. */
+/** A smaller batch is decoded sooner than Node's decoder is set up. */
 const ZSTD_BYTES_MIN = 4_096;
+
+interface NodeDecoder {
+  readonly inPool: typeof gunzip;
+  readonly atOnce: typeof gunzipSync;
+}
+
+const GZIP: NodeDecoder = { inPool: gunzip, atOnce: gunzipSync };
 
 let xxhash: Xxhash | undefined;
 
 /** Rejects with `MESSAGE_TOO_LARGE` beyond `maxBytes`, and with `INVALID_RECORD` for malformed input. */
 export async function decompress(codec: number, bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
   if (codec === CODEC.gzip) return decodeGzip(bytes, maxBytes, share);
-  const native = codec === CODEC.zstd ? await zstdByNode(bytes, maxBytes) : undefined;
+  const native = codec === CODEC.zstd ? await zstdByNode(bytes, maxBytes, share) : undefined;
   if (native !== undefined) return native;
   xxhash ??= await loadXxhash();
   const framed = codec === CODEC.lz4 ? decodeLz4 : decodeZstd;
@@ -48,27 +55,33 @@ function optionsFor({ length }: Buffer, maxOutputLength: number): ZlibOptions {
 }
 
 /** From Node 22.15 on. `undefined` leaves the batch to `decodeZstd`, which says what is wrong with it. */
-async function zstdByNode(bytes: Buffer, maxBytes: number): Promise<Buffer | undefined> {
-  const { zstdDecompress } = zlib as { readonly zstdDecompress?: typeof gunzip };
-  if (zstdDecompress === undefined || bytes.length < ZSTD_BYTES_MIN || !isOneZstdFrame(bytes)) return undefined;
-  return promisify(zstdDecompress)(bytes, optionsFor(bytes, maxBytes)).catch(() => undefined);
+async function zstdByNode(bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer | undefined> {
+  const { zstdDecompress: inPool, zstdDecompressSync: atOnce } = zlib as {
+    readonly zstdDecompress?: typeof gunzip;
+    readonly zstdDecompressSync?: typeof gunzipSync;
+  };
+  if (inPool === undefined || atOnce === undefined || bytes.length < ZSTD_BYTES_MIN || !isOneZstdFrame(bytes))
+    return undefined;
+  return byNode({ inPool, atOnce }, bytes, maxBytes, share).catch(() => undefined);
 }
 
-async function decodeGzip(bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
-  const small = bytes.length <= STEP_BYTES ? gunzipSmall(bytes, Math.min(MIB, maxBytes)) : undefined;
-  await share.pause(small?.length ?? 0);
-  try {
-    return small ?? (await promisify(gunzip)(bytes, optionsFor(bytes, maxBytes)));
-  } catch (error) {
+function decodeGzip(bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
+  return byNode(GZIP, bytes, maxBytes, share).catch((error: unknown) => {
     const isTooLarge = (error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE';
     throw isTooLarge ? tooLarge(maxBytes) : malformed(messageOf(error));
-  }
+  });
+}
+
+async function byNode(decoder: NodeDecoder, bytes: Buffer, maxBytes: number, share: LoopShare): Promise<Buffer> {
+  const small = bytes.length <= STEP_BYTES ? decodeSmall(decoder, bytes, Math.min(MIB, maxBytes)) : undefined;
+  await share.pause(small?.length ?? 0);
+  return small ?? promisify(decoder.inPool)(bytes, optionsFor(bytes, maxBytes));
 }
 
 /** Saves most batches the trip to the thread pool, which then reports any error. */
-function gunzipSmall(bytes: Buffer, maxOutputLength: number): Buffer | undefined {
+function decodeSmall({ atOnce }: NodeDecoder, bytes: Buffer, maxBytes: number): Buffer | undefined {
   try {
-    return gunzipSync(bytes, optionsFor(bytes, maxOutputLength));
+    return atOnce(bytes, optionsFor(bytes, maxBytes));
   } catch {
     return undefined;
   }
