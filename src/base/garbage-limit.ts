@@ -3,22 +3,13 @@
  * for their sake only after 32 to 64 MiB, in each thread, and the allocator keeps most of what is freed then.
  */
 import { runInNewContext } from 'node:vm';
-import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { v8 } from './built-ins.ts';
 import { systemTimers, type Timers } from './timers.ts';
+import { knowsAllFlags, maySetFlags } from './v8-flags.ts';
 
 const LOOK_INTERVAL = 50;
 /** Bun has another collector, and walks the whole heap to measure it. */
 const IS_V8: boolean = !('Bun' in globalThis);
-/** With the first, V8 aborts the process at any change of a flag. The second would stop working. */
-const FIXING_FLAGS = /^--(?:freeze[-_]flags|expose[-_]gc[-_]as)/;
-const FIXED = 'millrace:fixed-flags';
-// Flags hold for the process, but a thread may have an `execArgv` of its own.
-if (process.execArgv.some((flag) => FIXING_FLAGS.test(flag))) setEnvironmentData(FIXED, true);
-
-export function maySetFlags(): boolean {
-  return getEnvironmentData(FIXED) !== true;
-}
 
 export interface Heap {
   /** Bytes of buffers and of objects, garbage included. */
@@ -53,6 +44,7 @@ export class GarbageLimit {
 type Collector = (options?: { readonly type: 'minor' }) => unknown;
 
 let collector: Collector | undefined;
+let mayCollectYoung: boolean | undefined;
 
 const THIS_HEAP: Heap = {
   measure: () => {
@@ -69,7 +61,8 @@ export function collectGarbage(): void {
 
 /** The same for the young generation alone, whose cost does not depend on the old one. */
 export function collectYoungGarbage(): void {
-  (collector ??= exposedCollector())?.({ type: 'minor' });
+  mayCollectYoung ??= knowsAllFlags();
+  if (mayCollectYoung) (collector ??= exposedCollector())?.({ type: 'minor' });
 }
 
 /** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */

@@ -62,3 +62,16 @@ test('flags that the application has fixed are left alone, also by a thread that
   assert.equal(run('--freeze-flags-after-init'), '0 undefined,undefined\n');
   assert.equal(run('--expose-gc-as=sweep'), '0 undefined,function\n');
 });
+
+test('a worker that alone has loaded millrace collects only if the command line shows that flags may be set', () => {
+  const url = new URL('../../src/base/garbage-limit.js', import.meta.url).href;
+  const inWorker = `const v8 = require('node:v8'), set = v8.setFlagsFromString;
+    v8.setFlagsFromString = (flag) => (set(flag), (process.exitCode = 7));
+    import('${url}').then((module) => module.collectYoungGarbage());`;
+  const start = `new worker_threads.Worker(process.env.CODE, { eval: true, execArgv: [] }).on('exit', console.log)`;
+  const run = (...args: string[]): string =>
+    execFileSync(process.execPath, args, { encoding: 'utf8', env: { CODE: inWorker } });
+  assert.equal(run('--freeze-flags-after-init', '--eval', start), '0\n');
+  assert.equal(run('--freeze-flags-after-init', '--eval', `process.title = 'service'; ${start}`), '0\n');
+  assert.equal(run('--eval', start), process.platform === 'linux' ? '7\n' : '0\n');
+});

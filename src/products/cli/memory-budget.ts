@@ -1,6 +1,7 @@
 /** A command owns its process, so it applies the memory budget to the main thread's heap too. */
 import { v8 } from '../../base/built-ins.ts';
-import { GarbageLimit, maySetFlags } from '../../base/garbage-limit.ts';
+import { GarbageLimit } from '../../base/garbage-limit.ts';
+import { maySetFlags } from '../../base/v8-flags.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
 
 /** Throws if the budget is malformed, also for a command that opens no store. */
