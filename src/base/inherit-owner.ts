@@ -13,7 +13,12 @@ import {
 import { dirname } from 'node:path';
 import { withDescriptorSync } from './descriptors.ts';
 
-/** For a new file, which is open as `file`, or a new folder. It gets the owner of `like`. Never throws. */
+const SET_GROUP_ID = 0o2000;
+
+/**
+ * For a new file, which is open as `file`, or a new folder. It gets the owner of `like`, and its group too unless the
+ * folder above hands on its own. Never throws.
+ */
 export function inheritOwner(path: string, file?: number, like?: string): void {
   if (process.geteuid?.() !== 0) return;
   let descriptor = file;
@@ -24,9 +29,10 @@ export function inheritOwner(path: string, file?: number, like?: string): void {
     // The same goes for the folders above it. Linux tells where it really lies.
     const link = `/proc/self/fd/${descriptor}`;
     const real = existsSync(link) ? readlinkSync(link) : path;
-    const { uid, gid } = statSync(like ?? dirname(real));
+    const above = statSync(dirname(real));
+    const model = like === undefined ? above : statSync(like);
     const made = fstatSync(descriptor);
-    fchownSync(descriptor, uid, gid);
+    fchownSync(descriptor, model.uid, (above.mode & SET_GROUP_ID) === 0 ? model.gid : above.gid);
     // In a container, root may lack the right to write to the files of others.
     if (!isWritable(path)) fchownSync(descriptor, made.uid, made.gid);
   } catch {

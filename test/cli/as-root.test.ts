@@ -85,6 +85,16 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     assert.equal(statSync(at('backups')).uid, 0);
   });
 
+  test('a backup below a setgid folder keeps the group of that folder', async (t) => {
+    const folder = new StoreFolder(t);
+    const [dir, backups] = [await killedStore(folder), mkdirSync(join(folder.parent, 'b'), { recursive: true })!];
+    runSync('chgrp', '65532', backups);
+    runSync('chmod', '2750', backups);
+    await host.succeed(['backup', dir, join(backups, '2027/today')]);
+    assert.equal(await run('find', [backups, '!', '-gid', '65532']), '');
+    assert.equal(await run('find', [join(backups, '2027/today'), '!', '-uid', '65534']), '');
+  });
+
   test('a file that a link has led out of the store stays with root', (t) => {
     const { parent } = new StoreFolder(t);
     const [folder, elsewhere] = [join(parent, 'manifest'), mkdirSync(join(parent, 'other'), { recursive: true })!];
