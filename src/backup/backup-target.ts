@@ -73,7 +73,7 @@ async function claim(root: string, store: string): Promise<FencedLock> {
     const made: string[] = [];
     makeParents(new NodeFileSystem(unsyncedPlatform), root, made, store);
     // Side by side: a later backup must not get the lock first, and whoever gets it needs the directory synced.
-    const syncs = Promise.all(made.map((path) => syncDirectory(dirname(path))));
+    const syncs = Promise.all(made.map((path) => syncDirectory(dirname(path), 'outside')));
     const [lock, synced] = await Promise.allSettled([lockStore(root), syncs]);
     if (lock.status === 'rejected') throw lock.reason;
     if (synced.status === 'fulfilled') return lock.value;

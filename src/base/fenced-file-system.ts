@@ -48,7 +48,7 @@ export function fencedFileSystem(
     removeSync: (path) => removing(path).removeSync(path),
     remove: async (path) => removing(path).remove(path),
     removeDirectorySync: (path) => removing(path).removeDirectorySync(path),
-    syncDirectorySync: (path) => checked().syncDirectorySync(path),
+    syncDirectorySync: (...args) => checked().syncDirectorySync(...args),
     copyAccessSync: (from, to) => checked().copyAccessSync?.(from, to),
   };
 }

@@ -91,8 +91,11 @@ export interface FileSystem {
   remove(path: string): Promise<void>;
   /** Removes an empty directory; a missing one is not an error. */
   removeDirectorySync(path: string): void;
-  /** Makes creations, renames and removals in the directory durable. */
-  syncDirectorySync(path: string): void;
+  /**
+   * Makes creations, renames and removals in the directory durable. One that may lie `'outside'` the store gets no
+   * call but the sync, so a lost journal shows only at the next sync inside.
+   */
+  syncDirectorySync(path: string, place?: 'outside'): void;
   /** Durably gives a file or directory the owner, group and mode of another. Absent where files have none. */
   copyAccessSync?(from: string, to: string): void;
   /** @internal Absent where no other thread can reach the files. */

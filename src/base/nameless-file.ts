@@ -17,7 +17,7 @@ export function createNameless(place: SpillPlace, kind: string, { syncs }: { rea
   const file = fileSystem.openSync(path, { access: 'create', ownerOnly: true });
   try {
     fileSystem.removeSync(path);
-    if (syncs) fileSystem.syncDirectorySync(directory);
+    if (syncs) fileSystem.syncDirectorySync(directory, 'outside');
     return file;
   } catch (error) {
     // Some systems remove only closed files.

@@ -192,9 +192,9 @@ export class NodeFileSystem implements FileSystem {
     const descriptor = withDescriptorSync(() => openSync(to, constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0)));
     try {
       // The owner comes last, because only root can change it.
-      fchownSync(descriptor, -1, gid);
+      fchownSync(descriptor, present.uid, gid);
       fchmodSync(descriptor, mode & 0o7777);
-      fchownSync(descriptor, uid, -1);
+      fchownSync(descriptor, uid, gid);
       fsyncSync(descriptor);
     } finally {
       closeSync(descriptor);
@@ -225,12 +225,12 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
-  syncDirectorySync(path: string): void {
+  syncDirectorySync(path: string, place?: 'outside'): void {
     if (!this.#platform.syncsDirectories) return;
     const descriptor = withDescriptorSync(() => openSync(path, constants.O_RDONLY));
     try {
       fsyncSync(descriptor);
-      askJournalSync(descriptor);
+      if (place !== 'outside') askJournalSync(descriptor);
     } finally {
       closeSync(descriptor);
     }
@@ -336,15 +336,15 @@ export function isOnOneVolume(left: string, right: string): boolean {
   return first !== undefined && first === second;
 }
 
-export type SyncDirectory = (path: string) => Promise<void>;
+export type SyncDirectory = (path: string, place?: 'outside') => Promise<void>;
 
 /** As `NodeFileSystem.syncDirectorySync`, off the calling thread. */
-export async function syncDirectory(path: string): Promise<void> {
+export async function syncDirectory(path: string, place?: 'outside'): Promise<void> {
   if (!systemPlatform.syncsDirectories) return;
   const directory = await withDescriptor(() => promises.open(path, 'r'));
   try {
     await directory.sync();
-    await askJournal(directory.fd);
+    if (place !== 'outside') await askJournal(directory.fd);
   } finally {
     await directory.close();
   }

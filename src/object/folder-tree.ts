@@ -74,9 +74,10 @@ export class FolderTree {
   }
 
   async #syncAbove(folder: string, syncDirectory: SyncDirectory | undefined): Promise<void> {
+    const place = folder === this.root ? 'outside' : undefined;
     try {
-      if (syncDirectory === undefined) this.#fileSystem.syncDirectorySync(dirname(folder));
-      else await syncDirectory(dirname(folder));
+      if (syncDirectory === undefined) this.#fileSystem.syncDirectorySync(dirname(folder), place);
+      else await syncDirectory(dirname(folder), place);
     } catch (error) {
       // The root may be a file system of its own, below one that cannot be written: then nobody made it there.
       if (folder !== this.root || !isSystemError(error, 'EROFS')) throw error;

@@ -94,7 +94,7 @@ export class RejectsFile {
         ftruncateSync(this.#descriptor, this.#earlierBytes + keptBytes);
       }
       fsyncSync(this.#descriptor);
-      await syncDirectory(dirname(realPath(this.#path)));
+      await syncDirectory(dirname(realPath(this.#path)), 'outside');
     } catch (cause) {
       throw this.#failure(cause);
     } finally {

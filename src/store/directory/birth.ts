@@ -44,7 +44,7 @@ export function makeParents(fileSystem: FileSystem, path: string, made: string[]
     made.push(path);
   }
   fileSystem.makeDirectorySync(path, store ?? path);
-  fileSystem.syncDirectorySync(dirname(path));
+  fileSystem.syncDirectorySync(dirname(path), 'outside');
 }
 
 /** Takes back a birth that failed, under the lock: what was there before is all that is left. Never throws. */
@@ -138,7 +138,7 @@ export function settleNames(fileSystem: FileSystem, paths: StorePaths): void {
 function syncParents(fileSystem: FileSystem, root: string): void {
   for (let path = root; path !== dirname(path); path = dirname(path)) {
     try {
-      fileSystem.syncDirectorySync(dirname(path));
+      fileSystem.syncDirectorySync(dirname(path), 'outside');
     } catch (error) {
       // Who may not read it has made nothing in it, and some file systems have no such sync.
       if (!isSystemError(error, 'EACCES', 'EPERM', 'EINVAL', 'EROFS', 'ENOTSUP')) throw error;

@@ -8,6 +8,7 @@ import {
   constants,
   fchmodSync,
   fchownSync,
+  fstatSync,
   openSync,
   readdirSync,
   renameSync,
@@ -95,8 +96,8 @@ export function replaceLockFile(path: string): void {
     // A command that root runs must not lock the store's user out.
     attempt(() => fchmodSync(descriptor, mode));
     // Separately, because any other user can keep only the group.
-    attempt(() => fchownSync(descriptor, -1, gid));
-    attempt(() => fchownSync(descriptor, uid, -1));
+    attempt(() => fchownSync(descriptor, fstatSync(descriptor).uid, gid));
+    attempt(() => fchownSync(descriptor, uid, fstatSync(descriptor).gid));
     closeSync(descriptor);
     renameSync(temporary, path);
   } catch (error) {

@@ -41,7 +41,7 @@ export async function writeOutput<T>(
     }
     await writing(path, () => {
       renameSync(temporary, target);
-      return syncDirectory(dirname(target));
+      return syncDirectory(dirname(target), 'outside');
     });
     return result;
   });
