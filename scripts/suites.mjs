@@ -60,6 +60,7 @@ export const SUITES = {
     'store/descriptors.',
     'store/directory/lock-methods.',
     'store/directory/lock-succession.',
+    'store/directory/lock-timeout.',
     'store/directory/lock.',
     'store/full-disk.',
     'store/full-heap.',

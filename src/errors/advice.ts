@@ -1,6 +1,6 @@
 /** Remedies in error messages that name the API. The CLI replaces each with one that a shell user can follow. */
 export const ADVICE = {
-  locked: 'close it there, or open it with `readOnly: true`',
+  locked: 'close it there, open it with `readOnly: true`, or wait for it with option lockTimeout',
   notOwner: 'if no other copy of the store is still needed, open this one once with `takeOver: true`',
   copyOutdated: 'check option objects, copy the store again, or add `salvage: true` to take over without them',
   objectsElsewhere:

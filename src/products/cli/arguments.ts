@@ -83,6 +83,14 @@ export function parseDuration(text: string): number {
   return checked(() => readDuration(text));
 }
 
+/** A duration from 0 to what a timer can wait, or `infinity`. */
+export function parseTimeout(text: string): number {
+  if (text.toLowerCase() === 'infinity') return Infinity;
+  const timeout = checked(() => readDuration(text, 0));
+  if (timeout < 2 ** 31) return timeout;
+  throw new InvalidArgumentError('Use at most 24 days, or "infinity".');
+}
+
 /** Whole seconds, from 0, for an option whose bare numbers are seconds. */
 export function parseSeconds(text: string): number {
   const seconds = /^[\d\s.]*$/.test(text) ? wholeNumber(text) : checked(() => readDuration(text, 0)) / DURATION_UNITS.s;

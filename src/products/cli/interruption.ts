@@ -13,6 +13,9 @@ const ECHO_TIME = 250;
 
 /** Calls of `interruptible` that are running. */
 let listening = 0;
+const anyInterruption = new AbortController();
+/** Fires with the first signal of any such call. */
+export const interrupted: AbortSignal = anyInterruption.signal;
 
 /**
  * The first process of a container is not ended by signals that it does not handle. Others are left to the system,
@@ -40,6 +43,7 @@ export async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>
     if (name === 'SIGINT' && 'npm_command' in process.env) echoesUntil = systemClock.monotonic() + ECHO_TIME;
     endWhenStalled(name);
     controller.abort(name);
+    anyInterruption.abort(name);
   };
   for (const name of SIGNALS) process.on(name, interrupt);
   listening += 1;

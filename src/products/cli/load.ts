@@ -65,7 +65,10 @@ export function loadCommand(): Command {
       ),
     )
     .action((target: StoreLocation, flags: Flags) => {
-      const given = Object.entries(flags).filter(([name]) => command.getOptionValueSource(name) !== 'default');
+      // The timeout reaches the store through `withLockTimeout`.
+      const isGiven = (name: string): boolean =>
+        name !== 'lockTimeout' && command.getOptionValueSource(name) !== 'default';
+      const given = Object.entries(flags).filter(([name]) => isGiven(name));
       return asUsage(() => interruptible((signal) => load({ ...Object.fromEntries(given), target, signal })));
     });
 }

@@ -6,6 +6,7 @@ import { warnOfAddress } from './bare-address.ts';
 import { warnOfParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
 import { warnOfRepeats } from './ignored-options.ts';
+import { withLockTimeout } from './lock-timeout.ts';
 import { applyMemoryBudget } from './memory-budget.ts';
 import { refuseUnshared } from './unshared-commands.ts';
 
@@ -20,10 +21,10 @@ machine of up to 2 GiB, the default is half of its memory.
 
 ingest, batch, configure, trim, delete, recover, compact, gc, take-over, load,
 serve, feeds with --prefix or --delete, and offsets with --set or --delete
-require exclusive access to the store; compact --pause and --resume,
-gc --dry-run and serve --read-only do not. The other commands work while another
-process has the store open, and after a crash. They see every acknowledged
-record, also those that are only in the write-ahead log.
+require exclusive access to the store, and wait for it with --lock-timeout;
+compact --pause and --resume, gc --dry-run and serve --read-only do not. The
+other commands work while another process has the store open, and after a crash.
+They see every acknowledged record, also those only in the write-ahead log.
 
 ingest, batch, read, export, ls, info, offsets, feeds, configure, trim, delete
 and load also take the URL of a server in place of the directory, with the token
@@ -86,7 +87,7 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);
     if (command !== undefined)
-      program.addCommand(warnOfRepeats(refuseUnshared(command)).copyInheritedSettings(program));
+      program.addCommand(warnOfRepeats(refuseUnshared(withLockTimeout(command))).copyInheritedSettings(program));
   }
   return program;
 }

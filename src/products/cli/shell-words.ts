@@ -4,7 +4,7 @@ import { ADVICE } from '../../errors/advice.ts';
 type Topic = keyof typeof ADVICE;
 
 const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
-  locked: 'this command needs exclusive access, so stop that process first',
+  locked: 'this command needs exclusive access, so stop that process first, or wait for it with --lock-timeout',
   notOwner: 'if no other copy of the store is still needed, run "millrace take-over" on it once, with --objects',
   copyOutdated: 'check --objects, copy the store again, or add --salvage to take over without them',
   objectsElsewhere:
@@ -31,8 +31,8 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
 /** Commands that take the lock of a directory, and need none with a URL. */
 const WRITERS_BY_URL: ReadonlySet<unknown> = new Set(['ingest', 'batch', 'offsets', 'configure', 'trim']);
 const LOCKED_BY_URL =
-  'stop that process, or pass the URL of its server instead of the directory; an application ' +
-  "starts one with serve from 'millrace/server'";
+  'stop that process, wait for it with --lock-timeout, or pass the URL of its server instead of the directory; ' +
+  "an application starts one with serve from 'millrace/server'";
 
 /** `message` with the advice that a shell can follow. `command` is the one that failed. */
 export function forShell(message: string, command?: string): string {

@@ -14,6 +14,7 @@ import type { RequestCounts } from '../../object/request-tally.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { SpareRings } from '../../ring/spare-rings.ts';
 import { isNearlyFull, keepReserve } from '../directory/reserve-file.ts';
+import { untilUnlocked } from '../directory/lock-watch.ts';
 import { lockStore, type StoreLock } from '../directory/lock.ts';
 import { PatientWal } from '../threads/patient-wal.ts';
 import { type Copiers, CopyPool, WorkerPool } from '../threads/pool.ts';
@@ -43,6 +44,8 @@ export interface StoreEnvironment {
   readonly timers: Timers;
   /** Takes the lock of a store's directory at once, or throws `ERR_MILLRACE_LOCKED`. */
   lock(directory: string): Promise<StoreLock>;
+  /** Resolves when `lock` is worth trying, or the signal fires. Default: at once, so that a waiting `open` polls. */
+  readonly untilUnlocked?: (directory: string, signal: AbortSignal) => Promise<void>;
   /** `hasAreas`: with room for compressed blocks. A ring without it is written uncompressed. */
   allocateRing(geometry: RingGeometry, hasAreas?: boolean): SharedArrayBuffer;
   /** @internal Where `allocateRing` finds the rings of closed stores. Default: they are left to the collector. */
@@ -77,6 +80,7 @@ export const systemEnvironment: StoreEnvironment = {
   random: systemRandom,
   timers: systemTimers,
   lock: lockStore,
+  untilUnlocked,
   keepReserve: (directory) => {
     if (!isNearlyFull(directory)) keepReserve(new NodeFileSystem(), directory);
   },

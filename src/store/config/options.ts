@@ -25,6 +25,7 @@ import type { ObjectStoreComponent } from '../../object/object-store.ts';
 import { type DisklessOptions, type DisklessSettings, disklessSettings } from './diskless-options.ts';
 import {
   checkComponent,
+  checkSignal,
   flag,
   invalid,
   isDirectoryPath,
@@ -32,7 +33,7 @@ import {
   shown,
   whole,
 } from '../../errors/argument-checks.ts';
-import { type ReplicaOptions, type ReplicaSettings, replicaSettings } from './replica-options.ts';
+import { duration, type ReplicaOptions, type ReplicaSettings, replicaSettings, TIMER_MAX } from './replica-options.ts';
 import { warn } from '../../errors/warnings.ts';
 import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../tracking/tracking-policy.ts';
 import { WAL_COMPRESSION_MODES, type WalCompression } from '../../wal/compression-state.ts';
@@ -87,6 +88,13 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
    * Default false.
    */
   readonly readOnly?: boolean;
+  /**
+   * Milliseconds to wait while another writer has the directory, or `Infinity`. `open` then rejects with
+   * `ERR_MILLRACE_LOCKED`. Default 0. Read-only, temporary and shared stores take no lock, and never wait.
+   */
+  readonly lockTimeout?: number;
+  /** Ends the wait of `lockTimeout`, with `ERR_MILLRACE_ABORTED`. It has no effect on the open store. */
+  readonly signal?: AbortSignal | undefined;
   /** Open although acknowledged blocks of the WAL are damaged; what is lost is in `stats().recovery`. Default false. */
   readonly salvage?: boolean;
   /**
@@ -147,6 +155,8 @@ export interface Settings {
   readonly dir: string | undefined;
   readonly isTemporary: boolean;
   readonly readOnly: boolean;
+  readonly lockTimeout: number;
+  readonly signal: AbortSignal | undefined;
   readonly salvage: boolean;
   readonly takeOver: boolean;
   readonly requireOwner: boolean;
@@ -192,6 +202,8 @@ export const OPTION_NAMES: ReadonlySet<string> = new Set([
   'dir',
   'temporary',
   'readOnly',
+  'lockTimeout',
+  'signal',
   'salvage',
   'takeOver',
   'requireOwner',
@@ -242,12 +254,15 @@ export function settingsOf(input: string | OpenOptions<FlushInterval>, memory: M
   if (takeOver && readOnly) throw invalid('option takeOver must not be combined with readOnly');
   const isTemporary = temporaryGiven(options, readOnly);
   warnOfIdle(options, readOnly);
+  checkSignal(options.signal);
   const cacheBytes = Math.min(CACHE_BYTES_DEFAULT, memory.cacheBytes);
   const compaction = options.compaction === false ? {} : options.compaction;
   return {
     dir: isTemporary ? undefined : directoryGiven(options),
     isTemporary,
     readOnly,
+    lockTimeout: duration('lockTimeout', options.lockTimeout, 0, TIMER_MAX),
+    signal: options.signal,
     salvage: flag('salvage', options.salvage),
     takeOver,
     requireOwner: flag('requireOwner', options.requireOwner),

@@ -39,7 +39,7 @@ const OPTION_NAMES = new Set(['target', 'interval', 'retain', 'restoreIfMissing'
 const INTERVAL_DEFAULT = 10_000;
 const RETAIN_DEFAULT = 86_400_000;
 const WAIT_DEFAULT = 60_000;
-const TIMER_MAX: number = 2 ** 31 - 1;
+export const TIMER_MAX: number = 2 ** 31 - 1;
 
 export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
   if (typeof given !== 'object' || given === null || 'open' in given)
@@ -66,7 +66,7 @@ export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
   };
 }
 
-function duration(
+export function duration(
   name: string,
   given: number | undefined,
   usual: number,

@@ -43,7 +43,7 @@ function ifVisible<T>(look: () => T): T | false {
 }
 
 /** Creates a file in the holder's marker and waits for it to be deleted. Returns its path; it stays if ignored. */
-export async function ping(marker: string): Promise<string> {
+export async function ping(marker: string, signal?: AbortSignal): Promise<string> {
   const path = join(marker, Buffer.from(systemRandom.bytes(8)).toString('hex'));
   try {
     writeFileSync(path, '', { flag: 'wx' });
@@ -52,7 +52,7 @@ export async function ping(marker: string): Promise<string> {
   }
   const touchedAt = (): unknown => ifVisible(() => statSync(join(marker, HOLDER_FILE)).mtimeMs);
   const before = touchedAt();
-  for (let look = 0; look < PING_LOOKS && existsSync(path); look += 1) {
+  for (let look = 0; look < PING_LOOKS && signal?.aborted !== true && existsSync(path); look += 1) {
     await systemTimers.sleep(PING_PAUSE);
     if (touchedAt() !== before) ifVisible(() => unlinkSync(path));
   }

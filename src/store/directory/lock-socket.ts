@@ -113,7 +113,7 @@ export async function isAnswered(path: string, platform: Platform): Promise<bool
 }
 
 /** Reaches a path that is too long for a socket address through a short-lived link. */
-async function withAddress<Result>(
+export async function withAddress<Result>(
   path: string,
   platform: Platform,
   use: (address: string) => Promise<Result>,

@@ -98,16 +98,20 @@ function refuse(directory: string): never {
   });
 }
 
+export function flockEnvironment(platform: Platform): NodeJS.ProcessEnv {
+  const searched = platform.hasNamedPipes ? [] : FLOCK_DIRECTORIES;
+  const PATH = [process.env['PATH'], ...searched].filter(Boolean).join(delimiter);
+  // Spares the program the loading of a locale.
+  return { ...process.env, PATH, LC_ALL: 'C' };
+}
+
 /** `undefined` where there is no `flock` program. */
 export async function lockByFlock(
   directory: string,
   platform: Platform = systemPlatform,
 ): Promise<FencedLock | undefined> {
   const path = join(directory, LOCK_FILE);
-  const searched = platform.hasNamedPipes ? [] : FLOCK_DIRECTORIES;
-  const PATH = [process.env['PATH'], ...searched].filter(Boolean).join(delimiter);
-  // Spares the program the loading of a locale.
-  const env = { ...process.env, PATH, LC_ALL: 'C' };
+  const env = flockEnvironment(platform);
   let mayReplace = !platform.hasNamedPipes;
   for (;;) {
     if (!hasDescriptors(1 + LOOP_DESCRIPTORS)) throw shortageError(`${directory} cannot be locked`);

@@ -45,6 +45,7 @@ import {
   withLockedDirectory,
   withReadOnlyDirectory,
 } from './open-directory.ts';
+import { whenLockIsFree } from './lock-timeout.ts';
 import { type OpenedManifest, openManifest } from './open-manifest.ts';
 import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
 import type { PreparedReplica } from './open-replica.ts';
@@ -71,10 +72,10 @@ export function open(dir: string, options: Omit<OpenOptions<number | 'auto'>, 'd
 export function open<Interval extends number | 'auto'>(options: OpenOptions<Interval>): Promise<Store>;
 /**
  * Opens the store in a directory, or makes one there.
- * `ERR_MILLRACE_LOCKED`: it has a writer already. `ERR_MILLRACE_WAL_CORRUPT`, `ERR_MILLRACE_MANIFEST_CORRUPT`:
- * acknowledged data is damaged. `ERR_MILLRACE_DIRECTORY_UNUSABLE`, `ERR_MILLRACE_DISK_FULL`: the directory cannot hold
- * a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote it. `ERR_MILLRACE_UNAVAILABLE`: file descriptors were
- * short for 10 s.
+ * `ERR_MILLRACE_LOCKED`: it still has another writer after `lockTimeout`. `ERR_MILLRACE_WAL_CORRUPT`,
+ * `ERR_MILLRACE_MANIFEST_CORRUPT`: acknowledged data is damaged. `ERR_MILLRACE_DIRECTORY_UNUSABLE`,
+ * `ERR_MILLRACE_DISK_FULL`: the directory cannot hold a store. `ERR_MILLRACE_FORMAT_TOO_NEW`: a newer millrace wrote
+ * it. `ERR_MILLRACE_UNAVAILABLE`: file descriptors were short for 10 s.
  *
  * @example
  * ```ts
@@ -120,7 +121,8 @@ function openBoth(
   first: string | OpenOptions<number | 'auto'>,
   second: unknown,
 ): Promise<Store> {
-  const attempt = (settings: Settings): Promise<Store> => detached(() => openPatiently(environment, settings));
+  const attempt = (settings: Settings): Promise<Store> =>
+    detached(() => whenLockIsFree(environment, settings, () => openPatiently(environment, settings)));
   return openWithBoth(environment, first, second, attempt).catch(rethrowDenied);
 }
 
