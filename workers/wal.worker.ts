@@ -12,7 +12,7 @@ import type { CompressorWorkerData, WalReply, WalRequest, WalWorkerData } from '
 import { runWal } from '../src/wal/wal-loop.ts';
 
 /** Only a garbage collection lets go of a store's rings. Elsewhere the worker ends with its store. */
-const CAN_COLLECT: boolean = !('Bun' in globalThis || 'Deno' in globalThis);
+const CAN_COLLECT: boolean = !('Deno' in globalThis);
 /** Milliseconds without a store until that collection, which a store with the same ring makes needless. */
 const COLLECT_AFTER = 100;
 

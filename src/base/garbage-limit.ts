@@ -54,9 +54,10 @@ const THIS_HEAP: Heap = {
   collect: collectGarbage,
 };
 
-/** Runs a full collection in this thread, where the runtime has V8's flags. */
+/** Runs a full collection in this thread, on Bun and where the runtime has V8's flags. */
 export function collectGarbage(): void {
-  (collector ??= exposedCollector())?.();
+  if (IS_V8) (collector ??= exposedCollector())?.();
+  else (globalThis as unknown as { Bun: { gc(isFull: boolean): void } }).Bun.gc(true);
 }
 
 /** The same for the young generation alone, whose cost does not depend on the old one. */
