@@ -61,7 +61,13 @@ async function checkPackage() {
   await step('publint', runNode([tool('publint', 'src/cli.js'), 'run', tarball, '--strict']));
   await step(
     'attw',
-    runNode([tool('@arethetypeswrong/cli', 'dist/index.js'), tarball, '--profile', 'esm-only', '--no-color']),
+    runNode([
+      tool('@arethetypeswrong/cli', 'dist/index.js'),
+      tarball,
+      '--ignore-rules',
+      'cjs-resolves-to-esm',
+      '--no-color',
+    ]),
   );
 
   const fromTarball = await installAndRun(tarball, '--ignore-scripts');
