@@ -95,7 +95,8 @@ export const DECLARATIONS = {
 
 /** Needs the compiled modules in `dist`. */
 export async function bundle() {
-  const { library, workers } = entriesOf(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')));
+  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const { library, workers } = entriesOf(manifest);
   const groups = Object.entries(workers).map(([name, file]) => ({ [name]: file }));
   const programs = STARTED_OFTEN.map((file) => ({ [file.replace(/^dist\/test\/|\.js$/g, '')]: file }));
   const results = await Promise.all([
@@ -103,6 +104,9 @@ export async function bundle() {
     ...groups.map((entryPoints) => buildGroup(entryPoints, BUNDLE, '.')),
     ...programs.map((entryPoints) => buildGroup(entryPoints, PROGRAMS, '../../bundle')),
   ]);
+  // A running process tells releases apart by the contents of these files: see src/thread/entry-check.ts.
+  for (const name of Object.keys(workers))
+    appendFileSync(join(ROOT, BUNDLE, `${name}.js`), `// millrace ${manifest.version}\n`);
   const written = new Set(results.flatMap(({ metafile }) => Object.keys(metafile.outputs)));
   for (const file of [...copyAssets(), listRuntimeFiles(Object.keys(workers))]) written.add(file);
   for (const file of [BUNDLE, PROGRAMS].flatMap((folder) => filesBelow(folder))) {
@@ -159,7 +163,8 @@ function listRuntimeFiles(workers) {
   const lines = [...modules.map((name) => `import '${name}';\n`), ...kernels.map(urlOf)];
   const file = `${BUNDLE}/runtime-files.js`;
   writeFileSync(join(ROOT, file), `// Never run. Tells file tracers what millrace loads.\n${lines.join('')}`);
-  appendFileSync(join(ROOT, BUNDLE, 'index.js'), `/* @__PURE__ */ ${urlOf(basename(file))}`);
+  // A program that was bundled as CommonJS has no `import.meta`.
+  appendFileSync(join(ROOT, BUNDLE, 'index.js'), `if (import.meta.url) /* @__PURE__ */ ${urlOf(basename(file))}`);
   return file;
 }
 

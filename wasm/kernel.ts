@@ -103,6 +103,8 @@ export interface TextKernel extends Pick<KernelMemory, 'memory'> {
   snappy(base: number, done: number, length: number): void;
 }
 
+const FILES = ['chunk.wasm', 'ring.wasm', 'lines.wasm', 'crc32c.wasm', 'text.wasm'] as const;
+const contents = new Map<string, Uint8Array>();
 const modules = new Map<string, object>();
 
 /** Throws where WebAssembly has no 128-bit vectors: on processors without SSE4.1, or with `--jitless`. */
@@ -130,18 +132,19 @@ export function startRingKernel(memory: object): RingKernel {
   return new Instance(moduleOf('ring.wasm'), { env: { memory } }).exports as RingKernel;
 }
 
-function moduleOf(file: string): object {
+function moduleOf(file: (typeof FILES)[number]): object {
   let compiled = modules.get(file);
-  if (compiled === undefined) {
-    compiled = new Module(readFileSync(new URL(/* turbopackIgnore: true */ `kernel/${file}`, import.meta.url)));
-    modules.set(file, compiled);
-  }
+  if (compiled === undefined) modules.set(file, (compiled = new Module(contents.get(file) ?? contentOf(file))));
   return compiled;
 }
 
-// Read now: the first chunk may be decompressed when no file descriptor is free, and would pass for a damaged one.
+function contentOf(file: string): Uint8Array {
+  return readFileSync(new URL(/* turbopackIgnore: true */ `kernel/${file}`, import.meta.url));
+}
+
+// Read now: later, no file descriptor may be free, or the files may be those of another release.
 try {
-  moduleOf('chunk.wasm');
+  for (const file of FILES) contents.set(file, contentOf(file));
 } catch {
-  // Whoever needs the kernel tries again, and has a fallback.
+  // Whoever needs a kernel tries again, and has a fallback.
 }

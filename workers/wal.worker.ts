@@ -3,6 +3,7 @@ import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from '
 import { systemClock } from '../src/base/clock.ts';
 import { collectGarbage } from '../src/base/garbage-limit.ts';
 import { NodeFileSystem } from '../src/base/node-file-system.ts';
+import { PACKAGE_VERSION } from '../src/base/package-version.ts';
 import { systemPlatform, unsyncedPlatform } from '../src/base/platform.ts';
 import { loadChecksum } from '../src/codec/checksum.ts';
 import { Doorbell } from '../src/ring/doorbell.ts';
@@ -19,7 +20,8 @@ const COLLECT_AFTER = 100;
 const port = parentPort;
 if (port === null) throw new Error('wal.worker runs as a worker thread');
 
-const { inbox } = workerData as Inbox;
+const { inbox, release } = workerData as Inbox;
+if (release !== PACKAGE_VERSION) throw new Error(`a worker of millrace ${PACKAGE_VERSION} cannot serve ${release}`);
 const messages = {
   receive: (): WalRequest | undefined => receiveMessageOnPort(inbox)?.message as WalRequest | undefined,
   send: (reply: WalReply): void => {

@@ -117,7 +117,10 @@ export const ERROR_CODES = {
   ERR_MILLRACE_DIRECTORY_UNUSABLE: { kind: 'failed', retryable: false },
   /** A worker thread ended unexpectedly. */
   ERR_MILLRACE_WORKER_DIED: { kind: 'failed', retryable: false },
-  /** A remote service (object store, database, server) cannot be reached, or is overloaded. */
+  /**
+   * A remote service (object store, database, server) cannot be reached, or is overloaded. With `details.reason`
+   * `'install'` or `'release'`: the files of millrace are missing, or were replaced under the running process.
+   */
   ERR_MILLRACE_UNAVAILABLE: { kind: 'failed', retryable: true },
   /**
    * A remote service permanently rejects the request: wrong credentials, no permission, no such bucket or database.

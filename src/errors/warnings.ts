@@ -40,6 +40,8 @@ type WarningCode =
   | 'MILLRACE_FEED_PREFIX'
   /** The temporary file of [feed readers](feeds.md) failed, so they read segments repeatedly. */
   | 'MILLRACE_FEED_SPILL'
+  /** Code cannot be loaded, as [during an install](../guides/deploying.md#installing-beside-a-running-service). */
+  | 'MILLRACE_FILES_MISSING'
   /** A new store's [object location](s3.md) holds the segments of another store. */
   | 'MILLRACE_FOREIGN_SEGMENTS'
   /** Reads of a read-only store wait while it reloads its manifest, because the [heap](streams.md) is too small. */
@@ -76,6 +78,8 @@ type WarningCode =
   | 'MILLRACE_ORDER_UNCHECKED'
   /** A [preload](runtime.md) failed in a worker thread, so the workers skip all preloads. */
   | 'MILLRACE_PRELOAD_SKIPPED'
+  /** The files of millrace were [replaced](../guides/deploying.md#installing-beside-a-running-service): restart. */
+  | 'MILLRACE_RELEASE_CHANGED'
   /** A [replica](replica.md) is down and nothing listens, lacks changes at `close()`, or is ahead of a restore. */
   | 'MILLRACE_REPLICA_BEHIND'
   /** A directory was behind its [replica](replica.md#an-earlier-disk), and now holds the latest point. */

@@ -10,6 +10,7 @@ import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
+import { isLoadFailure } from '../errors/load-failure.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import { lostUploadAsOutage } from '../object/object-errors.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
@@ -133,7 +134,7 @@ export class FlushScheduler {
   #failure: MillraceError | undefined;
   /** Nobody waits for a store that cannot be reached any more. */
   #hurried = false;
-  /** How long a job waits for descriptors: only `open` and `close` cannot wait for ever. */
+  /** How long a job waits for descriptors, or for its code: only `open` and `close` cannot wait for ever. */
   #shortagePatience = Infinity;
   readonly #hurry = new Signal();
   /** By stream id, of recovered fillings. */
@@ -401,7 +402,7 @@ export class FlushScheduler {
         return await action();
       } catch (error) {
         if (!isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
-        if (isShortage(error)) {
+        if (isShortage(error) || isLoadFailure(error)) {
           shortSince ??= this.#options.clock.monotonic();
           if (this.#options.clock.monotonic() - shortSince >= this.#shortagePatience) throw error;
           pause = Math.min(pause, SHORTAGE_RETRY_MAX);

@@ -1,7 +1,8 @@
 /** Where the files lie that threads start with. */
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { rememberEntry } from './entry-check.ts';
 
 /**
  * Where the worker entries lie. The only place that knows; programs that are bundled say it with `setWorkerFiles`.
@@ -15,11 +16,15 @@ export interface WorkerFiles {
   readonly load: URL;
 }
 
+/** A program that was bundled as CommonJS has no `import.meta`. */
+const HERE: string | URL = (import.meta.url as string | undefined) ?? pathToFileURL(__filename);
+
 export const workerFiles: WorkerFiles = {
-  wal: new URL(/* turbopackIgnore: true */ '../../workers/wal.worker.js', import.meta.url),
-  pool: new URL(/* turbopackIgnore: true */ '../../workers/pool.worker.js', import.meta.url),
-  load: new URL(/* turbopackIgnore: true */ '../../workers/load.worker.js', import.meta.url),
+  wal: new URL(/* turbopackIgnore: true */ '../../workers/wal.worker.js', HERE),
+  pool: new URL(/* turbopackIgnore: true */ '../../workers/pool.worker.js', HERE),
+  load: new URL(/* turbopackIgnore: true */ '../../workers/load.worker.js', HERE),
 };
+rememberEntries();
 
 const NAMES = new Set(Object.keys(workerFiles));
 
@@ -38,6 +43,12 @@ export function setWorkerFiles(files: Partial<WorkerFiles>): void {
     );
   }
   Object.assign(workerFiles, files);
+  rememberEntries();
+}
+
+/** Those of a store, whose threads may start days later. */
+function rememberEntries(): void {
+  for (const file of [workerFiles.wal, workerFiles.pool]) if (isFile(file)) rememberEntry(fileURLToPath(file));
 }
 
 /** Threads start from files alone. */

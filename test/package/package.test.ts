@@ -132,7 +132,7 @@ suite('installed into an empty project', () => {
     expectOutput('--no-warnings', 'app.cjs', 'data-cjs');
   });
 
-  test('TypeScript finds every type, with both ways to resolve modules', () => {
+  test('TypeScript finds every type, with each way to resolve modules', () => {
     for (const name of ['@types/node', 'undici-types']) link(name);
     write(
       'app.ts',
@@ -185,6 +185,8 @@ suite('installed into an empty project', () => {
     for (const modules of [
       { module: 'node16', moduleResolution: 'node16' },
       { module: 'esnext', moduleResolution: 'bundler' },
+      // What `module: commonjs` implies up to TypeScript 5.
+      { module: 'commonjs', moduleResolution: 'node10', ignoreDeprecations: '6.0' },
     ]) {
       write(
         'tsconfig.json',
@@ -238,6 +240,16 @@ suite('bundled by esbuild', () => {
     });
     expectOutput(join(outdir, 'outside.mjs'), 'data-outside');
   });
+
+  for (const [format, outfile] of Object.entries({ cjs: 'plain/app.cjs', esm: 'plain/app.mjs' })) {
+    test(`without either setup, a program in ${format} is told of both`, async () => {
+      write('plain.mjs', `import { open } from 'millrace';(async () => {${BODY}})();`);
+      const plain = { format: format as 'cjs', splitting: false, entryPoints: ['plain.mjs'], outfile };
+      await build({ ...options, ...plain, absWorkingDir: project });
+      const { stderr } = runNode(outfile, `data-${format}-plain`);
+      assert.match(stderr, /^MillraceError: .*as external.*setWorkerFiles.*code: 'ERR_MILLRACE_WORKER_DIED'/ms);
+    });
+  }
 
   test('local use needs no optional package, and none marked as external', async () => {
     const entryPoints = ['', '/objects', '/server', '/kafka', '/workers/wal', '/workers/pool'].map(

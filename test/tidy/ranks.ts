@@ -98,6 +98,7 @@ const FILE_SYSTEM_USERS = new RegExp(
     String.raw`^src\/products\/server\/assets\.ts$`,
     String.raw`^src\/store\/directory\/lock`,
     String.raw`^src\/base\/fence\.ts$`,
+    String.raw`^src\/thread\/entry-check\.ts$`,
   ].join('|'),
 );
 

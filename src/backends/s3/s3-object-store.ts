@@ -4,7 +4,7 @@ import { inspect, types } from 'node:util';
 import { systemRandom } from '../../base/random.ts';
 import { PageArena } from '../../base/page-arena.ts';
 import { MIB } from '../../limits/limits.ts';
-import { S3_MODULE } from '../../object/own-modules.ts';
+import { loadedModules, S3_MODULE } from '../../object/own-modules.ts';
 import { checkRange } from '../../object/object-errors.ts';
 import { checkObjectKey } from '../../object/object-key.ts';
 import type {
@@ -157,6 +157,7 @@ export async function openObjectStore(described: unknown, shared?: SharedArrayBu
  */
 export function describeS3Store(options: S3Options): ObjectStoreComponent {
   const checked = structuredClone(checkS3Options(options));
+  loadedModules.set(S3_MODULE, { openObjectStore });
   const { credentials, ...shown } = checked;
   if (typeof shown.proxy === 'string') shown.proxy = new URL(shown.proxy).origin;
   const summary = { ...shown, ...(credentials === undefined ? {} : { credentials: '[redacted]' }) };

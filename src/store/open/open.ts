@@ -34,6 +34,7 @@ import { FollowedLog } from '../tail/followed-log.ts';
 import { FollowedStreams } from '../tail/followed-streams.ts';
 import type { StoreLog } from '../tail/inspect-log.ts';
 import { onFirstUse } from '../threads/first-use.ts';
+import { locatePiscina } from '../threads/thread-shortage.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { isBlank } from '../ownership/blank-store.ts';
@@ -157,6 +158,7 @@ function openBesideWal(environment: StoreEnvironment, settings: Settings): Promi
 
 async function openStore(environment: StoreEnvironment, given: Settings): Promise<Store> {
   await loadChecksum();
+  locatePiscina();
   const [{ fileSystem }, { dir, coordinator, readOnly, diskless }] = [environment, given];
   if (coordinator !== undefined) return assemble(environment, await withStoredOptions(fileSystem, given), undefined);
   assert(dir !== undefined, 'a store whose coordinator is this process has a directory');

@@ -4,8 +4,10 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { systemClock } from '../../base/clock.ts';
+import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { takeNoOptions, warnIgnored, warnOfSurplus } from '../../errors/ignored-options.ts';
+import { releaseChanged } from '../../errors/load-failure.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import { millisecondsOf, type RecordOptions, checkAppendOptions } from '../../record/record-input.ts';
 import type { GivenRecord, RecordValue } from '../../record/record-input.ts';
@@ -53,6 +55,7 @@ export async function attachProducer(handle: ProducerHandle, surplus?: unknown):
   const given = handle as { readonly port?: MessagePort; readonly lane?: LaneHandover } | null | undefined;
   const { port, lane } = given ?? {};
   if (typeof port?.postMessage === 'function' && lane !== undefined) {
+    if (lane.release !== PACKAGE_VERSION) throw releaseChanged('the producer cannot be attached', 'its store');
     claim(lane);
     return new Producer(port, lane);
   }

@@ -53,6 +53,8 @@ export interface LaneHandover {
   readonly sealsEarly: boolean;
   /** One word, 0 until somebody attaches: two writers of one ring would overwrite each other's records. */
   readonly claim: SharedArrayBuffer;
+  /** Of the store's thread. One that starts after an install may have loaded another. */
+  readonly release: string;
 }
 
 export const CLAIM_BYTES: number = Int32Array.BYTES_PER_ELEMENT;

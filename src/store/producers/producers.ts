@@ -1,5 +1,6 @@
 /** The producers of a store: which lanes there are, who has them, and which streams they hold. */
 import { MessageChannel } from 'node:worker_threads';
+import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import type { SealPolicy } from '../../append/seal-rule.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import { setImmediate } from '../../base/event-loop.ts';
@@ -267,6 +268,7 @@ export class Producers {
       flushInterval: limits.policy.interval,
       sealsEarly: limits.policy.isSizeAuto && !isSlotSizeGiven,
       claim: new SharedArrayBuffer(CLAIM_BYTES),
+      release: PACKAGE_VERSION,
     });
   }
 

@@ -4,14 +4,21 @@
  */
 import { fileURLToPath } from 'node:url';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
+import { systemTimers } from '../../base/timers.ts';
+import { isLoadFailure } from '../../errors/load-failure.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { HandoverWords } from '../../ring/handover-words.ts';
+import { entryProblem, startProblem } from '../../thread/entry-check.ts';
 import { type PollingWorker, startPollingWorker } from '../../thread/polling-worker.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 import type { CompressedLane } from '../../wal/compressor.ts';
 import type { CompressorWorkerData } from '../../wal/messages.ts';
+
+const CANNOT_START = 'the WAL compressor cannot start';
+/** Milliseconds until it is tried again, while an install replaces its files. */
+const RETRY_PAUSE = 5_000;
 
 export class CompressorThread {
   readonly #data: CompressorWorkerData;
@@ -20,7 +27,7 @@ export class CompressorThread {
   #worker: PollingWorker | undefined;
   #ended = false;
 
-  /** `onError`: it has failed, and is not started again. */
+  /** `onError`: it has failed, and is started again only if its files were missing. */
   constructor(doorbell: SharedArrayBuffer, state: CompressionState, onError: (error: unknown) => void) {
     this.#data = { role: 'compressor', doorbell, state };
     this.#onError = onError;
@@ -51,13 +58,15 @@ export class CompressorThread {
   }
 
   #spawn(): PollingWorker {
-    if (!hasDescriptors(LOOP_DESCRIPTORS)) throw shortageError('the WAL compressor cannot start');
+    if (!hasDescriptors(LOOP_DESCRIPTORS)) throw shortageError(CANNOT_START);
     const options = workerOptions();
     // The WAL worker's file serves both, so that a bundled program has no further file to name.
     const file = fileURLToPath(workerFiles.wal);
+    const problem = entryProblem(file, CANNOT_START);
+    if (problem !== undefined) throw problem;
     const worker = startPollingWorker(file, this.#data, { name: 'millrace-compressor', ...options });
     worker.on('error', (error) => {
-      this.#fail(error);
+      this.#fail(startProblem(file, CANNOT_START, error) ?? error);
     });
     worker.on('exit', () => {
       this.#worker = undefined;
@@ -77,7 +86,8 @@ export class CompressorThread {
   }
 
   #fail(error: unknown): void {
-    this.#ended = true;
+    if (isLoadFailure(error)) systemTimers.after(RETRY_PAUSE, () => this.start());
+    else this.#ended = true;
     this.#onError(error);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A flush in the thread of the application, which opens or closes the store, or has too few descriptors for a worker.
+ * A flush in the thread of the application, which opens or closes the store, or cannot start a worker.
  * Not loaded on demand: that takes descriptors too, and an import that lacked one fails for good.
  */
 import { loadChecksum } from '../../codec/checksum.ts';

@@ -16,12 +16,14 @@ export class JobQueue implements TaskQueue {
     this.#maxThreads = maxThreads;
   }
 
-  /** If the pool gets no further thread, those that it has do the job. */
-  static submit(pool: Piscina, job: object): Promise<unknown> {
+  /** If the pool gets no further thread, those that it has do the job. `whyNoThread` is asked if it could get one. */
+  static submit(pool: Piscina, job: object, whyNoThread: () => Error | undefined): Promise<unknown> {
     const queue = pool.options.taskQueue;
     assert(queue instanceof JobQueue, 'the pool was made with such a queue');
     const { size } = queue;
-    pool.options.maxThreads = queue.#maxThreads;
+    const problem = pool.threads.length < queue.#maxThreads ? whyNoThread() : undefined;
+    if (problem !== undefined && pool.threads.length === 0) throw problem;
+    pool.options.maxThreads = problem === undefined ? queue.#maxThreads : pool.threads.length;
     try {
       return pool.run(job);
     } catch (error) {

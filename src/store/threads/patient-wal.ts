@@ -1,6 +1,6 @@
 /**
- * The WAL worker starts while the application already runs. One that lacked descriptors before its files were open has
- * written no record, so another takes its place. Any later failure is final.
+ * The WAL worker starts while the application already runs. One that lacked descriptors or its code before its files
+ * were open has written no record, so another takes its place. Any later failure is final.
  */
 import {
   closeIdleFiles,
@@ -12,6 +12,7 @@ import {
 import type { Delegate } from '../../base/file-system.ts';
 import { Signal } from '../../base/signal.ts';
 import type { Timers } from '../../base/timers.ts';
+import { isLoadFailure } from '../../errors/load-failure.ts';
 import { type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
@@ -56,7 +57,7 @@ export class PatientWal implements WalRunner {
     };
     const failed = (error: MillraceError): void => {
       const isShort = this.#starting && lackedDescriptors(error);
-      if (isShort && this.#waited < SHORTAGE_PATIENCE) {
+      if ((isShort || (this.#starting && isLoadFailure(error))) && this.#waited < SHORTAGE_PATIENCE) {
         this.#restart(start).catch((cause: unknown) => {
           failed(unpackError(packError(cause, 'ERR_MILLRACE_WORKER_DIED')));
         });

@@ -1,4 +1,5 @@
 /** Pool jobs on worker threads. */
+import { isLoadFailure } from '../../errors/load-failure.ts';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import type { CopyJob, CopyRunner } from '../../backup/target/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
@@ -36,6 +37,9 @@ const FLUSHED_HERE_BYTES_MAX: number = MIB;
 const QUIET_BYTES_MAX: number = 64 * KIB;
 const QUIET_PAUSE = 9_000;
 
+/** Milliseconds for which a store flushes in its own thread after a worker could not be loaded. */
+const LOAD_PAUSE = 5_000;
+
 const collection = new EarlyCollection();
 
 type JobType = (FlushJob | RewriteJob)['type'];
@@ -53,6 +57,7 @@ export class WorkerPool implements JobRunner, CompactionRunner {
   readonly #clock: Clock;
   /** When the last flush began, or the pool was made. */
   #flushedAt: number;
+  #loadFailedAt = -Infinity;
   /** Bytes of the log. */
   #flushedHere = 0;
   #lastFlush: Promise<void> = Promise.resolve();
@@ -84,14 +89,15 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     const now = this.#clock.monotonic();
     const isQuiet = now - this.#flushedAt >= QUIET_PAUSE && isTiny(job);
     this.#flushedAt = now;
-    if (isQuiet && job.objects.module === DIRECTORY_MODULE) {
-      const options = { ...job.objects.options, nonBlocking: true };
-      return this.#flushHere({ ...job, objects: { ...job.objects, options } });
-    }
+    if ((isQuiet && job.objects.module === DIRECTORY_MODULE) || now - this.#loadFailedAt < LOAD_PAUSE)
+      return this.#flushHere(nonBlocking(job));
     const run = (): Promise<FlushedSegment | PackedSegment> =>
       this.#turns.run(async () => {
         if (!group.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
-        return this.#run<PackedSegment>(job, 'flush');
+        return this.#run<PackedSegment>(job, 'flush').catch((error: unknown) => {
+          if (isLoadFailure(error)) this.#loadFailedAt = this.#clock.monotonic();
+          throw error;
+        });
       });
     const flushed = mostlyCopies(job) ? this.#lastFlush.then(run) : run();
     this.#lastFlush = Promise.allSettled([flushed]).then(() => undefined);
@@ -188,6 +194,11 @@ export class CopyPool implements Copiers {
 
 function isUserCode({ module }: ObjectStoreDescriptor): boolean {
   return module !== DIRECTORY_MODULE && module !== S3_MODULE;
+}
+
+function nonBlocking(job: FlushJob): FlushJob {
+  if (job.objects.module !== DIRECTORY_MODULE) return job;
+  return { ...job, objects: { ...job.objects, options: { ...job.objects.options, nonBlocking: true } } };
 }
 
 /** Whether the job mostly moves compressed blocks to the local disk, which a second thread would not make faster. */

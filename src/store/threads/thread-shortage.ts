@@ -4,6 +4,7 @@ import type { Piscina } from 'piscina';
 import { closeIdleFiles, hasDescriptors, isShortage, shortageError } from '../../base/descriptors.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
 import { Turns } from '../../base/turns.ts';
+import { filesMissing, isMissingPackage } from '../../errors/load-failure.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 
 /** The event loop of a thread, and a few files. */
@@ -14,9 +15,8 @@ const LOAD_DESCRIPTORS = 16;
 const THREAD_DESCRIPTORS = 24;
 /** With so many free, a shortage is over. */
 const AMPLE_DESCRIPTORS = 64;
-/** So often an installed package may fail to load before its installation counts as broken. */
-const MISSES_MAX = 20;
-let misses = 0;
+
+let piscinaFile: string | undefined;
 
 /** Called before code is loaded on demand, because Node remembers a failed import for the life of the thread. */
 export function requireDescriptors(count: number = START_DESCRIPTORS): void {
@@ -32,37 +32,49 @@ export function hasThreadDescriptors(more = 0): boolean {
 export function lackedDescriptors(error: unknown): boolean {
   if (isShortage(error)) return true;
   const isUnexplained = !isMillraceError(error) || error.code === 'ERR_MILLRACE_WORKER_DIED';
-  return isUnexplained && (!hasDescriptors(LOAD_DESCRIPTORS) || missedInstalledPackage(error));
+  return isUnexplained && !hasDescriptors(LOAD_DESCRIPTORS);
 }
 
-/** A short shortage may be over by the time its error arrives. */
-function missedInstalledPackage(error: unknown): boolean {
-  const text = `${String(error)}\n${String((error as Error | undefined)?.cause)}`;
-  return /Cannot find (package|module) '[^']*node_modules/.test(text) && misses++ < MISSES_MAX;
-}
-
-/** Makes the failure of a job retryable if descriptors were short, and frees some for the next attempt. */
+/**
+ * Makes the failure of a job retryable if it missed a package or descriptors, and frees some for the next attempt. A
+ * short shortage may be over by the time its error arrives, and then passes for the former.
+ */
 export function jobFailure(error: unknown): unknown {
-  if (!lackedDescriptors(error)) return error;
-  closeIdleFiles();
-  return shortageError('a pool job cannot run', error);
+  if (lackedDescriptors(error)) {
+    closeIdleFiles();
+    return shortageError('a pool job cannot run', error);
+  }
+  return !isMillraceError(error) && isMissingPackage(error) ? filesMissing('a job cannot run', error) : error;
 }
 
-/** Descriptors can run out during the import too. Unlike `import`, `require` tries again. */
+/** While it is there: Node remembers a package that it has not found, but looks again for a file. */
+export function locatePiscina(): void {
+  try {
+    piscinaFile ??= createRequire(import.meta.url).resolve(/* turbopackIgnore: true */ 'piscina');
+  } catch {
+    // The first job reports it.
+  }
+}
+
+/** Descriptors can run out during the import too, and files go missing. Unlike `import`, `require` tries again. */
 export async function loadPiscina(): Promise<{ Piscina: typeof Piscina }> {
   try {
     return await import(/* turbopackIgnore: true */ 'piscina');
   } catch {
-    return createRequire(import.meta.url)(/* turbopackIgnore: true */ 'piscina') as { Piscina: typeof Piscina };
+    return createRequire(import.meta.url)(/* turbopackIgnore: true */ piscinaFile ?? 'piscina') as {
+      Piscina: typeof Piscina;
+    };
   }
 }
 
-/** Ends a pool worker whose job lacked descriptors to load code: the same import would fail in every later job. */
+/** Ends a pool worker whose job could not load code: the same import would fail in every later job. */
 export async function endUnlessLoaded(error: unknown): Promise<never> {
-  if (isMillraceError(error) || !lackedDescriptors(error)) throw error;
+  // The store's own thread has found the optional package that is missing here.
+  const cause = isMillraceError(error, 'ERR_MILLRACE_UNSUPPORTED') && isMissingPackage(error) ? error.cause : error;
+  if (isMillraceError(cause) || !(lackedDescriptors(cause) || isMissingPackage(cause))) throw error;
   return new Promise(() => {
     queueMicrotask(() => {
-      throw error;
+      throw cause;
     });
   });
 }

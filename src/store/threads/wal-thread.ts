@@ -11,6 +11,7 @@ import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
 import type { ChangeReply, WalReply, WalRequest } from '../../wal/messages.ts';
+import { startProblem } from '../../thread/entry-check.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { CompressorThread } from './compressor-thread.ts';
 import { hasThreadDescriptors } from './thread-shortage.ts';
@@ -91,7 +92,10 @@ export class WalThread implements WalRunner {
     };
     const worker = WalWorker.take(file, {
       receive: (reply) => this.#receive(reply),
-      failed: (error) => lost(asOutOfMemory(error) ?? died(error, file)),
+      failed: (error) => {
+        const problem = this.#starting > 0 && startProblem(file, `the WAL worker of ${file} cannot start`, error);
+        lost(asOutOfMemory(error) ?? (problem || died(error, file)));
+      },
       exited: (status) => {
         lost(died(new Error(`it exited with status ${status}`), file));
         if (this.#worker === worker) this.#onEnd?.();

@@ -3,6 +3,7 @@ import { limitedAddressSpace } from '../../base/address-space.ts';
 import { addFileCache } from '../../base/descriptors.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
+import { entryProblem } from '../../thread/entry-check.ts';
 import { type PollingWorker, startPollingWorker } from '../../thread/polling-worker.ts';
 import { workerOptions } from '../../thread/worker-options.ts';
 import type { WalReply, WalRequest, WalWorkerData } from '../../wal/messages.ts';
@@ -51,6 +52,8 @@ export class WalWorker {
   }
 
   private constructor(file: string) {
+    const problem = entryProblem(file, 'the WAL worker cannot start');
+    if (problem !== undefined) throw problem;
     const doorbell = allocateDoorbell();
     this.#file = file;
     this.#doorbell = new Doorbell(doorbell);

@@ -6,8 +6,10 @@ import { setImmediate } from '../../base/event-loop.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { FOREGROUND_THREAD } from '../../base/thread-priority.ts';
 import { checkWorkersAllowed } from '../../errors/access-denied.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { filesMissing, isLoadFailure, isMissingPackage } from '../../errors/load-failure.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import { entryProblem, startProblem } from '../../thread/entry-check.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/worker-options.ts';
@@ -16,8 +18,9 @@ import { loadPiscina } from './thread-shortage.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
 const IDLE_TIMEOUT = 30_000;
-/** Threads may lack memory for a moment; a file that is missing or throws stays so. */
+/** Threads may lack memory for a moment; a file that throws stays so. */
 const STARTS_MAX = 3;
+const CANNOT_START = 'a pool worker cannot start';
 
 interface ThreadOptions {
   /** Whether a job that finds all threads full runs beside their jobs. Default `false`: it waits. */
@@ -83,7 +86,7 @@ export class WorkerGroup {
         const pool = await this.#openPool(needsPreloads);
         if (pool.threads.length === 0) checkRoomForThread();
         try {
-          return await JobQueue.submit(pool, job);
+          return await JobQueue.submit(pool, job, () => entryProblem(this.#file, CANNOT_START));
         } catch (error) {
           this.#suspectPreloads(pool, error);
           if (mayRepeat && pool === this.#preloadFailure?.pool) continue;
@@ -92,6 +95,8 @@ export class WorkerGroup {
           if (failure !== undefined) throw failure;
         }
       }
+    } catch (error) {
+      throw isMillraceError(error) ? error : this.#explained(error);
     } finally {
       this.#unfinished -= 1;
     }
@@ -110,6 +115,9 @@ export class WorkerGroup {
 
   /** Loaded for the first job: it took a fifth of the processor time of importing millrace. */
   async #openPool(needsPreloads: boolean): Promise<Piscina> {
+    // Node remembers an import that has failed.
+    const problem = this.#pool === undefined ? entryProblem(this.#file, CANNOT_START) : undefined;
+    if (problem !== undefined) throw problem;
     const loaded = await loadPiscina();
     if (this.#closed) throw new Error('the pool is closed');
     return (this.#pool ??= this.#startPool(loaded.Piscina, needsPreloads));
@@ -141,6 +149,9 @@ export class WorkerGroup {
       this.#cause = error;
     });
     pool.on('workerCreate', () => {
+      // The files may have been swapped while it started.
+      const problem = entryProblem(this.#file, CANNOT_START);
+      if (problem?.details['reason'] === 'release') this.#abandon(pool, problem);
       this.#loaded = true;
       this.#cause = undefined;
       this.#reportPreloads();
@@ -171,8 +182,12 @@ export class WorkerGroup {
       this.#preloadFailure = suspectsPreloads ? { cause: this.#cause ?? 'it exited', isReported: false } : undefined;
       if (suspectsPreloads) this.#failedStarts = 0;
     }
-    this.#abandoned.set(pool, this.#failedStarts >= STARTS_MAX ? this.#failure() : undefined);
-    this.#pool = undefined;
+    this.#abandon(pool, this.#failedStarts >= STARTS_MAX ? this.#failure() : undefined);
+  }
+
+  #abandon(pool: Piscina, failure: MillraceError | undefined): void {
+    this.#abandoned.set(pool, failure);
+    if (pool === this.#pool) this.#pool = undefined;
     void pool.destroy();
   }
 
@@ -180,6 +195,7 @@ export class WorkerGroup {
   #suspectPreloads(pool: Piscina, cause: unknown): void {
     if (!this.#runsPreloads || pool !== this.#pool || this.#closed) return;
     if (isShortage(cause) || isSystemError(cause, 'ERR_WORKER_OUT_OF_MEMORY', 'ERR_MILLRACE_OUT_OF_MEMORY')) return;
+    if (isLoadFailure(cause) || isMissingPackage(cause)) return;
     this.#preloadFailure = { cause, pool, isReported: false };
     this.#pool = undefined;
     void pool.destroy();
@@ -196,8 +212,16 @@ export class WorkerGroup {
     );
   }
 
+  /** Of what ended a job without an answer. */
+  #explained(cause: unknown): unknown {
+    const what = `the pool worker of ${this.#file} cannot run a job`;
+    return startProblem(this.#file, what, cause) ?? (isMissingPackage(cause) ? filesMissing(what, cause) : cause);
+  }
+
   #failure(): MillraceError {
     const cause = this.#cause ?? new Error('it exited while loading');
+    const problem = startProblem(this.#file, `the pool worker of ${this.#file} cannot start`, cause);
+    if (problem !== undefined) return problem;
     return new MillraceError(
       'ERR_MILLRACE_WORKER_DIED',
       `a pool worker cannot be started from ${this.#file}: ${String(cause)}: fix the file or set its location ` +

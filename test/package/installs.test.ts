@@ -1,0 +1,67 @@
+/** A store outlasts an install that removes its package under it, or puts another release there. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { suite, test } from 'node:test';
+import { promisify } from 'node:util';
+import { isMissingPackage } from '../../src/errors/load-failure.ts';
+import { attachProducer } from '../../src/index.ts';
+import { coded, openStore, StoreFolder } from '../support/test-store.ts';
+import { RUNTIMES } from './runtimes.ts';
+
+const ROOT: string = join(import.meta.dirname, '..', '..', '..');
+const PROGRAM: string = join(import.meta.dirname, 'installs-program.js');
+const PROGRAMS = {
+  everything: 'without node_modules, appends go on, and merges and backups work again afterwards',
+  piscina: 'the same without piscina',
+  checksums: 'the same without a package that workers import',
+  diskless: 'appends to a store without a WAL go on too',
+  open: 'open is refused, and works afterwards',
+  threads: 'flushes return to a worker',
+  release: 'no worker of another release runs, and nothing is lost',
+  running: 'workers that have started keep their work',
+  closing: 'close flushes beside another release',
+};
+
+/** As an install lays it out. Links would lead Node to the originals. */
+function install(project: string): void {
+  const copy = (from: string, to: string): void =>
+    cpSync(join(ROOT, from), join(project, 'node_modules', to), {
+      recursive: true,
+      filter: (file) => !file.endsWith('.map'),
+    });
+  for (const part of ['package.json', 'dist/bundle']) copy(part, join('millrace', part));
+  for (const name of ['piscina', 'xxhash-wasm', 'lru-cache']) copy(join('node_modules', name), name);
+}
+
+const own = { name: 'this Node', command: [process.execPath], missing: false };
+// Versions differ in which failures to load they remember.
+for (const { name, command, missing } of [own, ...RUNTIMES.filter((runtime) => runtime.name === 'Node 24')]) {
+  suite(name, { skip: missing, concurrency: 2 }, () => {
+    for (const [program, title] of Object.entries(PROGRAMS)) {
+      test(title, async (t) => {
+        const cwd = new StoreFolder(t).parent;
+        install(cwd);
+        const { stdout } = await promisify(execFile)(command[0], [PROGRAM, program], { cwd, timeout: 120_000 });
+        assert.equal(stdout, 'done\n');
+      });
+    }
+  });
+}
+
+test('a producer thread of another release is refused', async (t) => {
+  const handle = await (await openStore(t)).producer();
+  const foreign = { port: handle.port, lane: { ...handle.lane, release: '0.0.1' } } as typeof handle;
+  await assert.rejects(attachProducer(foreign), coded('ERR_MILLRACE_UNAVAILABLE', 'another release'));
+  await (await attachProducer(handle)).close();
+});
+
+test('a missing package is told from a missing file of the application', () => {
+  const importer = 'imported from /app/node_modules/millrace/dist/bundle/chunk.js';
+  const isMissing = (what: string): boolean => isMissingPackage(new Error(`Cannot find ${what} ${importer}`));
+  for (const what of ["package 'pg'", "module 'piscina'", "module '/app/node_modules/millrace/dist/bundle/a.js'"])
+    assert.ok(isMissing(what), what);
+  for (const what of ["module '/app/objects.js'", "module './objects.js'", "module 'C:\\app\\objects.js'"])
+    assert.ok(!isMissing(what), what);
+});
