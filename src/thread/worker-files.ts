@@ -17,7 +17,7 @@ export interface WorkerFiles {
 }
 
 /** A program that was bundled as CommonJS has no `import.meta`. */
-const HERE: string | URL = (import.meta.url as string | undefined) ?? pathToFileURL(__filename);
+const HERE: string | URL = import.meta.url || pathToFileURL(__filename);
 
 export const workerFiles: WorkerFiles = {
   wal: new URL(/* turbopackIgnore: true */ '../../workers/wal.worker.js', HERE),

@@ -53,6 +53,7 @@ function writeTypedModules(folder: string, pages: readonly Page[]): string[] {
 function typeErrorsOf(folder: string, files: readonly string[]): string[] {
   const program = ts.createProgram(files, {
     noEmit: true,
+    allowJs: true,
     strict: true,
     skipLibCheck: true,
     target: ts.ScriptTarget.ESNext,

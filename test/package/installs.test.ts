@@ -7,6 +7,7 @@ import { suite, test } from 'node:test';
 import { promisify } from 'node:util';
 import { isMissingPackage } from '../../src/errors/load-failure.ts';
 import { attachProducer } from '../../src/index.ts';
+import { ProducerHandle } from '../../src/store/producers/handle.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 import { RUNTIMES } from './runtimes.ts';
 
@@ -52,7 +53,7 @@ for (const { name, command, missing } of [own, ...RUNTIMES.filter((runtime) => r
 
 test('a producer thread of another release is refused', async (t) => {
   const handle = await (await openStore(t)).producer();
-  const foreign = { port: handle.port, lane: { ...handle.lane, release: '0.0.1' } } as typeof handle;
+  const foreign = new ProducerHandle(handle.port, { ...handle.lane, release: '0.0.1' });
   await assert.rejects(attachProducer(foreign), coded('ERR_MILLRACE_UNAVAILABLE', 'another release'));
   await (await attachProducer(handle)).close();
 });

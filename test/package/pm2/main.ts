@@ -103,7 +103,7 @@ for (const mode of ['cluster', 'fork']) {
     installService(app, mode);
     const [port = 0] = await freePorts(1);
     const supervisor = new Supervisor(pm2, app, port);
-    atEnd(t, async () => void (await supervisor.run('kill')));
+    atEnd(t, () => supervisor.run('kill'));
     await supervisor.run('start', 'ecosystem.config.cjs');
     const traffic = new Traffic(port);
     atEnd(t, () => traffic.stop());
