@@ -93,7 +93,10 @@ export interface OpenOptions<Interval extends number | 'auto' = number> {
    * `ERR_MILLRACE_LOCKED`. Default 0. Read-only, temporary and shared stores take no lock, and never wait.
    */
   readonly lockTimeout?: number;
-  /** Ends the wait of `lockTimeout`, with `ERR_MILLRACE_ABORTED`. It has no effect on the open store. */
+  /**
+   * Ends the wait of `lockTimeout` with `ERR_MILLRACE_ABORTED`, and is the default of `replica.signal`. It has no
+   * effect on the open store.
+   */
   readonly signal?: AbortSignal | undefined;
   /** Open although acknowledged blocks of the WAL are damaged; what is lost is in `stats().recovery`. Default false. */
   readonly salvage?: boolean;
@@ -322,9 +325,10 @@ function warnOfIdle(options: OpenOptions<FlushInterval>, readOnly: boolean): voi
   }
 }
 
-function replicaGiven({ replica, coordinator }: OpenOptions<FlushInterval>, readOnly: boolean): Settings['replica'] {
+function replicaGiven(options: OpenOptions<FlushInterval>, readOnly: boolean): Settings['replica'] {
+  const { replica, coordinator, signal } = options;
   if (replica === undefined || replica === false) return undefined;
-  const settings = replicaSettings(replica);
+  const settings = { ...(signal && { signal }), ...replicaSettings(replica) };
   if (coordinator === undefined) return readOnly ? undefined : settings;
   throw new MillraceError(
     'ERR_MILLRACE_UNSUPPORTED',

@@ -48,7 +48,10 @@ function outwaitFlock(file: string, signal: AbortSignal, platform: Platform): Pr
   const identity = identityAt(file);
   const child = spawnWaiter(file, platform);
   return new Promise((resolve) => {
-    const kill = (): void => void child.kill('SIGKILL');
+    // Node would send the signal for a program that has not started to some other process.
+    const kill = (): void => {
+      if (child.pid !== undefined) child.kill('SIGKILL');
+    };
     const cancels = [
       onAbort(signal, kill),
       atExit(kill),

@@ -45,6 +45,6 @@ export async function whenLockIsFree<T>(
 }
 
 function timedOut({ code, message, details }: MillraceError, lockTimeout: number): MillraceError {
-  const text = `${message} (gave up after ${lockTimeout / 1_000} s)`;
+  const text = `${message} (gave up after ${lockTimeout / 1_000} s: raise it to wait longer)`;
   return new MillraceError(code, text, { details: { ...details, lockTimeout } });
 }

@@ -34,7 +34,7 @@ import { FollowedLog } from '../tail/followed-log.ts';
 import { FollowedStreams } from '../tail/followed-streams.ts';
 import type { StoreLog } from '../tail/inspect-log.ts';
 import { onFirstUse } from '../threads/first-use.ts';
-import { locatePiscina } from '../threads/thread-shortage.ts';
+import { locatePiscina } from '../threads/load-piscina.ts';
 import { cachingPool } from './caching-pool.ts';
 import { makeCompactionAgent } from './compaction-agent.ts';
 import { isBlank } from '../ownership/blank-store.ts';
