@@ -12,6 +12,8 @@ import { systemTimers, type Timers } from './timers.ts';
 export const SHORTAGE_PATIENCE = 10_000;
 /** What the event loop of a thread or of `spawnSync` takes. With fewer, libuv fails and leaks one of them. */
 export const LOOP_DESCRIPTORS = 4;
+/** With fewer left, a thread that reads several modules at once may have had none. */
+const LOAD_DESCRIPTORS = 16;
 const PAUSE_MAX = 100;
 const CAUSES_MAX = 8;
 /** A cause that crossed a thread is text. Anchored, so that no path in another error's message can match. */
@@ -46,6 +48,13 @@ export function isShortage(error: unknown): boolean {
     link = (link as { cause?: unknown }).cause;
   }
   return false;
+}
+
+/** Node reports a package.json that it could not open as a missing module, or as a syntax error. */
+export function lackedDescriptors(error: unknown): boolean {
+  if (isShortage(error)) return true;
+  const isUnexplained = !isMillraceError(error) || error.code === 'ERR_MILLRACE_WORKER_DIED';
+  return isUnexplained && !hasDescriptors(LOAD_DESCRIPTORS);
 }
 
 /** The retryable error for work that `isShortage` ended. */

@@ -1,17 +1,16 @@
 /** Code that cannot be loaded because an install or a build is replacing it. That is an outage, which may pass. */
 import { PACKAGE_VERSION } from '../base/package-version.ts';
+import { isSystemError } from '../base/system-error.ts';
 import { isMillraceError, MillraceError } from './millrace-error.ts';
 import { warn } from './warnings.ts';
 
-/** Node's words for a package, or for a file of one. A missing file of the application is a mistake of its own. */
-const MISSING_PACKAGE = /Cannot find (package|module) '(?![./]|\w:)|(Cannot find \w+|ENOENT: [^']*) '[^']*node_modules/;
-
+const UNREAD_MODULE = /^Error: ENOENT: .*\.[cm]?js'$/;
 const WARNINGS = { install: 'MILLRACE_FILES_MISSING', release: 'MILLRACE_RELEASE_CHANGED' } as const;
 const warned = new Set<string>();
 
-/** Whether `error`, or its cause, says that a file of an installed package is missing. */
-export function isMissingPackage(error: unknown): boolean {
-  return MISSING_PACKAGE.test(`${String(error)}\n${String((error as Error | undefined)?.cause)}`);
+/** A file may also vanish after Node has found it. */
+export function isMissingModule(error: unknown): boolean {
+  return isSystemError(error, 'ERR_MODULE_NOT_FOUND', 'MODULE_NOT_FOUND') || UNREAD_MODULE.test(String(error));
 }
 
 export function isLoadFailure(error: unknown): boolean {

@@ -1,6 +1,4 @@
 /** Builds an object store from its descriptor, in whatever thread needs one. */
-import { messageOf } from '../base/any-error.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from './object-store.ts';
 import { DIRECTORY_MODULE, loadedModules, type ObjectStoreModule, S3_MODULE } from './own-modules.ts';
 import { openObjectStore } from './directory-object-store.ts';
@@ -15,9 +13,5 @@ function moduleOf(name: string): Promise<ObjectStoreModule> {
   if (name === DIRECTORY_MODULE) return Promise.resolve({ openObjectStore });
   // Loads the optional peer, which not everybody has.
   if (name === S3_MODULE) return import('../backends/s3/s3-object-store.ts');
-  return (import(/* turbopackIgnore: true */ name) as Promise<ObjectStoreModule>).catch((cause: unknown) => {
-    // A relative name leads into this package, where no install will bring the file.
-    if (URL.canParse(name)) throw cause;
-    throw new MillraceError('ERR_MILLRACE_WORKER_DIED', messageOf(cause), { cause });
-  });
+  return import(/* turbopackIgnore: true */ name) as Promise<ObjectStoreModule>;
 }

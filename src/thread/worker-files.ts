@@ -24,7 +24,7 @@ export const workerFiles: WorkerFiles = {
   pool: new URL(/* turbopackIgnore: true */ '../../workers/pool.worker.js', HERE),
   load: new URL(/* turbopackIgnore: true */ '../../workers/load.worker.js', HERE),
 };
-rememberEntries();
+rememberEntries(true);
 
 const NAMES = new Set(Object.keys(workerFiles));
 
@@ -43,12 +43,12 @@ export function setWorkerFiles(files: Partial<WorkerFiles>): void {
     );
   }
   Object.assign(workerFiles, files);
-  rememberEntries();
+  rememberEntries(false);
 }
 
 /** Those of a store, whose threads may start days later. */
-function rememberEntries(): void {
-  for (const file of [workerFiles.wal, workerFiles.pool]) if (isFile(file)) rememberEntry(fileURLToPath(file));
+function rememberEntries(areOwn: boolean): void {
+  for (const file of [workerFiles.wal, workerFiles.pool]) if (isFile(file)) rememberEntry(fileURLToPath(file), areOwn);
 }
 
 /** Threads start from files alone. */

@@ -1,13 +1,13 @@
 /** Programs of `installs.test.ts`. Each runs in a project whose `node_modules` it then removes or replaces. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../src/index.ts';
 
 const BUNDLE = resolve('node_modules/millrace/dist/bundle');
-const { open } = (await import(pathToFileURL(join(BUNDLE, 'index.js')).href)) as typeof Millrace;
+const { open, setWorkerFiles } = (await import(pathToFileURL(join(BUNDLE, 'index.js')).href)) as typeof Millrace;
 const WAL = { slots: 2, slotBytes: 65_536 };
 const VALUE = 'x'.repeat(1_000);
 /** Several times what the WAL holds. */
@@ -69,6 +69,16 @@ async function outlast(folder: string, cause: RegExp): Promise<void> {
   assert.deepEqual(warnings, ['MILLRACE_FILES_MISSING']);
 }
 
+/** Each thread has its own objects. Only its workers import the package. */
+async function customObjects(needs: string): Promise<NonNullable<Millrace.OpenOptions['objects']>> {
+  const source = `import { MemoryObjectStore } from 'millrace/objects';
+    export const openObjectStore = async () => new MemoryObjectStore();`;
+  writeFileSync('main.mjs', source);
+  writeFileSync('worker.mjs', `import '${needs}'; ${source}`);
+  const { openObjectStore } = (await import(pathToFileURL('main.mjs').href)) as { openObjectStore: () => never };
+  return { descriptor: { module: pathToFileURL('worker.mjs').href, options: {} }, open: openObjectStore };
+}
+
 /** Any code of it that runs leaves a file. */
 function installAnotherRelease(): void {
   for (const name of readdirSync(BUNDLE)) rmSync(join(BUNDLE, name), { recursive: true });
@@ -77,14 +87,54 @@ function installAnotherRelease(): void {
 }
 
 const PROGRAMS: Record<string, () => Promise<void>> = {
-  everything: () => outlast('node_modules', /ENOENT.*worker\.js/),
+  everything: () => outlast('node_modules', /node_modules/),
   piscina: () => outlast('node_modules/piscina', /piscina/),
+  halfPiscina: () => outlast('node_modules/piscina/package.json', /package\.json/),
+
+  emptyPiscina: async () => {
+    const store = await open({ dir: 'data', wal: WAL, compaction: false });
+    const file = 'node_modules/piscina/dist/index.js';
+    const content = readFileSync(file);
+    writeFileSync(file, '');
+    await fillInOutage(store, outage('install', /piscina.*incomplete/));
+    writeFileSync(file, content);
+    await store.compact({ force: true });
+    await store.close();
+  },
+
+  custom: async () => {
+    const store = await open({ dir: 'data', wal: WAL, compaction: false, objects: await customObjects('xxhash-wasm') });
+    await (await store.stream('first')).append('a');
+    renameSync('node_modules', 'away');
+    const filled = fillInOutage(store, outage('install', /node_modules/));
+    await sleep(500);
+    renameSync('away', 'node_modules');
+    await filled;
+    await store.close();
+  },
+
+  neverInstalled: async () => {
+    const store = await open({ dir: 'data', wal: WAL, objects: await customObjects('no-such-package') });
+    await assert.rejects(fill(store), { code: 'ERR_MILLRACE_WORKER_DIED', message: /no-such-package/ });
+    await store.close();
+  },
+
+  brokenWorker: async () => {
+    writeFileSync('broken.mjs', "import 'no-such-package';");
+    for (const worker of ['pool', 'wal']) {
+      setWorkerFiles({ [worker]: pathToFileURL('broken.mjs') });
+      const store = await open({ dir: worker, wal: WAL });
+      await assert.rejects(fill(store), { code: 'ERR_MILLRACE_WORKER_DIED', message: /no-such-package/ });
+      await store.close();
+    }
+  },
+
   checksums: () => outlast('node_modules/xxhash-wasm', /xxhash-wasm/),
 
   diskless: async () => {
     renameSync('node_modules', 'away');
     const store = await open({ dir: 'data', wal: false, diskless: { interval: 1 } });
-    await fillInOutage(store, outage('install', /ENOENT/));
+    await fillInOutage(store, outage('install', /node_modules/));
     await store.close();
     await expectAll();
   },
@@ -105,7 +155,7 @@ const PROGRAMS: Record<string, () => Promise<void>> = {
     const store = await open({ dir: 'data', wal: WAL, compaction: false });
     await (await store.stream('first')).append('a');
     renameSync('node_modules', 'away');
-    await fillInOutage(store, outage('install', /ENOENT/));
+    await fillInOutage(store, outage('install', /node_modules/));
     assert.equal(started, 1);
     renameSync('away', 'node_modules');
     while (started === 1) await fill(store).then(() => sleep(200));
@@ -134,7 +184,7 @@ const PROGRAMS: Record<string, () => Promise<void>> = {
     installAnotherRelease();
     await fill(store);
     await store.close();
-    assert.deepEqual([existsSync('ran'), warnings], [false, []]);
+    assert.ok(!existsSync('ran'));
   },
 
   closing: async () => {

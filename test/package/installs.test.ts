@@ -5,7 +5,6 @@ import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { promisify } from 'node:util';
-import { isMissingPackage } from '../../src/errors/load-failure.ts';
 import { attachProducer } from '../../src/index.ts';
 import { ProducerHandle } from '../../src/store/producers/handle.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
@@ -16,12 +15,17 @@ const PROGRAM: string = join(import.meta.dirname, 'installs-program.js');
 const PROGRAMS = {
   everything: 'without node_modules, appends go on, and merges and backups work again afterwards',
   piscina: 'the same without piscina',
+  halfPiscina: 'the same with half of piscina',
+  emptyPiscina: 'a file of piscina that was still empty is read again',
   checksums: 'the same without a package that workers import',
   diskless: 'appends to a store without a WAL go on too',
   open: 'open is refused, and works afterwards',
   threads: 'flushes return to a worker',
   release: 'no worker of another release runs, and nothing is lost',
   running: 'workers that have started keep their work',
+  custom: 'a custom object store waits for the install',
+  neverInstalled: 'one whose package was never installed stops the store',
+  brokenWorker: 'so does a bundled worker that was never complete',
   closing: 'close flushes beside another release',
 };
 
@@ -56,13 +60,4 @@ test('a producer thread of another release is refused', async (t) => {
   const foreign = new ProducerHandle(handle.port, { ...handle.lane, release: '0.0.1' });
   await assert.rejects(attachProducer(foreign), coded('ERR_MILLRACE_UNAVAILABLE', 'another release'));
   await (await attachProducer(handle)).close();
-});
-
-test('a missing package is told from a missing file of the application', () => {
-  const importer = 'imported from /app/node_modules/millrace/dist/bundle/chunk.js';
-  const isMissing = (what: string): boolean => isMissingPackage(new Error(`Cannot find ${what} ${importer}`));
-  for (const what of ["package 'pg'", "module 'piscina'", "module '/app/node_modules/millrace/dist/bundle/a.js'"])
-    assert.ok(isMissing(what), what);
-  for (const what of ["module '/app/objects.js'", "module './objects.js'", "module 'C:\\app\\objects.js'"])
-    assert.ok(!isMissing(what), what);
 });

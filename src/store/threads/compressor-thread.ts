@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { systemTimers } from '../../base/timers.ts';
-import { isLoadFailure } from '../../errors/load-failure.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import { HandoverWords } from '../../ring/handover-words.ts';
 import { entryProblem, startProblem } from '../../thread/entry-check.ts';
@@ -26,6 +26,7 @@ export class CompressorThread {
   readonly #lanes: CompressedLane[] = [];
   #worker: PollingWorker | undefined;
   #ended = false;
+  #cancelRetry: (() => void) | undefined;
 
   /** `onError`: it has failed, and is started again only if its files were missing. */
   constructor(doorbell: SharedArrayBuffer, state: CompressionState, onError: (error: unknown) => void) {
@@ -54,6 +55,7 @@ export class CompressorThread {
 
   async stop(): Promise<void> {
     this.#ended = true;
+    this.#cancelRetry?.();
     await this.#worker?.terminate();
   }
 
@@ -86,7 +88,9 @@ export class CompressorThread {
   }
 
   #fail(error: unknown): void {
-    if (isLoadFailure(error)) systemTimers.after(RETRY_PAUSE, () => this.start());
+    this.#cancelRetry?.();
+    if (isMillraceError(error) && error.details['reason'] === 'install')
+      this.#cancelRetry = systemTimers.after(RETRY_PAUSE, () => this.start());
     else this.#ended = true;
     this.#onError(error);
   }

@@ -1,6 +1,6 @@
 /** Code that the application's thread loads when it is first used. */
 import { fileURLToPath } from 'node:url';
-import { hasDescriptors, shortageError, withDescriptor } from '../../base/descriptors.ts';
+import { hasDescriptors, lackedDescriptors, shortageError, withDescriptor } from '../../base/descriptors.ts';
 import { filesMissing } from '../../errors/load-failure.ts';
 import { entryProblem } from '../../thread/entry-check.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
@@ -20,7 +20,7 @@ export function onFirstUse<Module>(load: () => Promise<Module>): () => Promise<M
     try {
       return (loaded ??= await load());
     } catch (cause) {
-      throw filesMissing(CANNOT_LOAD, cause);
+      throw lackedDescriptors(cause) ? shortageError(CANNOT_LOAD, cause) : filesMissing(CANNOT_LOAD, cause);
     }
   };
 }

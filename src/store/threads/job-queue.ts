@@ -16,14 +16,15 @@ export class JobQueue implements TaskQueue {
     this.#maxThreads = maxThreads;
   }
 
-  /** If the pool gets no further thread, those that it has do the job. `whyNoThread` is asked if it could get one. */
+  /** If the pool gets no further thread, those that it has do the job. `whyNoThread` is asked if it needs one. */
   static submit(pool: Piscina, job: object, whyNoThread: () => Error | undefined): Promise<unknown> {
     const queue = pool.options.taskQueue;
     assert(queue instanceof JobQueue, 'the pool was made with such a queue');
     const { size } = queue;
-    const problem = pool.threads.length < queue.#maxThreads ? whyNoThread() : undefined;
+    const needsThread = pool.idleThreads === 0 && pool.threads.length < queue.#maxThreads;
+    const problem = needsThread ? whyNoThread() : undefined;
     if (problem !== undefined && pool.threads.length === 0) throw problem;
-    pool.options.maxThreads = problem === undefined ? queue.#maxThreads : pool.threads.length;
+    pool.options.maxThreads = needsThread && problem === undefined ? queue.#maxThreads : pool.threads.length;
     try {
       return pool.run(job);
     } catch (error) {

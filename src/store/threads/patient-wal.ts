@@ -5,6 +5,7 @@
 import {
   closeIdleFiles,
   isShortage,
+  lackedDescriptors,
   SHORTAGE_PATIENCE,
   shortageError,
   withDescriptor,
@@ -18,7 +19,6 @@ import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
 import type { LaneAssignment } from '../../wal/writer.ts';
-import { lackedDescriptors } from './thread-shortage.ts';
 import type { WalObserver, WalRunner } from './wal-runner.ts';
 
 const RESTART_PAUSE = 250;

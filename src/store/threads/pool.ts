@@ -1,5 +1,6 @@
 /** Pool jobs on worker threads. */
-import { isLoadFailure } from '../../errors/load-failure.ts';
+import { isLoadFailure, isMissingModule } from '../../errors/load-failure.ts';
+import { fileURLToPath } from 'node:url';
 import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
 import type { CopyJob, CopyRunner } from '../../backup/target/copy-job.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
@@ -11,11 +12,13 @@ import { EarlyCollection } from '../../limits/early-collection.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import { type MemoryPlan, memoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
-import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
+import { DIRECTORY_MODULE, loadedModules, S3_MODULE } from '../../object/own-modules.ts';
 import { RequestCounts, type RequestTally } from '../../object/request-tally.ts';
 import { CompressedAreas } from '../../ring/compressed-areas.ts';
 import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
 import type { CopiedSegment } from '../../segment/copy.ts';
+import { startProblem } from '../../thread/entry-check.ts';
+import { workerFiles } from '../../thread/worker-files.ts';
 import type { DirectoryJob, DirectoryResult } from './directory-job.ts';
 import { flushHere } from './flush-here.ts';
 import { GroupLease, type GroupShape } from './group-lease.ts';
@@ -89,8 +92,9 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     const now = this.#clock.monotonic();
     const isQuiet = now - this.#flushedAt >= QUIET_PAUSE && isTiny(job);
     this.#flushedAt = now;
-    if ((isQuiet && job.objects.module === DIRECTORY_MODULE) || now - this.#loadFailedAt < LOAD_PAUSE)
-      return this.#flushHere(nonBlocking(job));
+    const isDirectory = job.objects.module === DIRECTORY_MODULE;
+    const standsIn = now - this.#loadFailedAt < LOAD_PAUSE && (isDirectory || loadedModules.has(job.objects.module));
+    if ((isQuiet && isDirectory) || standsIn) return this.#flushHere(nonBlocking(job));
     const run = (): Promise<FlushedSegment | PackedSegment> =>
       this.#turns.run(async () => {
         if (!group.hasThreads && !this.#turns.canStartThread) return this.#flushHere(job);
@@ -122,7 +126,10 @@ export class WorkerPool implements JobRunner, CompactionRunner {
     try {
       return await flushHere(job, (requests) => this.#count('flush', requests));
     } catch (error) {
-      throw jobFailure(error);
+      if (!isMissingModule(error)) throw jobFailure(error);
+      // This thread may remember the failure, so workers take over.
+      this.#flushedHere = Infinity;
+      throw loadProblem(error, [job.objects]) ?? jobFailure(error);
     }
   }
 
@@ -231,10 +238,16 @@ async function answerOf<T>(
     // A flush is repeated by its scheduler, under a new key.
     return (await pool.run({ ...job, garbageBytes }, needsPreloads, job.type !== 'flush')) as JobAnswer<T>;
   } catch (cause) {
-    if (isMillraceError(cause)) throw jobFailure(cause);
+    const coded = isMillraceError(cause) ? cause : loadProblem(cause, stores);
+    if (coded !== undefined) throw jobFailure(coded);
     const message = `a pool worker exited during a ${job.type}: ${String(cause)}`;
     throw jobFailure(new MillraceError('ERR_MILLRACE_WORKER_DIED', message, { details: { workerEnded: true }, cause }));
   }
+}
+
+function loadProblem(cause: unknown, stores: readonly ObjectStoreDescriptor[]): MillraceError | undefined {
+  const file = fileURLToPath(workerFiles.pool);
+  return startProblem(file, `the pool worker of ${file} cannot run a job`, cause, stores.some(isUserCode));
 }
 
 function valueOf<T>(answer: JobAnswer<T>): T {

@@ -6,15 +6,15 @@ import { setImmediate } from '../../base/event-loop.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { FOREGROUND_THREAD } from '../../base/thread-priority.ts';
 import { checkWorkersAllowed } from '../../errors/access-denied.ts';
-import { filesMissing, isLoadFailure, isMissingPackage } from '../../errors/load-failure.ts';
-import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { isLoadFailure, isMissingModule } from '../../errors/load-failure.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { entryProblem, startProblem } from '../../thread/entry-check.ts';
 import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/worker-options.ts';
 import { JobQueue } from './job-queue.ts';
-import { loadPiscina } from './thread-shortage.ts';
+import { loadPiscina } from './load-piscina.ts';
 
 /** Idle workers end after this; the next job starts new ones. */
 const IDLE_TIMEOUT = 30_000;
@@ -95,8 +95,6 @@ export class WorkerGroup {
           if (failure !== undefined) throw failure;
         }
       }
-    } catch (error) {
-      throw isMillraceError(error) ? error : this.#explained(error);
     } finally {
       this.#unfinished -= 1;
     }
@@ -115,12 +113,9 @@ export class WorkerGroup {
 
   /** Loaded for the first job: it took a fifth of the processor time of importing millrace. */
   async #openPool(needsPreloads: boolean): Promise<Piscina> {
-    // Node remembers an import that has failed.
-    const problem = this.#pool === undefined ? entryProblem(this.#file, CANNOT_START) : undefined;
-    if (problem !== undefined) throw problem;
-    const loaded = await loadPiscina();
+    const Pool = await loadPiscina();
     if (this.#closed) throw new Error('the pool is closed');
-    return (this.#pool ??= this.#startPool(loaded.Piscina, needsPreloads));
+    return (this.#pool ??= this.#startPool(Pool, needsPreloads));
   }
 
   #startPool(Pool: typeof Piscina, needsPreloads: boolean): Piscina {
@@ -195,7 +190,7 @@ export class WorkerGroup {
   #suspectPreloads(pool: Piscina, cause: unknown): void {
     if (!this.#runsPreloads || pool !== this.#pool || this.#closed) return;
     if (isShortage(cause) || isSystemError(cause, 'ERR_WORKER_OUT_OF_MEMORY', 'ERR_MILLRACE_OUT_OF_MEMORY')) return;
-    if (isLoadFailure(cause) || isMissingPackage(cause)) return;
+    if (isLoadFailure(cause) || isMissingModule(cause)) return;
     this.#preloadFailure = { cause, pool, isReported: false };
     this.#pool = undefined;
     void pool.destroy();
@@ -210,12 +205,6 @@ export class WorkerGroup {
       `a preload in NODE_OPTIONS failed in a millrace worker (${String(this.#preloadFailure.cause)}), so the workers ` +
         'skip all preloads, and any proxy that they install: check isMainThread in the preload',
     );
-  }
-
-  /** Of what ended a job without an answer. */
-  #explained(cause: unknown): unknown {
-    const what = `the pool worker of ${this.#file} cannot run a job`;
-    return startProblem(this.#file, what, cause) ?? (isMissingPackage(cause) ? filesMissing(what, cause) : cause);
   }
 
   #failure(): MillraceError {
