@@ -356,7 +356,7 @@ test('the lock error says what the refused command can do', async () => {
   const offsets = await host.run(['offsets', locked, 'mixed', '--set', 'a=0']);
   assert.match(offsets.stderr, /ERR_MILLRACE_LOCKED: .*URL of its server.*serve from 'millrace\/server'/);
   const recover = await host.run(['recover', locked]);
-  assert.match(recover.stderr, /ERR_MILLRACE_LOCKED: .*needs exclusive access, so stop that process first\n$/);
+  assert.match(recover.stderr, /ERR_MILLRACE_LOCKED: .*exclusive access, so stop that process.*--lock-timeout\n$/);
 });
 
 test('what does not go with a URL is a usage error that repeats no secret', async () => {
