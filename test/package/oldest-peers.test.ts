@@ -12,6 +12,7 @@ import { temporaryDirectory, type TemporaryDirectory } from '../support/temporar
 
 const RUN_MS_MAX = 300_000;
 const PROGRAM = JSON.stringify(new URL('peers-program.js', import.meta.url));
+const TRACED = JSON.stringify(new URL('traced-program.js', import.meta.url));
 
 type Manifest = Readonly<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
 
@@ -41,9 +42,9 @@ before(() => {
 after(() => project.remove());
 
 /** Calls a function of the program with entries of the installed package and `options`. Returns what it printed. */
-function call(name: string, entries: readonly string[], options?: object): string {
+function call(name: string, entries: readonly string[], options?: object, program: string = PROGRAM): string {
   const args = [...entries.map((entry) => `await import('${entry}')`), JSON.stringify(options ?? null)];
-  writeFileSync(join(project.path, 'app.mjs'), `await (await import(${PROGRAM})).${name}(${args.join(', ')});`);
+  writeFileSync(join(project.path, 'app.mjs'), `await (await import(${program})).${name}(${args.join(', ')});`);
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const settings = { cwd: project.path, env, encoding: 'utf8', timeout: RUN_MS_MAX } as const;
   const { status, stdout, stderr } = spawnSync(process.execPath, ['--test-reporter=tap', 'app.mjs'], settings);
@@ -81,7 +82,7 @@ function callBundled(name: string, entry: string, options: object, splitting: bo
   }
 }
 
-test('the oldest pg serves a shared store, also from a bundle', async (t) => {
+test('the oldest pg serves a shared store, also from a bundle and beside a tracer', async (t) => {
   const postgres = findPostgres();
   if ('missing' in postgres) {
     t.skip(postgres.missing);
@@ -91,6 +92,8 @@ test('the oldest pg serves a shared store, also from a bundle', async (t) => {
   t.after(() => server.stop());
   call('usePostgres', ['millrace', 'millrace/postgres'], server.options);
   callBundled('usePostgres', 'millrace/postgres', { ...server.options, schema: 'bundled' }, true);
+  const traced = call('useTraced', ['millrace', 'millrace/postgres'], { ...server.options, objects: '.' }, TRACED);
+  assert.deepEqual(JSON.parse(traced), { plain: [1, 3], propagated: [2, 6], warnings: ['MILLRACE_OLD_DRIVER'] });
 });
 
 test('the oldest @aws-sdk/client-s3 serves a store, also from a bundle', { skip: whyNoCeph() ?? false }, async (t) => {

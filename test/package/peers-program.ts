@@ -48,13 +48,7 @@ export async function usePostgres(
   { postgres }: typeof Postgres,
   options: Options<typeof Postgres.postgres>,
 ): Promise<void> {
-  const place = { objects: 'objects', coordinator: postgres(options) };
-  await tour(library, place, 100);
-  // An inline commit writes some of the driver's messages itself.
-  const store = await library.open({ ...place, wal: false, diskless: { inline: true } });
-  const stream = await store.stream('inline');
-  assert.deepEqual([await stream.append('a'), await stream.append('b')], [0, 1]);
-  await store.close();
+  await tour(library, { objects: 'objects', coordinator: postgres(options) }, 100);
 }
 
 /** The merged segment takes a multipart upload. */

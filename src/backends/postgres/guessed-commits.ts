@@ -174,7 +174,7 @@ class Guess extends Loader {
     session.assume(condition, [...excerpt.lockedObjects, this.#commit.key, excerpt.state.now, this.#until]);
     await this.writeContent?.();
     this.writeContent = undefined;
-    session.sendAhead();
+    if (session.pipelines) session.sendAhead();
     this.isSent = true;
     this.#fill();
   }

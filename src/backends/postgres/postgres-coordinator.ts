@@ -4,6 +4,7 @@
  */
 import { systemClock, type Clock } from '../../base/clock.ts';
 import { systemRandom, type Random } from '../../base/random.ts';
+import { warn } from '../../errors/warnings.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import {
   COORDINATOR_TIMES_DEFAULT,
@@ -230,9 +231,14 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
     this.#encoding?.refuseInline();
     const { schema, migrate } = this.#settings;
     const { tables } = this.#database;
-    return this.#database.read(
-      (session) => prepareSchema(session, schema, tables, migrate, INLINE_VERSION),
-      LONG_SILENCE,
+    const pipelines = await this.#database.read(async (session) => {
+      await prepareSchema(session, schema, tables, migrate, INLINE_VERSION);
+      return session.pipelines;
+    }, LONG_SILENCE);
+    if (pipelines) return;
+    warn(
+      'MILLRACE_OLD_DRIVER',
+      "each of millrace's inline commits takes two more round trips: install pg 8.23 or later",
     );
   }
 

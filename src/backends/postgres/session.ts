@@ -3,13 +3,13 @@
  * a pooler refuses or drops startup parameters, and hands a session's settings on to its other clients.
  * Statements whose results are not needed yet are queued, and travel with the next message.
  */
-import type { ClientBase, QueryConfig, QueryResult } from 'pg';
+import type { Client, QueryConfig, QueryResult } from 'pg';
 import { assert, AssertionError, required } from '../../base/assert.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { checkOf, GIVE_PERMIT, HOLDS } from './assumptions.ts';
+import { ATTACH } from './attachment.ts';
 import { withValues } from './literals.ts';
-import { type Attachment, Pipeline } from './pipeline.ts';
 import { unreplicatedError } from './postgres-errors.ts';
 import { BY_KEY, Prepared } from './prepared.ts';
 
@@ -94,12 +94,11 @@ export class Session {
   /** Something that it has assumed was not so, and that transaction has written nothing. */
   hasMissed: boolean = false;
   readonly limits: Limits;
-  readonly #client: ClientBase;
+  readonly #client: Client;
   readonly #silence: Pick<TimedQuery, 'query_timeout'>;
   #queue: Queued[] = [];
   #queuedLength = 0;
-  #attachment: Attachment | undefined;
-  #pipeline: Pipeline | undefined;
+  #attachment: string | undefined;
   /** Sent, and not waited for yet. */
   #ahead: Promise<unknown> | undefined;
   #isRoutine = false;
@@ -110,10 +109,15 @@ export class Session {
   #work = 0;
 
   /** `silence`: milliseconds the server may take to answer, in place of the connection's own. */
-  constructor(client: ClientBase, limits: Limits, silence?: number) {
+  constructor(client: Client, limits: Limits, silence?: number) {
     this.#client = client;
     this.limits = limits;
     this.#silence = silence === undefined ? {} : { query_timeout: silence };
+  }
+
+  /** Whether the driver sends a message before the earlier ones are answered. Otherwise each takes a round trip. */
+  get pipelines(): boolean {
+    return this.#client.pipeline === true;
   }
 
   /** The rows of one statement. */
@@ -206,8 +210,7 @@ export class Session {
   /** Sends the queue without waiting for its answer, so that the server works while the rest is computed. */
   sendAhead(last: string = ''): void {
     assert(this.#assumes, 'only a transaction that reads nothing does not wait');
-    this.#pipeline ??= new Pipeline(this.#client);
-    (this.#ahead = this.#send(last)).catch(() => undefined);
+    this.#leave(this.#send(last));
   }
 
   /** Queues a statement that changes exactly `count` rows. The server checks that, as COMMIT may travel with it. */
@@ -239,7 +242,7 @@ export class Session {
   attach(value: string): void {
     assert(this.#queue[0]?.text === BEGIN_WRITE[0], 'a value is attached before the transaction has sent anything');
     this.#queue.splice(0, BEGIN_WRITE.length);
-    this.#attachment = { begin: BEGIN_WRITE, value };
+    this.#attachment = value;
   }
 
   /** Resolves once the checks at the beginning of the transaction have passed, and the role is known. */
@@ -327,20 +330,34 @@ export class Session {
     const text = [...queue.map((queued) => queued.text), last].join('; ');
     this.#work = 0;
     this.#isSent = true;
-    // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
-    const query: TimedQuery = { text, types: this.#client, ...this.#silence };
-    if (this.#attachment !== undefined) this.#pipeline ??= new Pipeline(this.#client);
-    const sent = this.#pipeline?.send(query, this.#attachment) ?? this.#client.query(query);
-    const ahead = this.#ahead;
-    this.#attachment = this.#ahead = undefined;
-    // The failure of an earlier message is the cause of this one's.
-    if (ahead !== undefined) await Promise.allSettled([sent]).then(() => ahead);
-    const results = [await sent.catch((error: unknown) => this.#explain(error))].flat();
+    if (this.#attachment !== undefined) {
+      this.#leave(this.#query({ text: BEGIN_WRITE.join('; ') }));
+      this.#leave(this.#query({ text: ATTACH, values: [this.#attachment] }));
+      this.#attachment = undefined;
+    }
+    const results = [await this.#query({ text }).catch((error: unknown) => this.#explain(error))].flat();
     for (const { use } of queue) {
       const { rows } = required(results.shift(), 'every statement has a result');
       use?.(rows as never[]);
     }
     return results;
+  }
+
+  /** The failure of an earlier message is the cause of this one's. */
+  async #query(config: QueryConfig): Promise<QueryResult> {
+    const ahead = this.#ahead;
+    this.#ahead = undefined;
+    if (!this.pipelines) await ahead;
+    // Up to pg 8.13.0, the client's parsers apply only to the first result of a message, unless the query names them.
+    const sent = this.#client.query({ ...config, types: this.#client, ...this.#silence });
+    if (ahead !== undefined) await Promise.allSettled([sent]).then(() => ahead);
+    return sent;
+  }
+
+  /** Leaves the answer for the next message to wait for. */
+  #leave(answer: Promise<unknown>): void {
+    this.#ahead = answer;
+    answer.catch(() => undefined);
   }
 
   #explain(error: unknown): never {
