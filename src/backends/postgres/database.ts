@@ -154,7 +154,8 @@ export class Database {
       const guessed = first && (await this.#tryGuess(session, first));
       if (guessed !== undefined) return guessed.answer;
       await this.#begin(session);
-      await session.queue<VersionRow & Record<'notes' | 'stamps', boolean | null>>(this.#opening, [], ([row]) => {
+      const opening = session.guarded(this.#opening);
+      await session.queue<VersionRow & Record<'notes' | 'stamps', boolean | null>>(opening, [], ([row]) => {
         checkVersion(row, schema);
         this.schemaVersion = session.schemaVersion = row?.version ?? 0;
         this.#writesNotes = session.writesNotes = row?.notes === true;

@@ -18,7 +18,7 @@ import { notingTime, yields } from './assumptions.ts';
 import { carryOut, change, type Load } from './change.ts';
 import type { Database, Outcome } from './database.ts';
 import { dropping } from './inline-rows.ts';
-import { timeOf } from './keep-time.ts';
+import { timeQuery } from './keep-time.ts';
 import { END, endOf, type KnownStream, type KnownStreams } from './known-streams.ts';
 import { FAR, feedsQuery, Loader, storable } from './loader.ts';
 import { objectRecordOf, type PublisherRecord } from './records.ts';
@@ -170,7 +170,7 @@ class Guess extends Loader {
     const object = `SELECT state_at FROM ${tables.objects}
       WHERE number = $1 AND key = $2 AND state = 'reserved' FOR UPDATE`;
     const condition = `(SELECT now >= $3 AND now < least($4, state_at)
-      FROM (SELECT state_at, ${notingTime(timeOf(tables))} AS now FROM (${object}) AS object) AS moment)`;
+      FROM (SELECT state_at, ${notingTime(timeQuery(session, tables))} AS now FROM (${object}) AS object) AS moment)`;
     session.assume(condition, [...excerpt.lockedObjects, this.#commit.key, excerpt.state.now, this.#until]);
     await this.writeContent?.();
     this.writeContent = undefined;

@@ -32,16 +32,17 @@ export function keepTime(session: Session, { clock, changes }: Tables, now: numb
   return session.queue(text, [now, ...TOPICS.map((topic) => note[topic])], check);
 }
 
-/**
- * The coordinator's time: the server's, unless that has gone back. The guard is asked again, because a dump may have
- * been restored while the transaction waited for its locks.
- */
+/** The coordinator's time: the server's, unless that has gone back. */
 export async function readTime(session: Session, tables: Tables): Promise<number> {
   let now = 1;
-  const columns = [`${timeOf(tables)} AS now`, session.guard?.column() ?? 'NULL'];
-  await session.queue<{ now: number }>(`SELECT ${columns.join()}`, [], ([row]) => (now = row?.now ?? now));
+  await session.queue<{ now: number }>(timeQuery(session, tables), [], ([row]) => (now = row?.now ?? now));
   await session.flush();
   return now;
+}
+
+/** The same as a query, for a transaction that has all its locks. */
+export function timeQuery(session: Session, tables: Tables): string {
+  return session.guarded(`SELECT ${timeOf(tables)} AS now`);
 }
 
 /** The same as an SQL expression. */

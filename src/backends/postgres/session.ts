@@ -191,6 +191,12 @@ export class Session {
     this.#queue.push({ text: `LOCK TABLE ${table} IN ACCESS SHARE MODE` });
   }
 
+  /** A query that asks the guard again: a dump may have been restored while the transaction waited for its locks. */
+  guarded(query: string): string {
+    if (this.guard === undefined) return query;
+    return `SELECT * FROM (${query}) AS guarded WHERE (SELECT ${this.guard.column()}) IS NOT NULL`;
+  }
+
   /** The statements that this transaction queues find their rows by key, and come again and again. */
   async routine(): Promise<void> {
     this.#isRoutine = true;

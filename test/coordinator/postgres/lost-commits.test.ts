@@ -37,9 +37,9 @@ const LOOKS: readonly ((coordinator: Coordinator) => unknown)[] = [
 
 let server: PostgresServer;
 
-async function append(coordinator: Coordinator, key?: string): Promise<void> {
+async function append(coordinator: Coordinator, key?: string, streamId: number = 1): Promise<void> {
   key ??= await reserveKey(coordinator);
-  await coordinator.commitObject(sampleCommit(key, [sampleRun(1, 0, 1)], { relative: true }));
+  await coordinator.commitObject(sampleCommit(key, [sampleRun(streamId, 0, 1)], { relative: true }));
 }
 
 /** A schema whose stream 1 has one record. */
@@ -84,10 +84,17 @@ describe('PostgreSQL that loses commits', { skip }, () => {
   });
   after(() => server.stop());
 
-  for (const isGuessed of [false, true]) {
-    test(`a commit that waits for a restore is refused${isGuessed ? ', also from memory' : ''}`, async (t) => {
+  const changes: readonly [string, boolean, (coordinator: Coordinator, key?: string) => Promise<void>][] = [
+    ['a commit', false, append],
+    ['a commit from memory', true, append],
+    ['a commit from memory of a stream that has lost nothing', true, (first, key) => append(first, key, 2)],
+    ['a pause of compaction', false, (first) => first.setCompactionPaused(true)],
+  ];
+  for (const [what, isGuessed, change] of changes) {
+    test(`${what} that waits for a restore is refused`, async (t) => {
       t.mock.method(KnownStreams.prototype, 'trusts', () => isGuessed);
       const { schema, first, backUp } = await prepare(t);
+      await append(first, undefined, await makeStream(first, 'b'));
       const { keys } = await first.reserveObjects(2);
       const restore = await backUp();
       await append(first, keys[0]);
@@ -99,9 +106,10 @@ describe('PostgreSQL that loses commits', { skip }, () => {
         until('a wait', async () => (await client.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === count);
       const restoring = restore();
       await waiting(1);
-      const refused = assert.rejects(append(first, keys[1]), ROLLED_BACK);
+      const refused = assert.rejects(change(first, keys[1]), ROLLED_BACK);
       await waiting(2);
       await Promise.all([client.query('COMMIT'), restoring, refused]);
+      assert.deepEqual(await server.query(`SELECT FROM ${schema}.streams WHERE next_offset <> 1`), []);
     });
   }
 
