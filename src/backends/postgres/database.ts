@@ -10,6 +10,7 @@ import type { Pool, PoolClient } from 'pg';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lru } from '../../base/lru.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import type { DoubtWatch } from '../../coordinator/complete/complete-coordinator.ts';
 import { mayUseNotes, NOTHING } from './change-notes.ts';
 import type { ConnectionQueue, Priority } from './connection-queue.ts';
 import { History, isUnchecked } from './history.ts';
@@ -51,6 +52,7 @@ export class Database {
   readonly stamps: OffsetStamps;
   readonly known: KnownStreams = new KnownStreams();
   readonly answers: Answers = new Map();
+  readonly doubtWatch: DoubtWatch = {};
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
   /** Of the stream that holds the Kafka listener's lease, once it has been looked up. */
@@ -146,7 +148,7 @@ export class Database {
     guess?: Work<Outcome<Answer>>,
   ): Promise<Answer> {
     const { tables, schema } = this.#parts;
-    const retries = new Retries(this.#parts, true);
+    const retries = new Retries(this.#parts, true, priority === 'urgent' ? this.doubtWatch : undefined);
     this.#isWriter = true;
     const untried = guess === undefined ? [] : [guess];
     const transact = async (session: Session): Promise<Answer> => {

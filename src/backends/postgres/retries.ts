@@ -3,6 +3,7 @@ import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { DoubtWatch } from '../../coordinator/complete/complete-coordinator.ts';
 import { TIMEOUT_MAX } from './options.ts';
 import { failureKind, postgresError, unresolvedError, type Place } from './postgres-errors.ts';
 import type { Limits, Session, Timeouts } from './session.ts';
@@ -43,15 +44,17 @@ const LOCK_WAIT_SHARE = 1 / 4;
 export class Retries {
   readonly #parts: RetryParts;
   readonly #lockWait: number;
+  readonly #watch: DoubtWatch | undefined;
   #lockWaits = 0;
   #collisions = 0;
   #overruns = 0;
   #pauses = 0;
   #doubtSince: number | undefined;
 
-  constructor(parts: RetryParts, takesLocks: boolean) {
+  constructor(parts: RetryParts, takesLocks: boolean, watch?: DoubtWatch) {
     const { lock, idle } = parts.timeouts;
     this.#parts = parts;
+    this.#watch = watch;
     this.#lockWait = takesLocks ? Math.min(lock, Math.ceil(idle * LOCK_WAIT_SHARE)) : lock;
   }
 
@@ -87,9 +90,10 @@ export class Retries {
     // The first attempt keeps its locks while it waits for a standby: failing to get them resolves nothing.
     if (!isLost && !isMillraceError(coded, 'ERR_MILLRACE_UNAVAILABLE')) throw coded;
     // The last writes travel with the COMMIT, so an overrun may leave a doubt. It gets its attempts all the same.
-    if (isLost && pause !== undefined) return pause;
-    if (clock.monotonic() - this.#doubtSince > resolveTimeout)
+    const isOverrun = isLost && pause !== undefined;
+    if (!isOverrun && clock.monotonic() - this.#doubtSince > resolveTimeout)
       throw unresolvedError(error, place, resolveTimeout, advice);
+    this.#watch?.failed?.(coded);
     return pause ?? this.#backOff();
   }
 

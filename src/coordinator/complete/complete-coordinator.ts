@@ -23,8 +23,14 @@ import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
 /** What no fallback can supply. */
 export type Feature = keyof typeof REFUSALS;
 
+/** Hears each failed attempt to learn what became of an urgent change, such as a flush's commit. That call goes on. */
+export interface DoubtWatch {
+  failed?: (error: unknown) => void;
+}
+
 /** What only millrace's own coordinators have. */
 interface Extensions extends FeedCoordinator, InlineCoordinator {
+  readonly doubts: DoubtWatch;
   /** What a claim would answer, without its write. */
   previewJob(plan: JobPlan): Promise<Job | undefined>;
   /** The streams that are due under `retention.deleteWhenEmpty`, by ascending id. */
@@ -167,6 +173,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
 
 function extensionsOf(inner: Partial<Extensions>): Extensions {
   return {
+    doubts: inner.doubts ?? {},
     declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
     feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
     logStarts: (prefix, limit) => inner.logStarts?.(prefix, limit) ?? refuse('feeds'),

@@ -10,6 +10,7 @@ import { open as openStore } from '../../../src/index.ts';
 import { postgres as describePostgres } from '../../../src/postgres.ts';
 import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
 import { atEnd } from '../../support/at-end.ts';
+import { until } from '../../support/child-processes.ts';
 import { findPgBouncer, startPgBouncer, type PgBouncer } from '../../support/pgbouncer.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
@@ -89,6 +90,33 @@ describe('PostgreSQL coordinator behind PgBouncer', { skip }, () => {
       .finally(() => client.end());
     assert.deepEqual(rows, [{ kept: '' }]);
   });
+
+  for (const inline of [false, true]) {
+    test(`an outage of the server is reported while ${inline ? 'an inline' : 'a'} commit is in doubt`, async (t) => {
+      const [directory, link] = [temporaryDirectory(), new PostgresProxy(server.options.port)];
+      atEnd(t, () => directory.remove());
+      await link.listen();
+      atEnd(t, () => link.close());
+      const databases = { linked: `pool_mode=transaction port=${link.port}` };
+      const pooler = await startPgBouncer(server, databases, { server_login_retry: 0.1, query_wait_timeout: 1 });
+      atEnd(t, () => pooler.stop());
+      // Only the doubt can be reported, since it lasts longer than the test.
+      const place = { ...server.options, port: pooler.port, database: 'linked', schema, resolveTimeout: 3_600_000 };
+      const options = { wal: false, compaction: false, diskless: { inline, interval: 1 } } as const;
+      const store = await openStore({ ...options, objects: directory.path, coordinator: describePostgres(place) });
+      atEnd(t, () => store.close());
+      const stream = await store.stream('s');
+      for (const value of numbered(3)) await stream.append(value);
+      const failures: unknown[] = [];
+      store.on('flushFailed', (error) => failures.push(error));
+      let isDown = false;
+      link.plan(({ text }) => ((isDown ||= text.endsWith('COMMIT\0')) ? 'cutBefore' : 'pass'));
+      const appended = stream.append('in the outage');
+      await until('two reports', async () => failures.length >= 2, 60_000).finally(() => link.plan(() => 'pass'));
+      assert.ok(failures.every((error) => isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')));
+      assert.deepEqual([await appended, (await collect(stream.read())).length], [3, 4]);
+    });
+  }
 
   for (const database of ['transaction', 'session']) {
     for (const treatment of ['refuses', 'drops']) {
