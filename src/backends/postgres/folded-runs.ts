@@ -11,7 +11,7 @@ import { rowsOf } from '../../coordinator/state/object-rows.ts';
 import { RUN } from '../../coordinator/state/run-table.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { runKey } from './excerpt.ts';
-import type { Loader } from './loader.ts';
+import { ALL_STREAMS, type Loader, runsQuery } from './loader.ts';
 import type { RunRecord } from './records.ts';
 import type { Span } from './window-query.ts';
 
@@ -44,7 +44,7 @@ export function stretchesOf({ session, tables }: Loader, inputs: readonly number
         max(last_timestamp) AS last_timestamp, sum(byte_length)::bigint AS byte_length,
         every(records > 0 AND end_offset = next_offset AND tracking_bytes = 0 AND NOT tracking_snapshot) AS plain,
         string_agg(object_number || ':' || byte_offset, ',' ORDER BY position) AS keys
-      FROM ${runs} WHERE object_number = ANY ($1::bigint[]) GROUP BY stream_id
+      FROM (${runsQuery(tables, ALL_STREAMS)}) AS run GROUP BY stream_id
     ) AS stretch ORDER BY stream_id`;
   return session.list(text, [inputs], (stretch: Stretch) => stretch);
 }

@@ -10,7 +10,7 @@ import type { Random } from '../../base/random.ts';
 import { change, maintain } from './change.ts';
 import type { Database } from './database.ts';
 import { areCurrent, forgetFolded, loadFolded, stretchesOf } from './folded-runs.ts';
-import { ALL_STREAMS, type Loader } from './loader.ts';
+import { ALL_STREAMS, type Loader, runsQuery } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import { checkPinnable, hasGivenWay } from './pinned-streams.ts';
 import { isStorable } from './records.ts';
@@ -135,12 +135,11 @@ async function inputsOf({ session, tables }: Loader, jobId: number): Promise<num
   return rows.map(({ object_number }) => object_number);
 }
 
-function spansOf({ session, tables }: Loader, inputs: readonly number[], { from, to }: StreamRange): Promise<Span[]> {
+function spansOf({ session, tables }: Loader, inputs: readonly number[], range: StreamRange): Promise<Span[]> {
   return session.list(
-    `SELECT stream_id, min(position) AS first, max(position) AS last FROM ${tables.runs}
-      WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3
+    `SELECT stream_id, min(position) AS first, max(position) AS last FROM (${runsQuery(tables, range)}) AS run
       GROUP BY stream_id ORDER BY stream_id`,
-    [inputs, from, to],
+    [inputs],
     (span: Span) => span,
   );
 }

@@ -10,6 +10,7 @@ import type { JobRow } from '../../coordinator/state/rows.ts';
 import { Excerpt } from './excerpt.ts';
 import { dropping } from './inline-rows.ts';
 import { readTime } from './keep-time.ts';
+import { withValues } from './literals.ts';
 import {
   DIGEST,
   jobRowOf,
@@ -109,8 +110,7 @@ export class Loader {
 
   /** Returns the names that no stream has. One statement: without a lock, a second one might find a row deleted. */
   async readStreamsNamed(names: readonly string[]): Promise<string[]> {
-    // The subquery hides the number of names from the planner, which would scan the table for a few hundred.
-    const text = `${this.#selectStreams} WHERE name = ANY ((SELECT $1::text[])::text[])`;
+    const text = `${this.#selectStreams} WHERE name = ANY ($1::text[])`;
     for (const record of await this.session.rows<LoadedStream>(text, [names])) this.excerpt.addStream(record);
     return names.filter((name) => this.excerpt.state.streams.named(name) === undefined);
   }
@@ -213,10 +213,8 @@ export class Loader {
   }
 
   /** Loads the live runs that locked objects hold of a range of streams. */
-  async loadRunsOf(numbers: Iterable<number>, { from, to }: StreamRange): Promise<void> {
-    const text = `SELECT * FROM ${this.tables.runs}
-      WHERE object_number = ANY ($1::bigint[]) AND stream_id >= $2 AND stream_id < $3`;
-    await this.#loadRuns(text, [storable(numbers), from, to]);
+  async loadRunsOf(numbers: Iterable<number>, range: StreamRange): Promise<void> {
+    await this.#loadRuns(runsQuery(this.tables, range), [storable(numbers)]);
   }
 
   /** Locks jobs with their inputs; with `skipLocked`, those that nobody else is changing. */
@@ -321,6 +319,15 @@ export class Loader {
     for (const part of partsOf(storable(this.feedStreams)))
       await this.session.queue(feedsQuery(this.tables, '$1'), [part], add);
   }
+}
+
+/**
+ * The runs that the objects in $1 hold of a range of streams. The planner takes each object for an average one, and
+ * would rather read all runs in the order of their streams. So it gets no needless range, and `OFFSET 0` hides the order.
+ */
+export function runsQuery({ runs }: Tables, { from, to }: StreamRange): string {
+  const range = from <= 1 && to >= FAR ? '' : withValues('AND stream_id >= $1 AND stream_id < $2', [from, to]);
+  return `SELECT * FROM ${runs} WHERE object_number = ANY ($1::bigint[]) ${range} OFFSET 0`;
 }
 
 /** The feeds that the streams with these ids are in, or are the indexes of. */

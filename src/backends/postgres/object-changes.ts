@@ -122,7 +122,7 @@ async function loadForCommit(
   loader.writeContent = attachContent(loader.session, loader.tables, object);
   const streamIds = [...runs, ...truncations].map(({ streamId }) => streamId);
   loader.defers = appendedTo(object, otherStreamIds) !== undefined;
-  if (loader.defers) await loader.session.routine();
+  if (loader.defers) loader.session.routine();
   loader.feedStreams = [...streamIds, ...otherStreamIds];
   await (isPlain(object) ? loader.lockStreamEnds(loader.feedStreams) : loader.lockStreams(loader.feedStreams));
   const { lockedStreams, heldElsewhere } = loader.excerpt;

@@ -37,7 +37,7 @@ export async function writePinned(loader: Loader, before: Snapshot['streams'], s
     if (retention.deleteWhenEmpty === true && records !== 0) throw needsLocks();
   }
   await session.flush();
-  await session.routine();
+  session.routine();
   await session.queue(`SELECT set_config('lock_timeout', $1, true)`, [Math.min(session.limits.lock, LOCK_WAIT_MAX)]);
   const lock = `SELECT count(*) FROM (
     SELECT FROM ${tables.streams} WHERE stream_id = ANY ($1::bigint[]) ORDER BY stream_id FOR NO KEY UPDATE) AS locked`;

@@ -6,12 +6,6 @@ import type { ClientBase } from 'pg';
 import { systemRandom } from '../../base/random.ts';
 import { literalOf } from './literals.ts';
 
-/** Each row is found by its key. A plan that scanned a table while it was small would be kept as the table grows. */
-export const BY_KEY = `SELECT FROM concat(set_config('plan_cache_mode', 'force_generic_plan', true),
-  set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
-  set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true),
-  set_config('jit', 'off', true))`;
-
 interface Preparation {
   readonly text: string;
   /** Called when it has succeeded. */

@@ -11,7 +11,7 @@ import { checkOf, GIVE_PERMIT, HOLDS } from './assumptions.ts';
 import { ATTACH } from './attachment.ts';
 import { withValues } from './literals.ts';
 import { unreplicatedError } from './postgres-errors.ts';
-import { BY_KEY, Prepared } from './prepared.ts';
+import { Prepared } from './prepared.ts';
 
 /** For statements that take as long as there is something to do: a day is a hang. */
 export const LONG_SILENCE: number = 24 * 3_600_000;
@@ -197,10 +197,14 @@ export class Session {
     return `SELECT * FROM (${query}) AS guarded WHERE (SELECT ${this.guard.column()}) IS NOT NULL`;
   }
 
-  /** The statements that this transaction queues find their rows by key, and come again and again. */
-  async routine(): Promise<void> {
+  /** Queues a statement that only changes settings of the transaction. */
+  set(text: string): void {
+    this.#queue.push({ text, values: [] });
+  }
+
+  /** The statements that this transaction queues come again and again. */
+  routine(): void {
     this.#isRoutine = true;
-    this.#queue.push({ text: BY_KEY, values: [] });
   }
 
   /** Queues a check. From here on the transaction only writes, and only if all hold: see `assumptions.ts`. */

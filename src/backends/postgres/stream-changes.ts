@@ -65,8 +65,8 @@ export function configure(
   return change(
     database,
     async (loader) => {
-      // A Kafka listener renews its lease this way, and the usual plan would scan a table of thousands of streams.
-      await loader.session.routine();
+      // A Kafka listener renews its lease this way.
+      loader.session.routine();
       await loader.lockStreams([streamId]);
       const { state } = loader.excerpt;
       decision = configureStream(state, streamId, configOf);
