@@ -22,7 +22,7 @@ const EACH: readonly PgInstrumentationConfig[] = [
   { responseHook: (span) => void span.setAttribute('response', 1) },
   { connectionHook: (span) => void span.setAttribute('connection', 1) },
 ];
-const ALL: PgInstrumentationConfig = Object.assign({}, ...EACH, { requireParentSpan: false });
+const ALL = { ...EACH.reduce((all, each) => ({ ...all, ...each })), requireParentSpan: false };
 
 /** Two writers take turns, so that commits are guessed rightly and wrongly, and loaded. */
 async function write({ open }: typeof Millrace, options: Millrace.OpenOptions): Promise<void> {

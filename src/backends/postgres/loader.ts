@@ -323,7 +323,8 @@ export class Loader {
 
 /**
  * The runs that the objects in $1 hold of a range of streams. The planner takes each object for an average one, and
- * would rather read all runs in the order of their streams. So it gets no needless range, and `OFFSET 0` hides the order.
+ * would rather read all runs in the order of their streams. So it gets no needless range, and `OFFSET 0` keeps it from
+ * seeing that the caller wants that order.
  */
 export function runsQuery({ runs }: Tables, { from, to }: StreamRange): string {
   const range = from <= 1 && to >= FAR ? '' : withValues('AND stream_id >= $1 AND stream_id < $2', [from, to]);

@@ -115,9 +115,9 @@ export class Session {
     this.#silence = silence === undefined ? {} : { query_timeout: silence };
   }
 
-  /** Whether the driver sends a message before the earlier ones are answered. Otherwise each takes a round trip. */
+  /** Whether messages leave before earlier ones are answered. Before pg 8.23, each takes a round trip. */
   get pipelines(): boolean {
-    return this.#client.pipeline === true;
+    return Reflect.get(this.#client, 'pipeline') === true;
   }
 
   /** The rows of one statement. */

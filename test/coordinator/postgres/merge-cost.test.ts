@@ -101,7 +101,8 @@ describe('the rows that commits, merges and trims read', { skip: 'missing' in fo
   }
 
   const shapes: readonly [string, Idle, Idle][] = [
-    ['objects', { streams: 200, objects: 8, inline: 100 }, { streams: 200, objects: 80, inline: 1_000 }],
+    ['objects', { streams: 50, objects: 20, inline: 1 }, { streams: 50, objects: 200, inline: 1 }],
+    ['inline objects', { streams: 1, objects: 1, inline: 60 }, { streams: 1, objects: 1, inline: 600 }],
     ['streams', { streams: 500, objects: 3, inline: 1 }, { streams: 5_000, objects: 3, inline: 1 }],
   ];
   for (const [what, few, many] of shapes) {

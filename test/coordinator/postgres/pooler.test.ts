@@ -110,7 +110,10 @@ describe('PostgreSQL coordinator behind PgBouncer', { skip }, () => {
       const failures: unknown[] = [];
       store.on('flushFailed', (error) => failures.push(error));
       let isDown = false;
-      link.plan(({ text }) => ((isDown ||= text.endsWith('COMMIT\0')) ? 'cutBefore' : 'pass'));
+      link.plan(({ text }) => {
+        isDown ||= text.endsWith('COMMIT\0');
+        return isDown ? 'cutBefore' : 'pass';
+      });
       const appended = stream.append('in the outage');
       await until('two reports', async () => failures.length >= 2, 60_000).finally(() => link.plan(() => 'pass'));
       assert.ok(failures.every((error) => isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')));

@@ -23,8 +23,8 @@ for (const isPooled of [false, true]) {
     const place = { ...server.options, ...(pooler && { port: pooler.port, database: 'pooled' }) };
     const options = JSON.stringify({ ...place, objects: directory.path });
     const entries = `${imported('../../../src/index.js')}, ${imported('../../../src/postgres.js')}`;
-    const program = `(async () => (${imported('../../package/traced-program.js')}).useTraced(${entries}, ${options}))()`;
-    const printed = await run(process.execPath, ['-e', program], 240_000);
+    const call = `(${imported('../../package/traced-program.js')}).useTraced(${entries}, ${options})`;
+    const printed = await run(process.execPath, ['-e', `(async () => ${call})()`], 240_000);
     assert.deepEqual(JSON.parse(printed), { plain: [1, 1], propagated: [1, 1], warnings: [] });
     assert.doesNotMatch(server.log, /ERROR|WARNING/);
   });
