@@ -117,7 +117,7 @@ export class Session {
 
   /** Whether messages leave before earlier ones are answered. Before pg 8.23, each takes a round trip. */
   get pipelines(): boolean {
-    return Reflect.get(this.#client, 'pipeline') === true;
+    return (this.#client as Partial<Client>).pipeline === true;
   }
 
   /** The rows of one statement. */
