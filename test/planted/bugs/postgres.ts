@@ -45,6 +45,15 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
     needs: 'postgres',
   },
   {
+    name: 'server of a commit from memory not checked after its locks',
+    file: 'src/backends/postgres/keep-time.ts',
+    source: 'return session.guarded(`SELECT ${timeOf(tables)} AS now`);',
+    replacement: 'return `SELECT ${timeOf(tables)} AS now`;',
+    breaks: 'a commit that has waited for a restore is refused',
+    caughtBy: test('coordinator/postgres/lost-commits', 'of a stream that has lost nothing that waits for a restore'),
+    needs: 'postgres',
+  },
+  {
     name: 'another server trusted without a look',
     file: 'src/backends/postgres/history.ts',
     source: 'this.#guard(this.#sequence === 0 ? undefined : this.#checkedNames())',
