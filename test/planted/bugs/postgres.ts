@@ -47,8 +47,8 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   {
     name: 'server of a commit from memory not checked after its locks',
     file: 'src/backends/postgres/keep-time.ts',
-    source: 'return session.guarded(`SELECT ${timeOf(tables)} AS now`);',
-    replacement: 'return `SELECT ${timeOf(tables)} AS now`;',
+    source: 'return session.guarded(',
+    replacement: 'return String(',
     breaks: 'a commit that has waited for a restore is refused',
     caughtBy: test('coordinator/postgres/lost-commits', 'of a stream that has lost nothing that waits for a restore'),
     needs: 'postgres',
