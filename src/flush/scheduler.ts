@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import { detached } from '../base/detached.ts';
 import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
-import type { CompleteCoordinator, DoubtWatch } from '../coordinator/complete/complete-coordinator.ts';
+import type { CompleteCoordinator, OutageWatch } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
@@ -61,7 +61,8 @@ export interface LocalFilling {
 }
 
 export interface FlushOptions {
-  readonly coordinator: Coordinator & Pick<CompleteCoordinator, 'commitBatches'> & { readonly doubts?: DoubtWatch };
+  readonly coordinator: Coordinator &
+    Pick<CompleteCoordinator, 'commitBatches'> & { readonly outageWatch?: OutageWatch };
   readonly runner: JobRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
@@ -144,8 +145,8 @@ export class FlushScheduler {
   constructor(options: FlushOptions) {
     this.#options = options;
     this.#keys = new ReservedKeys(() => options.coordinator.reserveObjects(KEYS_AT_ONCE), options.clock);
-    const { doubts = {} } = options.coordinator;
-    doubts.failed = (error): void => {
+    const { outageWatch = {} } = options.coordinator;
+    outageWatch.failed = (error): void => {
       if (this.counters.waiting > 0) this.#repeats(error);
     };
   }

@@ -67,8 +67,12 @@ export class PostgresProxy {
     this.#count = 0;
   }
 
-  async close(): Promise<void> {
+  cutAll(): void {
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async close(): Promise<void> {
+    this.cutAll();
     await new Promise((resolve) => this.#server.close(resolve));
   }
 

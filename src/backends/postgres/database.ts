@@ -10,7 +10,7 @@ import type { Pool, PoolClient } from 'pg';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lru } from '../../base/lru.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import type { DoubtWatch } from '../../coordinator/complete/complete-coordinator.ts';
+import type { OutageWatch } from '../../coordinator/complete/complete-coordinator.ts';
 import { mayUseNotes, NOTHING } from './change-notes.ts';
 import type { ConnectionQueue, Priority } from './connection-queue.ts';
 import { History, isUnchecked } from './history.ts';
@@ -46,13 +46,15 @@ type Work<Answer> = (session: Session) => Promise<Answer>;
 /** A reader's connection to a standby is replaced at this age, in milliseconds: the address may lead elsewhere now. */
 const STANDBY_AGE_MAX = 5_000;
 const FACTS_REMEMBERED = 10_000;
+/** Milliseconds after which an urgent call is taken to be in the outage that others meet: a pooler may queue it. */
+const OVERDUE = 1_000;
 
 export class Database {
   readonly history: History;
   readonly stamps: OffsetStamps;
   readonly known: KnownStreams = new KnownStreams();
   readonly answers: Answers = new Map();
-  readonly doubtWatch: DoubtWatch = {};
+  readonly outageWatch: OutageWatch = {};
   /** As last seen, or 0. It only saves round trips: the schema may be newer by now, or older after a failover. */
   schemaVersion: number = 0;
   /** Of the stream that holds the Kafka listener's lease, once it has been looked up. */
@@ -61,6 +63,8 @@ export class Database {
   /** The first query of a transaction. */
   readonly #opening: string;
   readonly #running: Set<Promise<unknown>> = new Set();
+  /** When each urgent transaction that is under way began, oldest first. */
+  readonly #urgentSince: Map<Retries, number> = new Map();
   readonly #firstUses: WeakMap<PoolClient, number> = new WeakMap();
   readonly #durableFacts: LRUCache<string, true> = lru(FACTS_REMEMBERED);
   readonly #doubts: Map<number, string> = new Map();
@@ -147,8 +151,8 @@ export class Database {
     priority: Priority = 'usual',
     guess?: Work<Outcome<Answer>>,
   ): Promise<Answer> {
-    const { tables, schema } = this.#parts;
-    const retries = new Retries(this.#parts, true, priority === 'urgent' ? this.doubtWatch : undefined);
+    const { tables, schema, clock } = this.#parts;
+    const retries = new Retries(this.#parts, true, priority === 'urgent' ? this.outageWatch : undefined);
     this.#isWriter = true;
     const untried = guess === undefined ? [] : [guess];
     const transact = async (session: Session): Promise<Answer> => {
@@ -178,7 +182,10 @@ export class Database {
       if (wrote || confirms) await session.commit();
       return answer;
     };
-    return this.#track(() => this.#persist(retries, priority, transact));
+    if (priority === 'urgent') this.#urgentSince.set(retries, clock.monotonic());
+    return this.#track(() => this.#persist(retries, priority, transact)).finally(() =>
+      this.#urgentSince.delete(retries),
+    );
   }
 
   /** The version is read first: its lock holds back a migration until this transaction is over. */
@@ -251,9 +258,16 @@ export class Database {
         await sleep(retries.pauseAfter(result));
       } catch (error) {
         if (isLost) queue.lost(result.error, refusal === undefined && !result.isReused);
+        if (isLost && this.#isOtherOverdue(retries)) this.outageWatch.failed?.(error);
         throw error;
       }
     }
+  }
+
+  #isOtherOverdue(own: Retries): boolean {
+    for (const [retries, since] of this.#urgentSince)
+      if (retries !== own) return this.#parts.clock.monotonic() - since >= OVERDUE;
+    return false;
   }
 
   async #attempt<Answer>(

@@ -39,7 +39,7 @@ import {
   type Truncation,
 } from '../../coordinator/coordinator.ts';
 import type { CutStamp, Revisions } from '../../coordinator/complete/change-queries.ts';
-import type { DoubtWatch } from '../../coordinator/complete/complete-coordinator.ts';
+import type { OutageWatch } from '../../coordinator/complete/complete-coordinator.ts';
 import type { StreamSize } from '../../coordinator/complete/stream-sizes.ts';
 import type { ConfigTable } from '../../coordinator/complete/config-table.ts';
 import type { FeedCoordinator, FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
@@ -161,7 +161,7 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
   readonly storesKeyCompaction: boolean = true;
   readonly canSpareTables: boolean = true;
   readonly takesStreamRanges: boolean = true;
-  readonly doubts: DoubtWatch;
+  readonly outageWatch: OutageWatch;
   readonly #database: Database;
   readonly #trims: TrimBatches;
   readonly #creations: CreationBatches;
@@ -182,7 +182,7 @@ class PostgresCoordinator implements Coordinator, InlineCoordinator, FeedCoordin
     this.#encoding = encoding;
     this.storeId = storeId;
     this.#database = database;
-    this.doubts = database.doubtWatch;
+    this.outageWatch = database.outageWatch;
     this.#trims = new TrimBatches(database);
     this.#creations = new CreationBatches(database);
     this.#random = random;

@@ -3,7 +3,7 @@ import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { DoubtWatch } from '../../coordinator/complete/complete-coordinator.ts';
+import type { OutageWatch } from '../../coordinator/complete/complete-coordinator.ts';
 import { TIMEOUT_MAX } from './options.ts';
 import { failureKind, postgresError, unresolvedError, type Place } from './postgres-errors.ts';
 import type { Limits, Session, Timeouts } from './session.ts';
@@ -44,14 +44,14 @@ const LOCK_WAIT_SHARE = 1 / 4;
 export class Retries {
   readonly #parts: RetryParts;
   readonly #lockWait: number;
-  readonly #watch: DoubtWatch | undefined;
+  readonly #watch: OutageWatch | undefined;
   #lockWaits = 0;
   #collisions = 0;
   #overruns = 0;
   #pauses = 0;
   #doubtSince: number | undefined;
 
-  constructor(parts: RetryParts, takesLocks: boolean, watch?: DoubtWatch) {
+  constructor(parts: RetryParts, takesLocks: boolean, watch?: OutageWatch) {
     const { lock, idle } = parts.timeouts;
     this.#parts = parts;
     this.#watch = watch;

@@ -23,14 +23,14 @@ import { BatchedLookups, SharedLookups } from './shared-lookups.ts';
 /** What no fallback can supply. */
 export type Feature = keyof typeof REFUSALS;
 
-/** Hears each failed attempt to learn what became of an urgent change, such as a flush's commit. That call goes on. */
-export interface DoubtWatch {
+/** Hears of an outage that an urgent call, such as a flush's commit, is waiting out without failing. */
+export interface OutageWatch {
   failed?: (error: unknown) => void;
 }
 
 /** What only millrace's own coordinators have. */
 interface Extensions extends FeedCoordinator, InlineCoordinator {
-  readonly doubts: DoubtWatch;
+  readonly outageWatch: OutageWatch;
   /** What a claim would answer, without its write. */
   previewJob(plan: JobPlan): Promise<Job | undefined>;
   /** The streams that are due under `retention.deleteWhenEmpty`, by ascending id. */
@@ -173,7 +173,7 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
 
 function extensionsOf(inner: Partial<Extensions>): Extensions {
   return {
-    doubts: inner.doubts ?? {},
+    outageWatch: inner.outageWatch ?? {},
     declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
     feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
     logStarts: (prefix, limit) => inner.logStarts?.(prefix, limit) ?? refuse('feeds'),

@@ -121,6 +121,34 @@ describe('PostgreSQL coordinator behind PgBouncer', { skip }, () => {
     });
   }
 
+  test('an outage is reported while a commit waits in the queue of a pooler that refuses others', async (t) => {
+    const [directory, queue] = [temporaryDirectory(), new PostgresProxy(server.options.port)];
+    atEnd(t, () => directory.remove());
+    await queue.listen();
+    atEnd(t, () => queue.close());
+    const place = { ...server.options, port: queue.port, schema, statementTimeout: 3_600_000 };
+    const options = { wal: false, compaction: false, diskless: { interval: 1 } } as const;
+    const store = await openStore({ ...options, objects: directory.path, coordinator: describePostgres(place) });
+    atEnd(t, () => store.close());
+    const stream = await store.stream('s');
+    await stream.append('before');
+    let [isQueued, isReported] = [false, false];
+    store.on('flushFailed', () => (isReported = true));
+    queue.plan(({ text }) => {
+      if (isQueued) return 'cutBefore';
+      isQueued = text.includes('FOR NO KEY UPDATE');
+      return isQueued ? 'freezeBefore' : 'pass';
+    });
+    const appended = stream.append('in the outage');
+    try {
+      await until('a report', async () => isReported, 60_000);
+    } finally {
+      queue.plan(() => 'pass');
+      queue.cutAll();
+    }
+    assert.equal(await appended, 1);
+  });
+
   for (const database of ['transaction', 'session']) {
     for (const treatment of ['refuses', 'drops']) {
       const portOf = (): number => (treatment === 'refuses' ? strict : dropping).port;
