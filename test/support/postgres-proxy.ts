@@ -101,6 +101,13 @@ class Link {
   #isStarted = false;
   /** What to do with the server's next bytes. */
   #fate: ProxyFate = 'pass';
+  /** The server's bytes that do not make a whole message yet. */
+  #answering: Buffer = Buffer.alloc(0);
+  /** Each Sync and Query, and the login, ends in one ReadyForQuery. */
+  #asked = 1;
+  #answered = 0;
+  /** So many answers come before that of the message that is cut after. */
+  #earlier = 0;
 
   constructor(client: Socket, server: Socket, judge: (type: string, text: string) => ProxyFate) {
     this.#client = client;
@@ -140,6 +147,8 @@ class Link {
       this.#cut();
       return false;
     }
+    if (fate === 'cutAfter' && this.#fate !== fate && ASKS_FOR_ANSWER.includes(type)) this.#earlier = this.#asked;
+    if (ASKS_FOR_ANSWER.includes(type)) this.#asked += 1;
     if (fate !== 'pass') this.#fate = fate;
     if (fate === 'freezeWithin') this.#server.write(message.subarray(0, message.length >> 1));
     if (fate === 'freezeBefore' || fate === 'freezeWithin') return false;
@@ -155,8 +164,23 @@ class Link {
   }
 
   #fromServer(bytes: Buffer): void {
+    // A server that cannot send an earlier answer would end before it had acted on the message.
+    const isOwnAnswer = this.#countAnswers(bytes);
     if (this.#fate === 'pass') this.#client.write(bytes);
-    else if (this.#fate === 'cutAfter') this.#cut();
+    else if (this.#fate === 'cutAfter' && isOwnAnswer) this.#cut();
+  }
+
+  /** Returns whether any of the bytes lie beyond the earlier answers. */
+  #countAnswers(bytes: Buffer): boolean {
+    let rest = this.#answering.length === 0 ? bytes : Buffer.concat([this.#answering, bytes]);
+    let isBeyond = false;
+    while (rest.length >= HEADER_BYTES && rest.length > rest.readUInt32BE(1)) {
+      isBeyond ||= this.#answered >= this.#earlier;
+      if (rest.toString('latin1', 0, 1) === 'Z') this.#answered += 1;
+      rest = rest.subarray(1 + rest.readUInt32BE(1));
+    }
+    this.#answering = rest;
+    return isBeyond;
   }
 
   #cut(): void {
