@@ -59,11 +59,11 @@ async function tripsOfCommits(component: Postgres.CoordinatorComponent, trips: R
   return counts.slice(1);
 }
 
-/** Prints the round trips of commits, and the codes of millrace's warnings. */
+/** Tries all options together, and with `triesEach` each alone. Prints round trips, and the codes of warnings. */
 export async function useTraced(
   library: typeof Millrace,
   { postgres }: typeof Postgres,
-  { objects, ...database }: Postgres.PostgresOptions & { readonly objects: string },
+  { objects, triesEach = false, ...database }: Postgres.PostgresOptions & { objects: string; triesEach?: boolean },
 ): Promise<void> {
   const warnings = new Set<unknown>();
   process.on('warning', (warning) => warnings.add(Reflect.get(warning, 'code')));
@@ -76,7 +76,7 @@ export async function useTraced(
     const schema = `${database.schema ?? 'traced'}_${stores++}`;
     return { objects: join(objects, schema), coordinator: postgres({ ...database, schema }) };
   };
-  for (const config of [...EACH, ALL]) {
+  for (const config of triesEach ? [...EACH, ALL] : [ALL]) {
     instrumentation.setConfig(config);
     spans.reset();
     for (const diskless of [{ interval: 1 }, { inline: true }])

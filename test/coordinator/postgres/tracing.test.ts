@@ -21,7 +21,7 @@ for (const isPooled of [false, true]) {
     const directory = temporaryDirectory();
     atEnd(t, () => directory.remove());
     const place = { ...server.options, ...(pooler && { port: pooler.port, database: 'pooled' }) };
-    const options = JSON.stringify({ ...place, objects: directory.path });
+    const options = JSON.stringify({ ...place, objects: directory.path, triesEach: !isPooled });
     const entries = `${imported('../../../src/index.js')}, ${imported('../../../src/postgres.js')}`;
     const call = `(${imported('../../package/traced-program.js')}).useTraced(${entries}, ${options})`;
     const printed = await run(process.execPath, ['-e', `(async () => ${call})()`], 240_000);
