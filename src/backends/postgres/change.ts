@@ -17,16 +17,6 @@ import type { Session } from './session.ts';
 import { type Changes, changesBetween, NO_CHANGE, type Snapshot, snapshotOf } from './snapshot.ts';
 import { checkLocks, writeChanges } from './write-changes.ts';
 
-/**
- * A change finds each row by its key. Left to itself, the planner scans a table for a list of a few hundred keys, or
- * the index of `runs` that has every column. And a prepared statement or a foreign key keeps the plan that it got while
- * the table was small.
- */
-const BY_KEY = `SELECT FROM concat(set_config('plan_cache_mode', 'force_generic_plan', true),
-  set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
-  set_config('enable_indexonlyscan', 'off', true), set_config('enable_hashjoin', 'off', true),
-  set_config('enable_mergejoin', 'off', true), set_config('jit', 'off', true))`;
-
 /** Locks and loads what the command will look at: streams, then objects, then jobs, each in the order of their keys. */
 export type Load = (loader: Loader) => Promise<void>;
 
@@ -64,7 +54,7 @@ export async function carryOut<Answer>(
   review: (changes: Changes, after: Snapshot) => void,
 ): Promise<Outcome<Answer>> {
   const { session, tables, excerpt } = loader;
-  session.set(BY_KEY);
+  session.byKey();
   await load(loader);
   await loader.complete();
   await session.inSlices(excerpt.link());

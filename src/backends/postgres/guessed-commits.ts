@@ -167,8 +167,9 @@ class Guess extends Loader {
   override async complete(): Promise<void> {
     const { session, tables, excerpt } = this;
     if (session.schemaVersion >= FEEDS_VERSION) this.#assumeFeeds();
+    // `IS TRUE` keeps the planner from searching all of the index of reserved objects.
     const object = `SELECT state_at FROM ${tables.objects}
-      WHERE number = $1 AND key = $2 AND state = 'reserved' FOR UPDATE`;
+      WHERE number = $1 AND key = $2 AND (state = 'reserved') IS TRUE FOR UPDATE`;
     const condition = `(SELECT now >= $3 AND now < least($4, state_at)
       FROM (SELECT state_at, ${notingTime(timeQuery(session, tables))} AS now FROM (${object}) AS object) AS moment)`;
     session.assume(condition, [...excerpt.lockedObjects, this.#commit.key, excerpt.state.now, this.#until]);

@@ -59,12 +59,14 @@ export function dropping({ inline_objects, objects }: Tables): string {
 
 export async function readInline(database: Database, keys: readonly string[]): Promise<Map<string, Uint8Array>> {
   const { inline_objects, objects } = database.tables;
-  // The subquery hides the number of keys from the planner, which would scan the table for a few hundred.
   const text = `
     SELECT (SELECT key FROM ${objects} WHERE number = inline.number), padding_at, padding,
       encode(content, 'hex') AS content
-    FROM ${inline_objects} AS inline WHERE number = ANY ((SELECT $1::bigint[])::bigint[])`;
-  const rows = await database.read((session) => session.rows<InlineRecord>(text, [keys.map(numberOf)]));
+    FROM ${inline_objects} AS inline WHERE number = ANY ($1::bigint[])`;
+  const rows = await database.read((session) => {
+    session.byKey();
+    return session.rows<InlineRecord>(text, [keys.map(numberOf)]);
+  });
   return new Map(rows.map((row) => [row.key, padded(row)]));
 }
 

@@ -323,12 +323,12 @@ export class Loader {
 
 /**
  * The runs that the objects in $1 hold of a range of streams. The planner takes each object for an average one, and
- * would rather read all runs in the order of their streams. So it gets no needless range, and `OFFSET 0` keeps it from
- * seeing that the caller wants that order.
+ * would rather read a whole index of streams. So it gets no needless range, `OFFSET 0` hides the order that the caller
+ * wants, and `tableoid` is a column that no index has.
  */
 export function runsQuery({ runs }: Tables, { from, to }: StreamRange): string {
-  const range = from <= 1 && to >= FAR ? '' : withValues('AND stream_id >= $1 AND stream_id < $2', [from, to]);
-  return `SELECT * FROM ${runs} WHERE object_number = ANY ($1::bigint[]) ${range} OFFSET 0`;
+  const range = from <= 1 && to >= FAR ? 'tableoid <> 0' : withValues('stream_id >= $1 AND stream_id < $2', [from, to]);
+  return `SELECT * FROM ${runs} WHERE object_number = ANY ($1::bigint[]) AND ${range} OFFSET 0`;
 }
 
 /** The feeds that the streams with these ids are in, or are the indexes of. */

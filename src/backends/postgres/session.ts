@@ -78,6 +78,11 @@ const DURABLY = `set_config('client_min_messages', 'warning', true), set_config(
 /** `READ WRITE` is there for a standby to refuse. It must not lift an operator's fence. */
 const FENCE = `set_config('transaction_read_only', current_setting('default_transaction_read_only'), true)`;
 
+const BY_KEY = `SELECT FROM concat(set_config('plan_cache_mode', 'force_generic_plan', true),
+  set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+  set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true),
+  set_config('jit', 'off', true))`;
+
 const BEGIN_WRITE = ['BEGIN ISOLATION LEVEL READ COMMITTED', 'SET TRANSACTION READ WRITE'];
 
 export class Session {
@@ -197,9 +202,12 @@ export class Session {
     return `SELECT * FROM (${query}) AS guarded WHERE (SELECT ${this.guard.column()}) IS NOT NULL`;
   }
 
-  /** Queues a statement that only changes settings of the transaction. */
-  set(text: string): void {
-    this.#queue.push({ text, values: [] });
+  /**
+   * The transaction, or the next lone statement, finds each row by its key. Left to itself, the planner scans a table
+   * for a few hundred keys. And a prepared statement or a foreign key keeps the plan from when the table was small.
+   */
+  byKey(): void {
+    this.#queue.push({ text: BY_KEY, values: [] });
   }
 
   /** The statements that this transaction queues come again and again. */

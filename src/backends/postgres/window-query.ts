@@ -24,7 +24,8 @@ export function windowQuery({ runs, streams }: Tables, spans: readonly Span[]): 
   );
   return `
     SELECT wanted.* FROM (VALUES ${values.join(', ')}) AS span (id, first, last)
-    JOIN ${streams} AS stream ON stream.stream_id = span.id CROSS JOIN LATERAL (
+    CROSS JOIN LATERAL (SELECT first_offset FROM ${streams} WHERE stream_id = span.id LIMIT 1) AS stream
+    CROSS JOIN LATERAL (
       ${all('position BETWEEN span.first AND span.last')}
       UNION ${all(held)}
       UNION ${one(`end_offset >= stream.first_offset AND NOT (${held})`, 'end_offset, position')}

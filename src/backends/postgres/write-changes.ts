@@ -37,13 +37,6 @@ const TYPES: Readonly<Record<string, string>> = {
   answer: 'bigint[]',
 };
 
-/**
- * These tables can go from no rows to 65,536 in one change. After a vacuum of the empty table, the planner would join
- * them by comparing each row with all that change. So their statements are no joins. Their stream's lock keeps the rows
- * in their places.
- */
-const BURSTY: ReadonlySet<StateTable> = new Set(['consumer_offsets', 'publisher_marks']);
-
 /** Writes `columns` of the rows. */
 interface Write {
   readonly verb: 'INSERT' | 'UPDATE' | 'DELETE';
@@ -73,8 +66,7 @@ function writesOf(changes: Partial<Changes>): Write[] {
     if (deleted.length > 0) writes.unshift({ verb: 'DELETE', table, rows: deleted, columns: KEYS[table] });
     if (inserted[0]) writes.push({ verb: 'INSERT', table, rows: inserted, columns: Object.keys(inserted[0]) });
     if (updated[0] === undefined) continue;
-    const isSent = (column: string): boolean =>
-      BURSTY.has(table) || KEYS[table].includes(column) || changedColumns?.has(column) !== false;
+    const isSent = (column: string): boolean => KEYS[table].includes(column) || changedColumns?.has(column) !== false;
     writes.push({ verb: 'UPDATE', table, rows: updated, columns: Object.keys(updated[0]).filter(isSent) });
   }
   return writes;
@@ -102,19 +94,16 @@ function statementOf(tables: Tables, { verb, table, columns }: Write, isSingle: 
     return `unnest((SELECT $${index + 1}::${type.endsWith('[]') ? 'text' : type}[]))::${type} AS ${column}`;
   });
   const source = `SELECT ${values.join(', ')} WHERE ${HOLDS}`;
-  const insert = `INSERT INTO ${tables[table]} (${columns.join(', ')}) ${source}`;
-  if (verb === 'INSERT') return insert;
-  const matching = KEYS[table].map((column) => `old.${column} = new.${column}`).join(' AND ');
+  if (verb === 'INSERT') return `INSERT INTO ${tables[table]} (${columns.join(', ')}) ${source}`;
+  const key = KEYS[table].map((column) => `old.${column} = new.${column}`).join(' AND ');
+  // After a vacuum of a nearly empty table, a join by key would compare each of its rows with all that change. So each
+  // row's place is looked up first. Its lock keeps it there.
+  const placed = `SELECT *, (SELECT ctid FROM ${tables[table]} AS old WHERE ${key}) FROM (${source}) AS new OFFSET 0`;
+  const rows = isSingle ? `(${source}) AS new WHERE ${key}` : `(${placed}) AS new WHERE old.ctid = new.ctid`;
+  if (verb === 'DELETE') return `DELETE FROM ${tables[table]} AS old USING ${rows}`;
   const changing = columns.filter((column) => !KEYS[table].includes(column));
-  if (BURSTY.has(table) && !isSingle) {
-    const places = `SELECT (SELECT ctid FROM ${tables[table]} AS old WHERE ${matching}) FROM (${source}) AS new`;
-    if (verb === 'DELETE') return `DELETE FROM ${tables[table]} WHERE ctid = ANY (ARRAY(${places}))`;
-    const set = changing.map((column) => `${column} = excluded.${column}`).join(', ');
-    return `${insert} ON CONFLICT (${KEYS[table].join(', ')}) DO UPDATE SET ${set}`;
-  }
-  if (verb === 'DELETE') return `DELETE FROM ${tables[table]} AS old USING (${source}) AS new WHERE ${matching}`;
   const list = changing.map((column) => `${column} = ${newValue(table, column)}`).join(', ');
-  return `UPDATE ${tables[table]} AS old SET ${list} FROM (${source}) AS new WHERE ${matching}`;
+  return `UPDATE ${tables[table]} AS old SET ${list} FROM ${rows}`;
 }
 
 /** An updated stream is a `StreamUpdate`. */

@@ -23,7 +23,7 @@ import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 const found = findPostgres();
 const CONTENT = { inline: { content: new Uint8Array(196).fill(7), answeredKey: undefined } };
 const ALL_STREAMS: StreamRange = { from: 0, to: Number.MAX_SAFE_INTEGER };
-/** The streams that the measured work changes. They are idle before. */
+/** The streams that the measured work changes. */
 const BUSY = 4;
 const INPUTS = 64;
 const SESSIONS = `SELECT FROM pg_stat_activity WHERE application_name = 'millrace'`;
@@ -34,6 +34,9 @@ interface Idle {
   /** Each has a run of every stream. */
   readonly objects: number;
   readonly inline: number;
+  readonly reserved: number;
+  /** Runs of a stream that the work changes. */
+  readonly earlier: number;
 }
 
 async function appendInline(coordinator: CompleteCoordinator, count: number, runOf: (at: number) => CommitRun) {
@@ -43,18 +46,37 @@ async function appendInline(coordinator: CompleteCoordinator, count: number, run
   return keys;
 }
 
-async function fill(coordinator: CompleteCoordinator, { streams, objects, inline }: Idle): Promise<void> {
+async function fill(
+  coordinator: CompleteCoordinator,
+  { streams, objects, inline, reserved, earlier }: Idle,
+): Promise<void> {
   await coordinator.enableInline();
   await Promise.all(ids(BUSY + streams).map((id) => makeStream(coordinator, `${id > BUSY ? 'idle' : 'busy'}-${id}`)));
   await coordinator.declareFeed('busy', 'busy');
   const runs = ids(streams, BUSY + 1).map((id) => sampleRun(id, 0, 1));
   for (let count = 0; count < objects; count += 1) await commitRuns(coordinator, runs, { relative: true });
+  await commitRuns(
+    coordinator,
+    ids(earlier).map(() => sampleRun(1, 0, 1)),
+    { relative: true },
+  );
   await appendInline(coordinator, inline, () => runs[0]!);
+  for (let count = 0; count < reserved; count += 1_000) await coordinator.reserveObjects(1_000);
 }
+
+/** What the planner knows of the tables. The last are the figures of a vacuum that has found a table nearly empty. */
+const STATISTICS = {
+  'current statistics': ['VACUUM ANALYZE'],
+  'no statistics': [],
+  'outdated statistics': [
+    'VACUUM',
+    `UPDATE pg_class SET reltuples = 1 WHERE relnamespace::regnamespace::text LIKE 'test%' AND relkind IN ('r', 'i')`,
+  ],
+};
 
 async function work(coordinator: CompleteCoordinator): Promise<void> {
   // The first merge is folded, and the others load their runs.
-  for (const range of [undefined, ALL_STREAMS, { from: 1, to: BUSY + 1 }]) {
+  for (const range of [undefined, ALL_STREAMS, { from: 2, to: BUSY + 1 }]) {
     const inputKeys = await appendInline(coordinator, INPUTS, (at) => sampleRun(1 + (at % BUSY), 0, 1));
     const job = (await coordinator.claimJob('w', { kind: 'merge', inputKeys, hints: {}, range }, 60_000))!;
     assert.equal((await coordinator.readInline(inputKeys)).size, INPUTS);
@@ -68,7 +90,7 @@ async function work(coordinator: CompleteCoordinator): Promise<void> {
     await coordinator.commitBatches(sampleBatches(await reserveKey(coordinator), runs, [[part]]));
   }
   await appendInline(coordinator, INPUTS, () => sampleRun(2, 0, 1));
-  await coordinator.trim(2, (await coordinator.streamTotals(2)).nextOffset);
+  await coordinator.trim(2, INPUTS);
 }
 
 describe('the rows that commits, merges and trims read', { skip: 'missing' in found && found.missing }, () => {
@@ -79,8 +101,8 @@ describe('the rows that commits, merges and trims read', { skip: 'missing' in fo
   });
   after(() => server.stop());
 
-  /** By table. The server counts a session's reads by its end at the latest. */
-  async function rowsRead(idle: Idle, isAnalyzed: boolean): Promise<Record<string, number>> {
+  /** Rows by table, and blocks by index. The server counts a session's reads by its end at the latest. */
+  async function costOf(idle: Idle, statistics: readonly string[], measured = work): Promise<Record<string, number>> {
     const schema = newSchema();
     const use = async (action: (coordinator: CompleteCoordinator) => Promise<void>): Promise<void> => {
       const coordinator = completeCoordinator(await openOn(server, { schema }));
@@ -88,32 +110,50 @@ describe('the rows that commits, merges and trims read', { skip: 'missing' in fo
       await until('no sessions', async () => (await server.query(SESSIONS)).length === 0);
     };
     await use((coordinator) => fill(coordinator, idle));
-    await server.script(`${isAnalyzed ? 'ANALYZE;' : ''} SELECT pg_stat_reset()`);
-    await use(work);
-    const rows = await server.query<{ relname: string; count: number }>(
-      `SELECT relname, (seq_tup_read + (
+    for (const statement of [...statistics, 'SELECT pg_stat_reset()']) await server.script(statement);
+    await use(measured);
+    const rows = await server.query<{ name: string; count: number }>(
+      `SELECT relname::text AS name, (seq_tup_read + (
         SELECT coalesce(sum(idx_tup_read), 0) FROM pg_stat_user_indexes WHERE relid = own.relid))::int AS count
-      FROM pg_stat_user_tables AS own WHERE schemaname = $1`,
+      FROM pg_stat_user_tables AS own WHERE schemaname = $1
+      UNION ALL SELECT 'blocks of indexes of ' || relname, coalesce(idx_blks_hit + idx_blks_read, 0)::int
+      FROM pg_statio_user_tables WHERE schemaname = $1`,
       [schema],
     );
     await server.script(`DROP SCHEMA ${schema} CASCADE`);
-    return Object.fromEntries(rows.map(({ relname, count }) => [relname, count]));
+    return Object.fromEntries(rows.map(({ name, count }) => [name, count]));
   }
 
-  const shapes: readonly [string, Idle, Idle][] = [
-    ['objects', { streams: 50, objects: 20, inline: 1 }, { streams: 50, objects: 200, inline: 1 }],
-    ['inline objects', { streams: 1, objects: 1, inline: 60 }, { streams: 1, objects: 1, inline: 600 }],
-    ['streams', { streams: 500, objects: 3, inline: 1 }, { streams: 5_000, objects: 3, inline: 1 }],
+  const NONE: Idle = { streams: 1, objects: 1, inline: 1, reserved: 0, earlier: 1 };
+  const shapes: readonly [string, Partial<Idle>, Partial<Idle>][] = [
+    ['objects', { streams: 50, objects: 20 }, { streams: 50, objects: 200 }],
+    ['runs of the same streams', { streams: 500, earlier: 1_000 }, { streams: 500, earlier: 10_000 }],
+    ['inline objects', { inline: 60 }, { inline: 600 }],
+    ['streams and reservations', { streams: 500, reserved: 2_000 }, { streams: 5_000, reserved: 20_000 }],
   ];
   for (const [what, few, many] of shapes) {
-    for (const isAnalyzed of [true, false]) {
-      test(`do not grow with idle ${what}${isAnalyzed ? '' : ', also without statistics'}`, async () => {
-        const [small, large] = [await rowsRead(few, isAnalyzed), await rowsRead(many, isAnalyzed)];
+    for (const [knowledge, statistics] of Object.entries(STATISTICS)) {
+      // All indexes of a table with one row cost the same, so a stream's own runs may be read until the next analyze.
+      if ('earlier' in few && knowledge === 'outdated statistics') continue;
+      test(`do not grow with idle ${what}, with ${knowledge}`, async () => {
+        const small = await costOf({ ...NONE, ...few }, statistics);
+        const large = await costOf({ ...NONE, ...many }, statistics);
         assert.ok(small['runs']! >= 3 * INPUTS);
-        // An index also counts the versions of rows that have died, until a scan has found that nobody needs them.
-        const grown = Object.entries(large).filter(([table, count]) => count > 1.25 * small[table]! + 100);
+        // An index may gain a level, and also counts the versions of rows that have died.
+        const grown = Object.entries(large).filter(([name, count]) => count > 2 * small[name]! + 100);
         assert.deepEqual(grown, []);
       });
     }
   }
+
+  test('follow its streams in a step of a large merge', async () => {
+    const [streams, objects, range] = [1_600, 16, { from: 100, to: 200 }];
+    const cost = await costOf({ ...NONE, streams, objects }, STATISTICS['current statistics'], async (coordinator) => {
+      const inputKeys = (await coordinator.listObjects({})).slice(0, objects).map(({ key }) => key);
+      const job = (await coordinator.claimJob('w', { kind: 'merge', inputKeys, hints: {}, range }, 60_000))!;
+      const outputs = [mergedOutput(job, await reserveKey(coordinator))];
+      await coordinator.commitJob({ ...job, outputs, dropped: [], range });
+    });
+    assert.ok(cost['runs']! < (streams * objects) / 2, `${cost['runs']} rows were read`);
+  });
 });
