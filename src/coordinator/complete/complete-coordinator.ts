@@ -136,6 +136,9 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
     get takesStreamRanges() {
       return inner.takesStreamRanges === true;
     },
+    get outageWatch() {
+      return inner.outageWatch ?? {};
+    },
     get hasIdentity() {
       return typeof inner.identity === 'function';
     },
@@ -171,9 +174,8 @@ function completionOf(inner: Coordinator & Partial<Extensions>): Completion {
   };
 }
 
-function extensionsOf(inner: Partial<Extensions>): Extensions {
+function extensionsOf(inner: Partial<Extensions>): Omit<Extensions, 'outageWatch'> {
   return {
-    outageWatch: inner.outageWatch ?? {},
     declareFeed: (name, prefix) => inner.declareFeed?.(name, prefix) ?? refuse('feeds'),
     feedJournal: (streamId, from, maxBytes) => inner.feedJournal?.(streamId, from, maxBytes) ?? refuse('feeds'),
     logStarts: (prefix, limit) => inner.logStarts?.(prefix, limit) ?? refuse('feeds'),
