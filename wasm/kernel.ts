@@ -79,10 +79,22 @@ export interface CrcKernel extends Pick<KernelMemory, 'memory'> {
   update(crc: number, length: number): number;
 }
 
+/** Each `AREA` of `text/memory.h`. */
+export type TextArea =
+  | ('input' | 'output' | 'ranges' | 'times' | 'ids' | 'first_lines' | 'offsets' | 'header_counts')
+  | `${'key' | 'value'}_${'starts' | 'lengths' | 'kinds'}`
+  | ('key_path' | 'time_path' | 'common_headers' | 'names' | 'name_ends' | 'initials' | 'name_hashes');
+
+/** Each `RESULT` there. */
+type TextResult =
+  | ('records' | 'bytes' | 'user_bytes' | 'value_bytes' | 'headers' | 'largest')
+  | ('least_id' | 'sure_end' | 'unsure_end' | 'doubts');
+
+type TextNumbers = Readonly<Record<`${TextArea}_${'at' | 'length'}` | `staged_${TextResult}`, () => number>>;
+
 /** `text.c` and the files that it includes describe each function. */
-export interface TextKernel extends Pick<KernelMemory, 'memory'> {
+export interface TextKernel extends Pick<KernelMemory, 'memory'>, TextNumbers {
   start(): void;
-  area(index: number): number;
   loaded(lines: number, start: number): void;
   configure(
     form: number,

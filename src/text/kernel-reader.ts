@@ -5,7 +5,7 @@
  */
 import type { StagedRecords } from '../append/staged-records.ts';
 import { systemClock } from '../base/clock.ts';
-import { TEXT_INPUT_BYTES, type TextMemory, textMemory } from '../codec/text-memory.ts';
+import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { type EncodedKey, KEY_PREFIX_BYTES } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
@@ -73,28 +73,27 @@ export class KernelReader {
     const loaded = hasIds && this.#lastId.id === undefined ? undefined : this.#load(lines, index, table);
     if (loaded === undefined) return unsure(index, index + 1);
     const memory = this.#memory;
-    const { staged } = memory;
+    const { kernel } = memory;
     const { from } = loaded;
     const expired = maxAge === Infinity ? -Infinity : systemClock.now() - maxAge;
-    memory.kernel.stage(index - from, Number(isOpen), (this.#lastId.id ?? -1) + 1, expired);
-    const field = (at: number): number => staged[at] as number;
-    const length = field(0);
+    kernel.stage(index - from, Number(isOpen), (this.#lastId.id ?? -1) + 1, expired);
+    const length = kernel.staged_records();
     if (length > 0) {
       const totals = {
         length,
-        bytes: field(1),
-        userBytes: field(2),
-        valueBytes: field(3),
-        headers: field(4),
-        largest: field(5),
+        bytes: kernel.staged_bytes(),
+        userBytes: kernel.staged_user_bytes(),
+        valueBytes: kernel.staged_value_bytes(),
+        headers: kernel.staged_headers(),
+        largest: kernel.staged_largest(),
       };
       const hasTimes = format === 'records' || timestampField !== undefined;
       records.addEncoded(memory.written, totals, hasTimes ? memory.times : undefined, hasIds ? memory.ids : undefined);
-      if (hasIds) this.#lastId.id = (memory.leastId[0] as number) - 1;
+      if (hasIds) this.#lastId.id = kernel.staged_least_id() - 1;
     }
-    this.#doubts = field(8);
+    this.#doubts = kernel.staged_doubts();
     const lineOf = (record: number): number => from + (memory.firstLines[record] as number);
-    return { sureEnd: from + field(6), unsureEnd: from + field(7), length, lineOf };
+    return { sureEnd: from + kernel.staged_sure_end(), unsureEnd: from + kernel.staged_unsure_end(), length, lineOf };
   }
 
   /** `undefined` if the line is longer than the input. */
@@ -104,9 +103,10 @@ export class KernelReader {
     if (known?.filling === memory.fillings && from < known.to) return known;
     const { bytes, ranges } = lines;
     const start = ranges[2 * from] as number;
-    let to = Math.min(lines.length, from + TEXT_INPUT_BYTES);
-    if ((ranges[2 * to - 1] as number) - start > TEXT_INPUT_BYTES) {
-      for (to = from; (ranges[2 * to + 1] as number) - start <= TEXT_INPUT_BYTES;) to += 1;
+    const room = memory.input.length;
+    let to = Math.min(lines.length, from + room);
+    if ((ranges[2 * to - 1] as number) - start > room) {
+      for (to = from; (ranges[2 * to + 1] as number) - start <= room;) to += 1;
       if (to === from) return undefined;
     }
     bytes.copy(memory.input, 0, start, ranges[2 * to - 1]);

@@ -1,5 +1,5 @@
 /** Records as lines, a batch at a time. A record that the kernel is not sure of goes to the code that makes strings. */
-import { ROW_WORDS, TEXT_INPUT_BYTES, TEXT_ROWS, type TextMemory, textMemory } from '../codec/text-memory.ts';
+import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { RecordCursor } from '../record/record-cursor.ts';
 
@@ -52,16 +52,21 @@ export function classified(
   let copiedBytes = 0;
   inRows(
     batch,
-    ({ kernel, input, rowWords: words }, first, count, bytes) => {
+    (
+      { kernel, input, keyStarts, keyLengths, keyKinds, valueStarts, valueLengths, valueKinds },
+      first,
+      count,
+      bytes,
+    ) => {
       kernel.classify(count);
       const { buffer } = new Uint8Array(input.subarray(0, bytes));
       copiedBytes += bytes;
-      const part = (at: number): Bytes =>
-        (words[at + 1] as number) < 0 ? null : new Uint8Array(buffer, words[at], words[at + 1]);
-      for (let row = 0, at = 0; row < count; row += 1, at += ROW_WORDS) {
-        const kinds = words[at + 9] as number;
-        if ((kinds & 0xff) > KIND.json) other(first + row);
-        else plain(first + row, part(at + 4), kinds >> 8, part(at + 6), kinds & 0xff);
+      const part = (start = 0, length = 0): Bytes => (length < 0 ? null : new Uint8Array(buffer, start, length));
+      for (let row = 0; row < count; row += 1) {
+        const kind = valueKinds[row] as number;
+        const key = part(keyStarts[row], keyLengths[row]);
+        if (kind > KIND.json) other(first + row);
+        else plain(first + row, key, keyKinds[row] as number, part(valueStarts[row], valueLengths[row]), kind);
       }
     },
     other,
@@ -94,27 +99,26 @@ function inRows(
 
 /** Takes up to `most` records from the cursor's on, which may go backwards. */
 function loadRows(memory: TextMemory, cursor: RecordCursor, most: number): [count: number, bytes: number] {
-  const { rowWords: words, rowDoubles: doubles } = memory;
+  const { input, offsets, times, keyStarts, keyLengths, valueStarts, valueLengths, headerCounts } = memory;
   let start = cursor.keyAt;
   let end = start;
   let count = 0;
-  for (; count < most && count < TEXT_ROWS; count += 1, cursor.next()) {
+  for (; count < most && count < offsets.length; count += 1, cursor.next()) {
     const { keyAt, valueAt, valueBytes } = cursor;
     const low = Math.min(start, keyAt);
     const high = Math.max(end, valueAt + Math.max(0, valueBytes));
-    if (high - low > TEXT_INPUT_BYTES) break;
+    if (high - low > input.length) break;
     start = low;
     end = high;
-    const at = ROW_WORDS * count;
-    doubles[at >> 1] = cursor.offset;
-    doubles[(at >> 1) + 1] = cursor.timestamp;
-    words[at + 4] = keyAt;
-    words[at + 5] = cursor.keyBytes;
-    words[at + 6] = valueAt;
-    words[at + 7] = valueBytes;
-    words[at + 8] = cursor.headerCount;
+    offsets[count] = cursor.offset;
+    times[count] = cursor.timestamp;
+    keyStarts[count] = keyAt;
+    keyLengths[count] = cursor.keyBytes;
+    valueStarts[count] = valueAt;
+    valueLengths[count] = valueBytes;
+    headerCounts[count] = cursor.headerCount;
   }
-  cursor.bytes.copy(memory.input, 0, start, end);
+  cursor.bytes.copy(input, 0, start, end);
   memory.kernel.loaded_rows(count, start);
   memory.fillings += 1;
   return [count, end - start];

@@ -3,13 +3,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { StagedRecords } from '../../src/append/staged-records.ts';
-import { TEXT_INPUT_BYTES, TEXT_ROWS } from '../../src/codec/text-memory.ts';
+import { textMemory } from '../../src/codec/text-memory.ts';
 import { HEADER_NAME_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX } from '../../src/limits/limits.ts';
 import { assertSameRecords, outcomeOf, type Reading } from '../support/both-paths.ts';
 import { cutAt, places } from '../support/input-samples.ts';
 import { shortOrLong } from '../support/length.ts';
 import { USUAL_TEXTS } from '../support/text-samples.ts';
 
+const TEXT_INPUT_BYTES = textMemory()!.input.length;
+const TEXT_ROWS = textMemory()!.offsets.length;
 const SAMPLES = Object.entries(USUAL_TEXTS);
 const RUNS = { numRuns: shortOrLong(300, 20_000) };
 const PIECES = [

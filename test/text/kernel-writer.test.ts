@@ -3,13 +3,15 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { snappyUncompress } from 'hyparquet';
-import { TEXT_INPUT_BYTES, TEXT_ROWS } from '../../src/codec/text-memory.ts';
+import { textMemory } from '../../src/codec/text-memory.ts';
 import { linesOf } from '../../src/text/kernel-writer.ts';
 import { snappyCompressor } from '../../src/text/snappy.ts';
 import { assertSameTexts } from '../support/both-paths.ts';
 import { stagedOf } from '../support/staged-records.ts';
 import { shortOrLong } from '../support/length.ts';
 
+const TEXT_INPUT_BYTES = textMemory()!.input.length;
+const TEXT_ROWS = textMemory()!.offsets.length;
 const piece = fc.constantFrom(
   ...Array.from('"\\{}[],:-.e01 \t\r\n\v\0\x7fé\u00a0\u2028\ufeff😀'),
   ...['null', 'true', '\\ud800', '\\uD83D\\uDE00', '\\\\ud800', '"a"', '{"a":1}', '['.repeat(64), ']'.repeat(64)],

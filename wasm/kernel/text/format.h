@@ -4,6 +4,17 @@ enum { READ, REQUEST, EXPORTED };
 /* What a value is to an export. RESPACED is JSON with line breaks or with space around it. */
 enum { NOTHING, TEXT, BINARY, JSON, RESPACED, ODD };
 
+/* A record to write. Its headers lie behind its key. */
+typedef struct {
+  double offset, timestamp;
+  i32 key_at, key_bytes, value_at, value_bytes, headers;
+} Row;
+
+INLINE Row row_at(u32 row) {
+  return (Row){offsets[row], times[row], key_starts[row], key_lengths[row], value_starts[row], value_lengths[row],
+               header_counts[row]};
+}
+
 /* As null, a string or {"base64":...}. A request has no strings. */
 static u8 *put_shown(u8 *out, const u8 *at, i32 length, u32 form) {
   if (length < 0) return PUT(out, "null");
@@ -92,7 +103,7 @@ static u8 *put_exported(u8 *out, const Row *row, u32 prefix_bytes) {
 
 /* The positions of the first `count` rows are those in their batch, and the input begins at `start` of that. */
 EXPORT("loaded_rows") void loaded_rows(u32 count, u32 start) {
-  for (Row *row = rows; row < rows + count; row++) row->key_at -= start, row->value_at -= start;
+  for (u32 row = 0; row < count; row++) key_starts[row] -= start, value_starts[row] -= start;
 }
 
 /*
@@ -102,7 +113,7 @@ EXPORT("loaded_rows") void loaded_rows(u32 count, u32 start) {
 EXPORT("format") u32 format(u32 form, u32 from, u32 to, u32 prefix_bytes) {
   u8 *out = output;
   for (; from < to; from++) {
-    const Row *row = &rows[from];
+    const Row fields = row_at(from), *row = &fields;
     u32 content = row->value_at - row->key_at + (row->value_bytes < 0 ? 0 : row->value_bytes);
     if (7 * content + 64 * row->headers + prefix_bytes + 512 > (u32)(output + OUTPUT_BYTES - out)) break;
     u8 *end = form == READ      ? put_read(out, row)
@@ -115,10 +126,10 @@ EXPORT("format") u32 format(u32 form, u32 from, u32 to, u32 prefix_bytes) {
   return from;
 }
 
-/* Notes in each of the first `count` rows what its value is to an export, and above that byte what its key is. */
+/* Notes for each of the first `count` rows what its key and its value are to an export. */
 EXPORT("classify") void classify(u32 count) {
-  for (Row *row = rows; row < rows + count; row++) {
-    u32 key_kind = text_kind(input + row->key_at, row->key_bytes);
-    row->kinds = key_kind << 8 | value_kind(input + row->value_at, row->value_bytes);
+  for (u32 row = 0; row < count; row++) {
+    key_kinds[row] = text_kind(input + key_starts[row], key_lengths[row]);
+    value_kinds[row] = value_kind(input + value_starts[row], value_lengths[row]);
   }
 }

@@ -1,4 +1,4 @@
-/* The memory that the kernel shares with `src/codec/text-memory.ts`, which has the same sizes and orders. */
+/* The memory that the kernel shares with `src/codec/text-memory.ts`, which asks for each part by its name. */
 #include <stdint.h>
 #include <wasm_simd128.h>
 
@@ -25,43 +25,64 @@ typedef int64_t i64;
 #define INITIALS 1024
 #define NAME_HASHES 8192
 
-/* A record to format. Positions count from the input's start, and a length of -1 is null. */
-typedef struct {
-  double offset, timestamp;
-  i32 key_at, key_bytes, value_at, value_bytes, headers, kinds;
-} Row;
+/* An array with slack behind it. It exports its address as `name_at`, and its length as `name_length`. */
+#define AREA(type, name, length)                                                                                       \
+  static type name[length + SLACK / sizeof(type)] __attribute__((aligned(16)));                                        \
+  EXPORT(#name "_at") void *name##_at(void) { return name; }                                                           \
+  EXPORT(#name "_length") u32 name##_length(void) { return length; }
 
-/* What `stage` has done. The lines from `sure_end` to `unsure_end` are the caller's. */
+AREA(u8, input, INPUT_BYTES)
+AREA(u8, output, OUTPUT_BYTES)
+/* For each line in the input: where it starts and ends, plus `shift`. */
+AREA(u32, ranges, 2 * INPUT_BYTES)
+/* For each staged record: its timestamp and its publishing id, or NaN, and its first line. */
+AREA(double, times, ROWS)
+AREA(double, ids, ROWS)
+AREA(u32, first_lines, ROWS)
+/* For each record to write, which also has its `times`. Starts count from the input's, and a length of -1 is null. */
+AREA(double, offsets, ROWS)
+AREA(i32, key_starts, ROWS)
+AREA(i32, key_lengths, ROWS)
+AREA(i32, value_starts, ROWS)
+AREA(i32, value_lengths, ROWS)
+AREA(i32, header_counts, ROWS)
+/* What `classify` has found. */
+AREA(u8, key_kinds, ROWS)
+AREA(u8, value_kinds, ROWS)
+AREA(u8, key_path, PATH_BYTES)
+AREA(u8, time_path, PATH_BYTES)
+/* The headers that every record gets, as they lie in a key field. */
+AREA(u8, common_headers, NAMES_BYTES)
+/* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. */
+AREA(u8, names, NAMES_BYTES)
+AREA(u32, name_ends, COLUMNS)
+/* By `initial_of`: whether a cell that begins so may be blank, or the name of a column. */
+AREA(u8, initials, INITIALS)
+/* By the hash of `is_proof`: whether a name has it. */
+AREA(u8, name_hashes, NAME_HASHES)
+
+/* What the last call has done. The lines from `sure_end` to `unsure_end` are the caller's. */
 typedef struct {
   double least_id;
   u32 records, bytes, user_bytes, value_bytes, headers, largest, sure_end, unsure_end, doubts;
 } Staged;
 
-static u8 input[INPUT_BYTES + SLACK] __attribute__((aligned(16)));
-static u8 output[OUTPUT_BYTES + SLACK] __attribute__((aligned(16)));
-/* For each line in the input: where it starts and ends, plus `shift`. */
-static u32 ranges[2 * INPUT_BYTES];
-static Row rows[ROWS];
 static Staged staged;
-/* For each staged record: its timestamp and its publishing id, or NaN, and its first line. */
-static double times[ROWS], ids[ROWS];
-static u32 first_lines[ROWS];
-static u8 key_path[PATH_BYTES], time_path[PATH_BYTES];
-/* The headers that every record gets, as they lie in a key field. */
-static u8 common_headers[NAMES_BYTES + SLACK];
-/* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. */
-static u8 names[NAMES_BYTES + SLACK];
-static u32 name_ends[COLUMNS];
-/* By `initial_of`: whether a cell that begins so may be blank, or the name of a column. */
-static u8 initials[INITIALS];
-/* By the hash of `is_proof`: whether a name has it. */
-static u8 name_hashes[NAME_HASHES];
 
-EXPORT("area") void *area(u32 index) {
-  static void *const all[] = {input, output, ranges, rows, &staged, times, ids, first_lines,
-                              key_path, time_path, common_headers, names, name_ends, initials, name_hashes};
-  return all[index];
-}
+/* Exports a function `staged_name`. */
+#define RESULT(name)                                                                                                   \
+  EXPORT("staged_" #name) typeof(staged.name) staged_##name(void) { return staged.name; }
+
+RESULT(least_id)
+RESULT(records)
+RESULT(bytes)
+RESULT(user_bytes)
+RESULT(value_bytes)
+RESULT(headers)
+RESULT(largest)
+RESULT(sure_end)
+RESULT(unsure_end)
+RESULT(doubts)
 
 static u32 line_count, shift;
 
