@@ -35,6 +35,8 @@ export function tableShape(
   let end = 0;
   const nameEnds = members.map(({ length }) => (end += length));
   const folded = new Set(later.map((name) => name.trim().toLowerCase()));
+  // A header holds each name, so only its empty and repeated ones leave cells that can be anything else.
+  const unnamed = later.length - folded.size + Number(folded.has(''));
   const initials = new Uint8Array(room.initials.length);
   for (const text of [...DOUBTFUL, ...[...folded].flatMap((name) => [name, name.toUpperCase()])]) {
     const point = text.codePointAt(0) ?? 0;
@@ -49,8 +51,7 @@ export function tableShape(
       memory.nameEnds.set(nameEnds);
       memory.initials.set(initials);
       memory.nameHashes.set(hashes);
-      // A header holds each name, so only as many of its cells as there are repeated names can be anything else.
-      memory.kernel.configure_table(separator.charCodeAt(0), columns.length, 1 + later.length - folded.size);
+      memory.kernel.configure_table(separator.charCodeAt(0), columns.length, unnamed);
     },
   };
 }

@@ -58,6 +58,10 @@ export const USUAL_TEXTS: Readonly<Record<string, readonly [text: string, readin
   'CSV with lines in a cell': [table((n) => `${iso(n)},u${n},"a\r\n\nb"`, '\r\n'), CSV],
   'CSV in Cyrillic': [`город,имя\n${lines(() => 'Москва,Ольга')}`, { csv: true }],
   'CSV with columns without names': [`,a,b,,\n${lines((n) => `${n},${n},x${n},,`)}`, { csv: true }],
+  'CSV with more empty columns than filled ones': [
+    `a,b,,,,,,\r\n${lines((n) => `${n},,,,,,,`, '\r\n')}`,
+    { csv: true },
+  ],
   'CSV whose names are digits': [
     `,0,1,2,3,4,5,6,7,8,9\n${lines((n) => Array<string>(11).fill(`${n}0`).join())}`,
     { csv: true },

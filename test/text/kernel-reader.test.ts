@@ -144,7 +144,7 @@ test('generated rows are read alike', async () => {
     '\ufeffa',
   );
   const row = fc.tuple(fc.array(cell, { minLength: 2, maxLength: 4 }), fc.constantFrom('\n', '\n', '\r\n', '\r\r\n'));
-  const header = fc.constantFrom('a,b,c', ',a,b', 'a,,', 'a,A,b', 'a,b');
+  const header = fc.constantFrom('a,b,c', ',a,b', 'a,,', 'a,A,b', 'a,b', 'a,b,,');
   const options = fc.constantFrom<Reading>({}, { keyField: 'a' }, { singleHeader: true }, { columns: ['x', 'y', 'z'] });
   const property = fc.asyncProperty(header, fc.array(row), options, places, async (names, rows, given, cuts) => {
     const text = Buffer.from(`${names}\n${rows.map(([cells, end]) => cells.join() + end).join('')}`);

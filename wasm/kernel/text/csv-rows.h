@@ -7,12 +7,12 @@ typedef struct {
 
 static Cell cells[COLUMNS];
 static struct {
-  u32 separator, columns, proofs;
+  u32 separator, columns, unnamed;
 } table;
 
-/* A row is neither empty nor a header if `proofs` of its cells are neither blank nor a name. */
-EXPORT("configure_table") void configure_table(u32 separator, u32 columns, u32 proofs) {
-  table = (typeof(table)){separator, columns, proofs};
+/* `unnamed`: how many cells of a later header could be anything but a name. */
+EXPORT("configure_table") void configure_table(u32 separator, u32 columns, u32 unnamed) {
+  table = (typeof(table)){separator, columns, unnamed};
 }
 
 /* The line behind the first one that leaves no quoted cell open. The caller's parser has the last word. */
@@ -59,6 +59,11 @@ static int cut_cells(u32 *line) {
   }
 }
 
+/*
+ * The next three functions only tell data from an empty row, and from the header of a file that was appended. Below the
+ * header `id,note,,`, such a row is `NOTE,id,,`, and has two cells that are no name. The row `7,note,,` has three.
+ */
+
 /* Of the character at `at`: a number below INITIALS. */
 INLINE u32 initial_of(const u8 *at) {
   if (*at < 0x80) return *at;
@@ -80,9 +85,11 @@ INLINE int is_proof(const Cell *cell) {
 }
 
 static int is_data(void) {
-  u32 proofs = 0;
-  for (const Cell *cell = cells; cell < cells + table.columns; cell++)
-    if (is_proof(cell) && ++proofs == table.proofs) return 1;
+  u32 proofs = 0, empty = 0;
+  for (const Cell *cell = cells; cell < cells + table.columns; cell++) {
+    proofs += is_proof(cell), empty += cell->at == cell->end;
+    if (proofs > 0 && proofs + empty > table.unnamed) return 1;
+  }
   return 0;
 }
 
