@@ -107,7 +107,7 @@ export interface TextKernel extends Pick<KernelMemory, 'memory'>, TextNumbers {
     time: number,
     power: number,
   ): void;
-  configure_table(separator: number, columns: number, unnamed: number): void;
+  configure_table(separator: number, hasQuoting: number, columns: number, unnamed: number): void;
   stage(line: number, isOpen: number, leastId: number, expired: number): void;
   loaded_rows(count: number, start: number): void;
   format(form: number, from: number, to: number, prefixBytes: number): number;

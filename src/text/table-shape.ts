@@ -10,6 +10,15 @@ const DOUBTFUL: readonly string[] = [
 ];
 const [SPACE, ASCII] = [0x20, 0x80];
 
+export const QUOTINGS = ['double', 'none'] as const;
+
+/** How rows are cut into cells. */
+export interface Dialect {
+  readonly separator: string;
+  /** `none`: a quote is a character like any other. Default `double`, as in RFC 4180. */
+  readonly quote?: (typeof QUOTINGS)[number] | undefined;
+}
+
 export interface TableShape {
   /** `undefined` for one without a name. */
   readonly columns: readonly (string | undefined)[];
@@ -21,7 +30,7 @@ export interface TableShape {
  * columns of the key and the timestamp. `undefined` for a table that the kernel cannot read.
  */
 export function tableShape(
-  separator: string,
+  { separator, quote }: Dialect,
   columns: readonly (string | undefined)[],
   later: readonly string[],
   fields: readonly (string | undefined)[],
@@ -51,7 +60,7 @@ export function tableShape(
       memory.nameEnds.set(nameEnds);
       memory.initials.set(initials);
       memory.nameHashes.set(hashes);
-      memory.kernel.configure_table(separator.charCodeAt(0), columns.length, unnamed);
+      memory.kernel.configure_table(separator.charCodeAt(0), Number(quote !== 'none'), columns.length, unnamed);
     },
   };
 }

@@ -138,7 +138,7 @@ test('a bad row is set aside whole, with its cause', async () => {
     keyField: 'a',
   });
   assert.deepEqual([values, rejects], [['{"a":"2","b":"y"}'], bad]);
-  assert.match(notes.join(), /^line 2: .*not 1,line 3: .*not 3.*line 5: .*quote.*line 6: .*1252.*line 7: .*key/);
+  assert.match(notes.join(), /^line 2: .*not 1,.*line 3: .*not 3.*line 5: .*quote.*line 6: .*1252.*line 7: .*key/);
 });
 
 test('rows are stored as they arrive, and an open quote does not swallow an endless input', async () => {
@@ -214,4 +214,31 @@ test('a suggested header line does not fail again', async () => {
     numRuns: shortOrLong(200, 500),
     examples: [['c\nc,\n,,c\n1,\n'], ['Report\na,a\n1,2\n'], ['a,,b\n1,2,2\n']],
   });
+});
+
+test('stray quotes that join rows get a warning, and mean nothing without quoting', async () => {
+  const titles = Array.from({ length: 400 }, (_, id) => `song ${id}`);
+  Object.assign(titles, { 150: '"Nights (edit', 250: 'vinyl 12"', 300: '"Days', 302: '7"' });
+  const input = `id\ttitle\tyear\n${titles.map((title, id) => `${id}\t${title}\t1980\n`).join('')}`;
+  for (const size of [7, 4_096]) {
+    const joined = await read(input, {}, size);
+    assert.equal(joined.values.length, 298);
+    assert.match(joined.notes.join('\n'), /^lines 152 to 252 look like rows, .* add --quote none$/);
+    const { values, notes } = await read(input, { quote: 'none' }, size);
+    assert.deepEqual([values.map((value) => (JSON.parse(value) as { title: string }).title), notes], [titles, []]);
+  }
+  assert.deepEqual((await read('a,b,c\n1,"two\nlines",3\n')).notes, []);
+});
+
+test('without quoting, the header and the first rows are cut alike', async () => {
+  const input = '"a\tb\n"1\t"x"\n2\t\t3\n4"\t""\n';
+  const { values, notes } = await read(input, { quote: 'none', headerLine: 1 });
+  assert.deepEqual(values, [String.raw`{"\"a":"\"1","b":"\"x\""}`, String.raw`{"\"a":"4\"","b":"\"\""}`]);
+  assert.match(notes.join(), /^line 3: .* cannot be read with --quote none$/);
+});
+
+test('each error for a quote names the option', async () => {
+  for (const rest of ['"open\n', `"open\n${'2,x\n'.repeat(3_000)}`, '"open\n2,5" disk\n']) {
+    await assert.rejects(read(`a,b\n0,x\n1,${rest}`), /add --quote none/);
+  }
 });

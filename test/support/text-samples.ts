@@ -68,5 +68,10 @@ export const USUAL_TEXTS: Readonly<Record<string, readonly [text: string, readin
   ],
   'CSV with spaces': [table((n) => ` ${iso(n)} , u${n}, note`), CSV],
   'CSV with a stray quote': [table((n) => `${iso(n)},u${n},${n === 5 ? '5" disk' : 'tape'}`), CSV],
+  'CSV without quoting': [
+    table((n) => `${iso(n)}\t"u${n}\t${n % 2 === 0 ? '"a"", b' : '12"'}`, '\r\n', '\t'),
+    { ...CSV, quote: 'none' },
+  ],
+  'CSV whose cells hold lines like rows': [table((n) => `${iso(n)},u${n},"a\nb,c,d"`), CSV],
   'CSV without a header': [lines((n) => `${n}|x`), { csv: true, columns: ['n', 'x'], keyField: 'n' }],
 };

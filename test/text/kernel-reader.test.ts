@@ -136,6 +136,7 @@ test('generated rows are read alike', async () => {
     '"x"',
     '""',
     '"a\nb"',
+    '"a,\n,b"',
     '"""',
     'x"',
     '" "',
@@ -145,7 +146,13 @@ test('generated rows are read alike', async () => {
   );
   const row = fc.tuple(fc.array(cell, { minLength: 2, maxLength: 4 }), fc.constantFrom('\n', '\n', '\r\n', '\r\r\n'));
   const header = fc.constantFrom('a,b,c', ',a,b', 'a,,', 'a,A,b', 'a,b', 'a,b,,');
-  const options = fc.constantFrom<Reading>({}, { keyField: 'a' }, { singleHeader: true }, { columns: ['x', 'y', 'z'] });
+  const options = fc.constantFrom<Reading>(
+    {},
+    { keyField: 'a' },
+    { singleHeader: true },
+    { quote: 'none' },
+    { columns: ['x', 'y', 'z'] },
+  );
   const property = fc.asyncProperty(header, fc.array(row), options, places, async (names, rows, given, cuts) => {
     const text = Buffer.from(`${names}\n${rows.map(([cells, end]) => cells.join() + end).join('')}`);
     await assertSameRecords(cutAt(text, cuts), {

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseSeparator } from '../command/format-options.ts';
 import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
 import { LINE_FORMATS } from '../../text/line-reader.ts';
+import { QUOTINGS } from '../../text/table-shape.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { parseHeader } from './arguments.ts';
 
@@ -15,6 +16,12 @@ export function withFormatOptions(command: Command): Command {
     .addOption(format.choices(LINE_FORMATS).default('lines'))
     .option('--csv', 'read CSV, and store each row as a JSON object of strings, named by the header')
     .option('--separator <character>', 'separator of CSV cells (default: a comma, semicolon, tab or |)', parseSeparator)
+    .addOption(
+      new Option(
+        '--quote <quoting>',
+        'none: CSV has one row on each line, and a quote is a character like any other (default: double)',
+      ).choices(QUOTINGS),
+    )
     .option('--header-line <number>', 'line of the CSV header; a title above it is skipped', parseLine)
     .option(
       '--columns <a,b,c>',

@@ -8,6 +8,7 @@ import type { OptionNames, Warn } from '../../text/input-forms.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import type { LineInputOptions } from '../lines/line-input.ts';
 import type { LineFormat } from '../../text/line-reader.ts';
+import type { Dialect } from '../../text/table-shape.ts';
 import type { DateOrder } from '../../units/calendar-day.ts';
 import { usageError } from './usage.ts';
 
@@ -20,6 +21,7 @@ export interface FormatOptions {
   readonly header?: LineHeaders;
   readonly csv?: true;
   readonly separator?: string;
+  readonly quote?: Dialect['quote'];
   readonly headerLine?: number;
   readonly columns?: readonly string[];
   readonly singleHeader?: true;
@@ -48,6 +50,7 @@ export function checkFormat(given: FormatOptions): FormatOptions {
     throw usageError(`${given.separator === undefined ? '--header-line' : '--separator'} requires --csv`);
   }
   if (given.csv === undefined && given.singleHeader) throw usageError('--single-header requires --csv');
+  if (given.csv === undefined && given.quote) throw usageError('--quote requires --csv');
   if (given.csv && given.raw) throw usageError('--csv reads text, and must not be combined with --raw');
   if (given.format === 'lines') return given;
   if (given.csv) throw usageError('--csv must not be combined with --format records');

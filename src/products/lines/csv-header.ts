@@ -8,8 +8,9 @@ import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
 import { neededColumns } from '../../text/field-record.ts';
 import { formOf, type Warn } from '../../text/input-forms.ts';
 import { refuse } from '../../text/json-line.ts';
+import type { Dialect } from '../../text/table-shape.ts';
 
-export interface HeaderOptions {
+export interface HeaderOptions extends Pick<Dialect, 'quote'> {
   readonly separator?: string | undefined;
   /** The number of the header's line. Default: the first row that is not empty, unless it looks like a title. */
   readonly headerLine?: number | undefined;
@@ -85,7 +86,7 @@ function givenHeader(
   const isKnown = given !== undefined || columns.length === 1;
   const [best, second] = (isKnown ? [given ?? ','] : SEPARATORS)
     .map((separator) => {
-      const { rows } = sampleOf(rest, separator, line, true);
+      const { rows } = sampleOf(rest, { ...options, separator }, line, true);
       return { separator, rows, table: rows.filter(({ cells }) => cells.length === columns.length) };
     })
     .sort((a, b) => b.table.length - a.table.length);
@@ -128,7 +129,7 @@ function writtenHeader(
   // One that does not occur cuts no table. The first counts if none does.
   const candidates = SEPARATORS.filter((separator, index) => index === 0 || text.includes(separator));
   const [best, second] = (given === undefined ? candidates : [given])
-    .map((separator) => sampleOf(text.subarray(start), separator, line, headerLine !== undefined))
+    .map((separator) => sampleOf(text.subarray(start), { ...options, separator }, line, headerLine !== undefined))
     .sort((a, b) => b.table.length - a.table.length);
   const sample = required(best, 'there is a separator');
   const { separator, rows, table } = sample;
@@ -156,7 +157,7 @@ function suggestion(text: Buffer, options: HeaderOptions & { readonly headerLine
   try {
     const header = writtenHeader(text, false, { ...options, warn: () => undefined }, () => undefined);
     if (header === undefined) return undefined;
-    const { rows } = sampleOf(text.subarray(header.end), header.separator, header.nextLine, true);
+    const { rows } = sampleOf(text.subarray(header.end), { ...options, ...header }, header.nextLine, true);
     const isReordered = reorderedTest(header.names.map((name) => name ?? ''));
     if (options.singleHeader !== true && rows.some(({ cells }) => isReordered(cells))) return undefined;
     // More text may close a quote.
@@ -181,16 +182,16 @@ function ifTitle(row: CsvRow | undefined, suggest: Suggest): string {
   return options === undefined ? '' : `; if this is a title above the header, add ${options}`;
 }
 
-function sampleOf(text: Buffer, separator: string, line: number, beginsWithHeader: boolean): Sample {
+function sampleOf(text: Buffer, dialect: Dialect, line: number, beginsWithHeader: boolean): Sample {
   const rows: CsvRow[] = [];
-  for (const row of csvRows(text, separator, line, SAMPLE_ROWS))
+  for (const row of csvRows(text, dialect, line, SAMPLE_ROWS))
     if (!isEmptyRow(row) && rows.push(row) === SAMPLE_ROWS) break;
   const widths = new Set((beginsWithHeader ? rows.slice(0, 1) : rows).map(({ cells }) => cells.length));
   const [table = []] = [...widths]
     .map((width) => rows.filter(({ cells }) => width > 1 && cells.length === width))
     .filter((alike) => alike.length > 1 || (alike.length === 1 && alike[0] === rows[0]))
     .sort((a, b) => b.length - a.length);
-  return { separator, rows, table };
+  return { separator: dialect.separator, rows, table };
 }
 
 function checkText({ line, text }: CsvRow): void {

@@ -3,6 +3,7 @@
  * the last row of a live input, and could not go on behind a malformed one.
  */
 import { CsvError, type Options, parse } from 'csv-parse/sync';
+import type { Dialect } from '../../text/table-shape.ts';
 
 export interface CsvRow {
   readonly line: number;
@@ -17,11 +18,12 @@ export interface CsvRow {
   readonly fault?: keyof typeof QUOTE_FAULTS;
 }
 
+export const NO_QUOTING = 'if the input has no quoting, add --quote none';
 const QUOTING = 'quotes must enclose a whole cell, without spaces around them, and a quote inside must be doubled';
 export const QUOTE_FAULTS: Readonly<Record<'misplaced' | 'unpaired' | 'open', string>> = {
-  misplaced: `the row has a misplaced quote: ${QUOTING}`,
-  unpaired: `a quote is misplaced or not closed, so the end of the row is unknown: ${QUOTING}`,
-  open: 'a quote is not closed, so the end of the row is unknown',
+  misplaced: `the row has a misplaced quote: ${QUOTING}; ${NO_QUOTING}`,
+  unpaired: `a quote is misplaced or not closed, so the end of the row is unknown: ${QUOTING}; ${NO_QUOTING}`,
+  open: `a quote is not closed, so the end of the row is unknown: ${NO_QUOTING}`,
 };
 
 const NEWLINE = 10;
@@ -32,10 +34,11 @@ const SYNTAX: Options = { record_delimiter: ['\n', '\r\n', '\r\r\n'], relax_colu
 /** `text` ends with LF. A row with a quote that is still open there comes last. `ahead` rows are cut at once. */
 export function* csvRows(
   text: Buffer,
-  delimiter: string,
+  { separator: delimiter, quote }: Dialect,
   firstLine: number,
   ahead: number = -1,
 ): Generator<CsvRow, void> {
+  const options: Options = { delimiter, quote: quote === 'none' ? false : '"', to: ahead };
   let start = 0;
   let nextLine = firstLine;
   const rowUntil = (end: number, cells: readonly string[]): CsvRow => {
@@ -50,7 +53,7 @@ export function* csvRows(
     const rows: CsvRow[] = [];
     // Of files that were concatenated, each may begin with a byte order mark.
     const from = start + (text.toString('utf8', start, start + 3) === '\uFEFF' ? 3 : 0);
-    const code = eachRow(text.subarray(from), { delimiter, to: ahead }, (cells, end) => {
+    const code = eachRow(text.subarray(from), options, (cells, end) => {
       if (text[start] === 0xef && cells[0]?.startsWith('\uFEFF') === true) cells[0] = cells[0].slice(1);
       rows.push(rowUntil(from + end, cells));
     });
@@ -70,6 +73,16 @@ export function* csvRows(
 
 export function isEmptyRow({ cells, fault }: CsvRow): boolean {
   return fault === undefined && cells.every((cell) => cell.trim() === '');
+}
+
+/**
+ * Whether a cell has line breaks, and the first and the last line would each be a row of `width` cells without quoting.
+ * Two stray quotes in such an input join all rows between them.
+ */
+export function spansRows({ line, nextLine, text }: CsvRow, separator: string, width: number): boolean {
+  if (nextLine === line + 1) return false;
+  const ends = [text.subarray(0, text.indexOf(NEWLINE)), text.subarray(text.lastIndexOf(NEWLINE) + 1)];
+  return ends.every((end) => countOf(end, separator) === width - 1);
 }
 
 /** In a cell that does not begin with a quote, one can only stand for itself, as in `5" disk`. */
@@ -99,8 +112,8 @@ function eachRow(text: Buffer, options: Options, visit: (cells: string[], end: n
   }
 }
 
-function countOf(text: Buffer, byte: number): number {
+function countOf(text: Buffer, part: number | string): number {
   let count = 0;
-  for (let at = text.indexOf(byte); at >= 0; at = text.indexOf(byte, at + 1)) count += 1;
+  for (let at = text.indexOf(part); at >= 0; at = text.indexOf(part, at + 1)) count += 1;
   return count;
 }

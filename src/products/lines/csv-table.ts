@@ -7,7 +7,7 @@ import { MIB } from '../../limits/limits.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
 import { reorderedTest } from './csv-reordered.ts';
-import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
+import { type CsvRow, csvRows, isEmptyRow, NO_QUOTING, QUOTE_FAULTS, spansRows } from './csv-rows.ts';
 import { refuse } from '../../text/json-line.ts';
 import { type TableShape, tableShape } from '../../text/table-shape.ts';
 import type { Rows, Table } from './line-appender.ts';
@@ -36,6 +36,7 @@ export class CsvTable implements Table {
   #names: readonly string[] = [];
   #isReordered: (cells: readonly string[]) => boolean = () => false;
   #hasWarned = false;
+  #hasWarnedOfQuotes = false;
 
   constructor(options: CsvOptions) {
     this.#options = options;
@@ -67,7 +68,7 @@ export class CsvTable implements Table {
     if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#cut(false);
     const { maxRowBytes: maxBytes } = this.#options;
     if (this.#held.length <= maxBytes) return;
-    const problem = `a quote is not closed within ${maxBytes} bytes, which is the most that a row may have`;
+    const problem = `a quote is not closed within ${maxBytes} bytes, which is the most that a row may have: ${NO_QUOTING}`;
     throw refuse(this.#line, problem, 'ERR_MILLRACE_RECORD_TOO_LARGE', { maxBytes });
   }
 
@@ -97,7 +98,7 @@ export class CsvTable implements Table {
     const first = this.#line;
     const rows: CsvRow[] = [];
     let problem: string | undefined;
-    for (const row of csvRows(text, header.separator, first)) {
+    for (const row of csvRows(text, { separator: header.separator, quote: this.#options.quote }, first)) {
       if (row.fault === 'open' && !isLast) {
         this.#held.push(text.subarray(row.start));
         break;
@@ -128,7 +129,7 @@ export class CsvTable implements Table {
     if (this.#options.singleHeader !== true) this.#names = header.replaced ?? header.names.map((name) => name ?? '');
     this.#isReordered = reorderedTest(this.#names);
     const { keyField, timestampField } = this.#options;
-    this.shape = tableShape(header.separator, header.names, this.#names, [keyField, timestampField]);
+    this.shape = tableShape({ ...this.#options, ...header }, header.names, this.#names, [keyField, timestampField]);
     this.#options.onHeader(text.subarray(0, header.end), header.names);
     return header;
   }
@@ -148,9 +149,15 @@ export class CsvTable implements Table {
     const { line, cells, fault } = row;
     if (fault !== undefined) throw refuse(line, QUOTE_FAULTS[fault]);
     if (isEmptyRow(row)) return BLANK;
+    if (!this.#hasWarnedOfQuotes && spansRows(row, separator, names.length)) {
+      this.#hasWarnedOfQuotes = true;
+      const lines = `lines ${line} to ${row.nextLine - 1}`;
+      this.#options.warn(`${lines} look like rows, but quotes join them into one: ${NO_QUOTING}`);
+    }
     if (!isUtf8(row.text)) throw refuse(line, NOT_UTF8);
     if (cells.length !== names.length) {
-      const advice = cells.length > names.length ? `: a cell that contains ${quote(separator)} must be in quotes` : '';
+      const remedy = this.#options.quote === 'none' ? 'cannot be read with --quote none' : 'must be in quotes';
+      const advice = cells.length > names.length ? `: a cell that contains ${quote(separator)} ${remedy}` : '';
       throw refuse(
         line,
         `the row must have as many cells as ${this.#source}, ${names.length}, not ${cells.length}${advice}`,

@@ -11,6 +11,7 @@ import { MIB, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
 import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
 import type { Warn } from '../../text/input-forms.ts';
 import { LINE_FORMATS } from '../../text/line-reader.ts';
+import { QUOTINGS } from '../../text/table-shape.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import type { AnyLoadOptions, PayloadOptions } from './options.ts';
 import { DEFAULTS, type LoadSettings, PROFILES, STAMP_BYTES } from './settings.ts';
@@ -37,6 +38,7 @@ const PAYLOAD_CHECKS: Readonly<Record<keyof PayloadOptions, Check>> = {
   format: oneOf(LINE_FORMATS),
   timestampUnit: oneOf(TIMESTAMP_UNITS),
   dateOrder: oneOf(DATE_ORDERS),
+  quote: oneOf(QUOTINGS),
   headerLine: positive,
   columns: texts,
   headers: (_name, headers) => checkedRecord({ value: null, headers }),

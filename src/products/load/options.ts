@@ -11,6 +11,8 @@ export interface PayloadOptions {
   readonly csv?: boolean | undefined;
   /** The character between CSV cells. By default it is detected. */
   readonly separator?: string | undefined;
+  /** `none`: a quote in CSV is a character like any other. Default `double`, as in RFC 4180. */
+  readonly quote?: 'double' | 'none' | undefined;
   /** The line of the CSV header, from 1. */
   readonly headerLine?: number | undefined;
   /** The names for CSV without a header. With `headerLine`, they replace the header. */

@@ -7,16 +7,17 @@ typedef struct {
 
 static Cell cells[COLUMNS];
 static struct {
-  u32 separator, columns, unnamed;
+  u32 separator, has_quoting, columns, unnamed;
 } table;
 
 /* `unnamed`: how many cells of a later header could be anything but a name. */
-EXPORT("configure_table") void configure_table(u32 separator, u32 columns, u32 unnamed) {
-  table = (typeof(table)){separator, columns, unnamed};
+EXPORT("configure_table") void configure_table(u32 separator, u32 has_quoting, u32 columns, u32 unnamed) {
+  table = (typeof(table)){separator, has_quoting, columns, unnamed};
 }
 
 /* The line behind the first one that leaves no quoted cell open. The caller's parser has the last word. */
 static u32 after_csv_row(u32 line, u32 is_open) {
+  if (!table.has_quoting) return line + 1;
   do {
     const u8 *start = line_start(line), *end = line_end(line);
     for (const u8 *at = start; (at = find(at, end, '"')) < end; at++) {
@@ -38,18 +39,21 @@ INLINE const u8 *cells_end(u32 line) {
 /* Finds the cells of the row, and moves `*line` to its last line. Returns whether it has one for each column. */
 static int cut_cells(u32 *line) {
   const u8 *at = line_start(*line), *end = cells_end(*line), *last = line_end(line_count - 1);
+  const u8 odd_byte = table.has_quoting ? '"' : '\r';
   for (Cell *cell = cells;; cell++, at++) {
     cell->has_quotes = 0;
-    if (at < end && *at == '"') {
+    if (at < end && *at == '"' && table.has_quoting) {
+      /* The cell ends at the first quote that is not doubled, which may be on a later line. */
       for (cell->at = ++at; (at = find(at, last, '"')) + 1 < last && at[1] == '"'; at += 2) cell->has_quotes = 1;
       if (at == last) return 0;
       cell->end = at++;
       while (cell->end >= line_end(*line)) end = cells_end(++*line);
     } else {
+      /* The cell also stops at a stray quote or CR. No separator follows then, so the row is left to the caller. */
       cell->at = at;
       for (u32 count = 16; count == 16 && at < end; at += count) {
         v128_t bytes = wasm_v128_load(at);
-        v128_t odd = wasm_v128_or(equal(bytes, '"'), equal(bytes, '\r'));
+        v128_t odd = wasm_v128_or(equal(bytes, odd_byte), equal(bytes, '\r'));
         count = before(wasm_v128_or(equal(bytes, table.separator), odd));
       }
       cell->end = at = at < end ? at : end;
@@ -118,10 +122,21 @@ static u8 *put_object(u8 *start) {
   return PUT(out, "}");
 }
 
+/* Whether the line would be a whole row if its quotes meant nothing. */
+static int has_table_width(u32 line) {
+  const u8 *end = line_end(line);
+  u32 count = 1;
+  for (const u8 *at = line_start(line); (at = find(at, end, table.separator)) < end; at++) count++;
+  return count == table.columns;
+}
+
 static u32 read_csv(u32 *line) {
-  const u8 *start = line_start(*line);
+  const u32 first = *line;
+  const u8 *start = line_start(first);
   int is_blank = start == cells_end(*line), has_mark = is_same(start, (const u8 *)"\xef\xbb\xbf", 3);
   if (!is_blank && (has_mark || !cut_cells(line) || !is_data())) return UNSURE;
+  if (*line > first && !(settings.doubts & SPANS_ROWS) && has_table_width(first) && has_table_width(*line))
+    draft.doubts |= SPANS_ROWS;
   *line += 1;
   if (is_blank) return BLANK;
   if (settings.time >= 0 && !take_time(cells[settings.time].at, cells[settings.time].end)) return UNSURE;
