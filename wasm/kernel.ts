@@ -106,6 +106,7 @@ export interface TextKernel extends Pick<KernelMemory, 'memory'>, TextNumbers {
     key: number,
     time: number,
     power: number,
+    dateOrder: number,
   ): void;
   configure_table(separator: number, hasQuoting: number, columns: number, unnamed: number): void;
   stage(line: number, isOpen: number, leastId: number, expired: number): void;

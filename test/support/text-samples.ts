@@ -29,6 +29,15 @@ export const USUAL_TEXTS: Readonly<Record<string, readonly [text: string, readin
   'times without a zone': [lines((n) => json(n, iso(n).slice(0, 19).replace('T', ' '))), FIELDS],
   'days alone': [lines((n) => json(n, `19${n + 10}-02-28`)), FIELDS],
   'times with slashes': [lines((n) => json(n, iso(n).slice(0, 16).replace('T', ' ').replaceAll('-', '/'))), FIELDS],
+  'days without leading zeros': [lines((n) => json(n, `2014-${1 + (n % 12)}-${1 + (n % 28)}`)), FIELDS],
+  'days with the month first': [
+    lines((n) => json(n, `${1 + (n % 12)}/${1 + (n % 28)}/2015${['', ' 9:05', ' 12:05:30 AM', ' 1:05 pm'][n % 4]}`)),
+    { ...FIELDS, dateOrder: 'mdy' },
+  ],
+  'days with the day first': [
+    table((n) => `${1 + (n % 28)}.0${1 + (n % 9)}.2015 23:59:${n % 6}0,u${n},x`),
+    { ...CSV, dateOrder: 'dmy' },
+  ],
   'seconds with a fraction': [lines((n) => json(n, 1_790_000_000.123_4 + n)), { ...FIELDS, timestampUnit: 's' }],
   'nanoseconds as text': [lines((n) => json(n, `17900000001234567${n + 10}`)), { ...FIELDS, timestampUnit: 'ns' }],
   'times that have expired': [lines((n) => json(n, n)), { ...FIELDS, timestampUnit: 'ms', limits: { maxAge: 1 } }],

@@ -70,19 +70,28 @@ test('generated times are read alike', async () => {
   const two = (max: number) => fc.nat(max).map((number) => String(number).padStart(2, '0'));
   const joined = (...parts: fc.Arbitrary<string>[]) => fc.tuple(...parts).map((all) => all.join(''));
   const maybe = (part: fc.Arbitrary<string>) => fc.oneof(of(''), part, part);
-  const day = of('-', '-', '/').chain((dash) =>
-    joined(of('0000', '0999', '1000', '1900', '1969', '2000', '2024', '9999'), of(dash), two(13), of(dash), two(32)),
+  const short = (max: number) => fc.oneof(two(max), two(max), fc.nat(max).map(String));
+  const year = of('0000', '0999', '1000', '1499', '1500', '1900', '1969', '2000', '2024', '9999', '24', '20245');
+  const day = of('-', '-', '/', '.').chain((dash) =>
+    fc.oneof(
+      joined(year, of(dash), short(13), of(dash, dash, dash, '-'), short(32)),
+      joined(short(13), of(dash), short(13), of(dash), year),
+      joined(short(32), of(dash), short(32), of(dash), year),
+    ),
   );
   const zone = fc.oneof(
-    of('Z', 'z', ' UTC', 'GMT', ' Z'),
+    of('Z', 'z', ' UTC', 'GMT', ' Z', ' AM', ' pm', 'PM', ' xm'),
     joined(of('+', '-', ' +'), two(15), of('', ':00', '30', ':60', ':')),
   );
   const seconds = joined(of(':'), two(61), maybe(of('.1', ',12', '.123456789', '.')));
-  const date = joined(day, maybe(joined(of('T', 't', ' '), two(25), of(':'), two(60), maybe(seconds), maybe(zone))));
+  const date = joined(
+    day,
+    maybe(joined(of('T', 't', ' ', ' '), short(25), of(':'), two(60), maybe(seconds), maybe(zone))),
+  );
   const digits = fc.string({ unit: of('0', '1', '9'), maxLength: 22, size: 'max' });
   const number = joined(of('', '', '-'), digits, maybe(joined(of('.'), digits)));
   const units = fc.constantFrom({}, ...(['s', 'ms', 'us', 'ns'] as const).map((timestampUnit) => ({ timestampUnit })));
-  const orders = fc.constantFrom({}, { dateOrder: 'dmy' } as const);
+  const orders = fc.constantFrom({}, { dateOrder: 'dmy' } as const, { dateOrder: 'mdy' } as const);
   const times = fc.array(fc.oneof(date, date, number), { minLength: 12, maxLength: 12 });
   const property = fc.asyncProperty(times, units, orders, async (all, unit, order) => {
     await same(all.map((time) => `{"t":"${time}"}\n`).join(''), { timestampField: 't', ...unit, ...order });

@@ -25,15 +25,16 @@ static struct {
   i32 key, time;
   /* The power of ten that makes milliseconds of a number. */
   i32 power;
+  u32 date_order;
   double expired;
 } settings;
 
 /* `doubts` are those that the caller has warned of. */
 EXPORT("configure")
 void configure(u32 form, u32 record_bytes_max, u32 is_published, u32 header_count, u32 header_bytes, u32 doubts,
-               i32 key, i32 time, i32 power) {
+               i32 key, i32 time, i32 power, u32 date_order) {
   settings = (typeof(settings)){form, record_bytes_max, is_published, header_count, header_bytes, doubts, key, time,
-                                power, 0};
+                                power, date_order, 0};
 }
 
 static struct {
@@ -80,7 +81,7 @@ static int take_time(const u8 *at, const u8 *end) {
   while (at < end && *at == ' ') at++;
   while (at < end && end[-1] == ' ') end--;
   int lacks_zone = 0;
-  i64 time = date_of(at, end, &lacks_zone);
+  i64 time = date_of(at, end, settings.date_order, &lacks_zone);
   if (time == NO_NUMBER) {
     if (settings.power == NO_UNIT) return 0;
     time = scaled_number(at, end, settings.power);

@@ -47,15 +47,47 @@ INLINE u32 two_digits(const u8 *at, const u8 *end) {
   return end - at >= 2 && is_digit(at[0]) && is_digit(at[1]) ? 10 * (at[0] - '0') + (at[1] - '0') : 100;
 }
 
-/* The midnight of yyyy-mm-dd, whatever stands between the numbers. */
-static i64 day_of(const u8 *at) {
-  i32 year = natural_of(at, at + 4), month = two_digits(at + 5, at + 7), day = two_digits(at + 8, at + 10);
+/* Takes one or two digits at `*at`. Above 99 if there are none. */
+INLINE u32 short_number(const u8 **at, const u8 *end) {
+  u32 value = 100;
+  if (*at < end && is_digit(**at)) value = *(*at)++ - '0';
+  if (*at < end && is_digit(**at)) value = 10 * value + (*(*at)++ - '0');
+  return value;
+}
+
+INLINE i64 midnight_of(i32 year, i32 month, i32 day) {
   int is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
   if (year < 1000 || month < 1 || month > 12 || day < 1) return NO_NUMBER;
   if (day > (month == 2 ? 28 + is_leap : 30 + ((month + month / 8) & 1))) return NO_NUMBER;
   year -= month < 3;
   i32 in_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
   return (365 * year + year / 4 - year / 100 + year / 400 + in_year - DAYS_TO_1970) * DAY;
+}
+
+/* Of day and month, where both come before the year. */
+enum { NO_ORDER, DAY_FIRST, MONTH_FIRST };
+
+/* Takes a day at `*from`: three numbers with one of - / . between them, of which the first or the last is the year. */
+INLINE i64 day_of(const u8 **from, const u8 *end, u32 order) {
+  if (end - *from < 8) return NO_NUMBER;
+  const u8 *at = *from;
+  i32 year = natural_of(at, at + 4);
+  int is_year_first = year >= 0;
+  u32 first = 0;
+  if (is_year_first) at += 4;
+  else first = short_number(&at, end);
+  u8 separator = *at++;
+  u32 second = short_number(&at, end);
+  if ((separator != '-' && separator != '/' && separator != '.') || *at++ != separator) return NO_NUMBER;
+  if (is_year_first) {
+    u32 day = short_number(&at, end);
+    *from = at;
+    return midnight_of(year, second, day);
+  }
+  /* `calendar-day.ts` takes a lower number for an offset. */
+  if (order == NO_ORDER || end - at < 4 || (year = natural_of(at, at + 4)) < 1500) return NO_NUMBER;
+  *from = at + 4;
+  return order == DAY_FIRST ? midnight_of(year, second, first) : midnight_of(year, first, second);
 }
 
 /* Milliseconds east of UTC, of Z, UTC, +01, +0100 or +01:00. */
@@ -69,23 +101,34 @@ static i64 zone_of(const u8 *at, const u8 *end) {
   return (*at == '+' ? 60000LL : -60000LL) * size;
 }
 
-/* Of ISO 8601 with its dashes and colons, and of yyyy/mm/dd hh:mm:ss. Sets `*lacks_zone` where UTC is assumed. */
-static i64 date_of(const u8 *at, const u8 *end, int *lacks_zone) {
-  if (end - at < 10 || at[4] != at[7] || (at[4] != '-' && at[4] != '/')) return NO_NUMBER;
-  int is_iso = at[4] == '-';
-  i64 time = day_of(at);
+/*
+ * Of ISO 8601 with its dashes and colons, and of forms without a zone such as 2014/7/1 9:05 and 3/14/2015 9:05:00 PM.
+ * Sets `*lacks_zone` where UTC is assumed.
+ */
+static i64 date_of(const u8 *start, const u8 *end, u32 order, int *lacks_zone) {
+  const u8 *at = start;
+  i64 time = day_of(&at, end, order);
+  int is_iso = at == start + 10 && start[4] == '-';
   *lacks_zone = !is_iso;
-  if (time == NO_NUMBER || end - at == 10) return time;
-  u32 hours = two_digits(at + 11, end), minutes = two_digits(at + 14, end), seconds = 0;
-  if ((at[10] != ' ' && (!is_iso || (at[10] | 32) != 't')) || at[13] != ':') return NO_NUMBER;
+  if (time == NO_NUMBER || at == end) return time;
+  u8 mark = *at++;
+  u32 hours = short_number(&at, end), minutes = two_digits(at + 1, end), seconds = 0;
+  is_iso &= at == start + 13;
+  if ((mark != ' ' && (!is_iso || (mark | 32) != 't')) || *at != ':') return NO_NUMBER;
+  at += 3;
   /* It may be a period, as in 08:00-09:00, which deserves a warning. */
-  if (at[10] == ' ' && end - at > 21 && at[16] != ':' && end[-6] == '-') return NO_NUMBER;
-  if ((at += 16) < end && *at == ':') {
+  if (mark == ' ' && end - at > 5 && *at != ':' && end[-6] == '-') return NO_NUMBER;
+  if (at < end && *at == ':') {
     seconds = two_digits(at + 1, end);
     if ((at += 3) + 1 < end && (*at == '.' || *at == ',') && is_digit(at[1]))
       for (u32 scale = 100; ++at < end && is_digit(*at); scale /= 10) time += scale * (*at - '0');
   }
   if (hours > 23 || minutes > 59 || seconds > 59) return NO_NUMBER;
+  if (end - at == 3 && at[0] == ' ' && (at[2] | 32) == 'm') {
+    if (hours > 12 || ((at[1] | 32) != 'a' && (at[1] | 32) != 'p')) return NO_NUMBER;
+    hours = hours % 12 + ((at[1] | 32) == 'p' ? 12 : 0);
+    at = end;
+  }
   time += 1000 * (3600 * hours + 60 * minutes + seconds);
   if ((*lacks_zone = at == end)) return time;
   i64 east = is_iso ? zone_of(at, end) : NO_NUMBER;
