@@ -1,5 +1,6 @@
 /** The text kernel of this thread, and views of its memory. `wasm/kernel/text/memory.h` describes each area. */
 import { startTextKernel, type TextArea, type TextKernel } from '../../wasm/kernel.ts';
+import { hasSpareAddressSpace } from '../base/address-space.ts';
 
 type ViewType<View> = new (buffer: ArrayBuffer, at: number, length: number) => View;
 
@@ -52,8 +53,9 @@ export class TextMemory {
 let memory: TextMemory | undefined;
 let isOff = false;
 
-/** `undefined` where the kernel cannot run. */
+/** `undefined` where the kernel cannot run, or would take address space that a store needs. */
 export function textMemory(): TextMemory | undefined {
+  isOff ||= memory === undefined && !hasSpareAddressSpace();
   if (isOff) return undefined;
   try {
     return (memory ??= new TextMemory());

@@ -47,6 +47,20 @@ suite('an address-space limit', { skip }, () => {
     assert.match(output, /records .* offsets 0 to/);
   });
 
+  test('leaves the text kernel off unless a store can spare its memory', (t) => {
+    const module = JSON.stringify(new URL('../../src/codec/text-memory.js', import.meta.url));
+    const run = project(t, { 'app.mjs': `console.log((await import(${module})).textMemory() !== undefined);` });
+    const commands = [
+      limited(100, 'app.mjs'),
+      limited(200, 'app.mjs'),
+      limited(2, '--disable-wasm-trap-handler', 'app.mjs'),
+    ];
+    assert.deepEqual(
+      commands.map((command) => run(command)),
+      ['false\n', 'true\n', 'true\n'],
+    );
+  });
+
   // Each 10 GiB admit one more WebAssembly memory: checksums, the ring, the WAL thread's, the pool thread's.
   for (const gib of [6, 16, 26, 36, 46, 56]) {
     test(`of ${gib} GiB is named in the error`, (t) => {

@@ -15,7 +15,8 @@ wasm-ld "${link[@]}" --export=__heap_base -o "$target/lines.wasm" "$scratch/line
 clang "${flags[@]}" -o "$scratch/crc32c.o" crc32c.c
 wasm-ld "${link[@]}" -o "$target/crc32c.wasm" "$scratch/crc32c.o"
 clang "${flags[@]}" -o "$scratch/text.o" text.c
-wasm-ld "${link[@]}" -o "$target/text.wasm" "$scratch/text.o"
+# Without guard regions, Node reserves a memory's maximum as address space.
+wasm-ld "${link[@]}" --max-memory=8388608 -o "$target/text.wasm" "$scratch/text.o"
 # Shared memory may be imported only by a module that was built for it; this one touches none on its own account.
 clang "${flags[@]}" -matomics -o "$scratch/ring.o" ring.c
 wasm-ld "${link[@]}" --import-memory --shared-memory --max-memory=4294967296 -o "$target/ring.wasm" "$scratch/ring.o"
