@@ -73,7 +73,20 @@ suite('millrace load', () => {
 
   test('--remove deletes the directory that it made', async () => {
     const dir = join(folder, 'removed');
-    await succeed(['load', dir, ...short, '--profile', 'burst', '--batch', '8', '--followers', '0', '--remove']);
+    await succeed([
+      'load',
+      dir,
+      ...short,
+      '--profile',
+      'burst',
+      '--period',
+      '1',
+      '--batch',
+      '8',
+      '--followers',
+      '0',
+      '--remove',
+    ]);
     assert.ok(!existsSync(dir));
   });
 

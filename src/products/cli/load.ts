@@ -19,7 +19,6 @@ import { storeCommand, type StoreLocation } from './store-location.ts';
 interface Flags extends LoadOptions {
   readonly threshold?: LoadOptions['thresholds'];
   readonly header?: LoadOptions['headers'];
-  readonly records?: string;
   readonly json?: boolean;
 }
 
@@ -33,7 +32,8 @@ export function loadCommand(): Command {
         "record's scheduled time until it is durable, and until a follower has read it. In a directory, it creates " +
         'a store and keeps it for further tests. Elsewhere, it writes to new streams with a prefix of their own. ' +
         'The verdict is "did not keep up" below 95 % of the asked rate, above 1 s of latency at p99, or with a ' +
-        'growing backlog. Exit code 4 if a threshold is missed; 1 if --verify finds a fault, or if a record was ' +
+        'growing backlog. Exit code 4 if a threshold is missed; 1 if --verify finds a fault, if the test is too ' +
+        'short for a burst, or if a record was ' +
         'rejected, never sent or never acknowledged and no threshold allows that.',
     )
     .option('--objects <place>', `with --coordinator: ${PLACES}`)
@@ -121,7 +121,7 @@ function withResults(command: Command): void {
     .option('--json', 'print the result, samples included, as a JSON object');
 }
 
-async function load({ threshold: thresholds, header: headers, json = false, records, ...flags }: Flags): Promise<void> {
+async function load({ threshold: thresholds, header: headers, json = false, ...flags }: Flags): Promise<void> {
   // Loaded here: no other command needs them.
   const { loadTest } = await import('../load/load-test.ts');
   const { sampleText, loadText } = await import('../load/text.ts');
@@ -139,7 +139,6 @@ async function load({ threshold: thresholds, header: headers, json = false, reco
     flags.signal?.addEventListener('abort', () => remark(note, 'stopping; a second Ctrl-C exits without a result'));
   }
   const options: LoadOptions = {
-    payloadFile: records,
     ...flags,
     thresholds,
     headers,

@@ -43,7 +43,13 @@ type Measured = LoadFigures & Pick<LoadResult, 'verification'>;
 export async function loadTest(options: AnyLoadOptions, caller: Caller): Promise<LoadResult> {
   const warn = onceEach(caller.warn);
   const common = settingsOf(options, warn);
-  const { payloadFile, record, report, progress, token = process.env['MILLRACE_TOKEN'] ?? '' } = options;
+  const {
+    records: payloadFile = options.payloadFile,
+    record,
+    report,
+    progress,
+    token = process.env['MILLRACE_TOKEN'] ?? '',
+  } = options;
   const signal = AbortSignal.any(options.signal === undefined ? [] : [options.signal]);
   setMaxListeners(0, signal);
   const limits = (options.thresholds ?? []).map((text) => parseThreshold(text, common.followers));

@@ -14,6 +14,7 @@ import { LINE_FORMATS } from '../../text/line-reader.ts';
 import { QUOTINGS } from '../../text/table-shape.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import type { AnyLoadOptions, PayloadOptions } from './options.ts';
+import { missingLoad } from './plan.ts';
 import { DEFAULTS, type LoadSettings, PROFILES, STAMP_BYTES } from './settings.ts';
 import { STREAM_PREFIX } from './targets.ts';
 
@@ -45,7 +46,7 @@ const PAYLOAD_CHECKS: Readonly<Record<keyof PayloadOptions, Check>> = {
 };
 
 const CHECKS: Readonly<Record<Name, Check>> = {
-  ...each(text, 'target', 'token', 'coordinator', 'objects', 'payloadFile', 'report'),
+  ...each(text, 'target', 'token', 'coordinator', 'objects', 'records', 'payloadFile', 'report'),
   ...each(positive, 'rate', 'lowRate', 'seconds', 'period', 'batch', 'streams', 'producers'),
   ...each(positive, 'maxInFlight', 'connections', 'slots', 'slotBytes'),
   ...each(count, 'size', 'warmUp', 'keys', 'threads', 'followers'),
@@ -76,7 +77,12 @@ export function settingsOf(options: AnyLoadOptions, warn: Warn): LoadSettings {
     seconds: given('seconds'),
     warmUpSeconds: given('warmUp'),
     period: given('period'),
-    records: options.payloadFile !== undefined ? 'file' : options.record === undefined ? 'made up' : 'function',
+    records:
+      (options.records ?? options.payloadFile) !== undefined
+        ? 'file'
+        : options.record === undefined
+          ? 'made up'
+          : 'function',
     recordBytes: given('size'),
     batch: options.batch ?? (isServer ? 100 : 1),
     streams: given('streams'),
@@ -145,12 +151,16 @@ function checkCombinations(options: AnyLoadOptions, settings: LoadSettings, warn
   if (target !== 'shared') refuse(['inline'], 'requires --coordinator');
   else refuse(['threads'], 'must not be combined with --coordinator: run several tests at once instead');
   if (target !== 'directory') refuse(['eagerCompaction', 'slots', 'slotBytes', 'preallocate'], 'requires a directory');
-  if (records !== 'file') refuse(Object.keys(PAYLOAD_CHECKS) as Name[], 'requires --payload-file');
+  if (records !== 'file') refuse(Object.keys(PAYLOAD_CHECKS) as Name[], 'requires --records');
+  if (options.records !== undefined) refuse(['payloadFile'], 'is another name of --records: specify only one');
   if (records !== 'made up') refuse(['size', 'keys'], 'is for made-up records, and must not be used with your own');
-  if (options.record !== undefined) refuse(['payloadFile', 'threads'], 'must not be combined with --record');
+  if (options.record !== undefined) refuse(['records', 'payloadFile', 'threads'], 'must not be combined with --record');
   if (profile !== 'steady') refuse(['findMax'], 'requires --profile steady');
   else if (isSet(options.lowRate)) warn('--low-rate is ignored without --profile ramp or burst');
   if (profile !== 'burst' && isSet(options.period)) warn('--period is ignored without --profile burst');
+  if (profile !== 'steady' && settings.lowRate >= settings.rate) warn(`--rate is not above --low-rate: it is no peak`);
+  const missing = isSet(options.findMax) ? undefined : missingLoad(settings);
+  if (missing !== undefined) warn(`the test will fail, because ${missing}`);
 }
 
 /** For a script, which has options where the command has flags. */

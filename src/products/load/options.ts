@@ -81,6 +81,8 @@ export interface LoadOptions<Made extends GivenRecord = RecordInput> extends Pay
   /** Distinct keys of made-up records, in streams compacted by key. Default 0, for no keys. */
   readonly keys?: number | undefined;
   /** Sends the records of this file, again and again. `-` is standard input. */
+  readonly records?: string | undefined;
+  /** Another name of `records`. */
   readonly payloadFile?: string | undefined;
   /** Makes each record when it is sent. `index` counts from 0 and includes the warm-up. Not with `threads`. */
   readonly record?: ((index: number) => Made) | undefined;

@@ -36,6 +36,19 @@ export function keyNumberOf(id: number, settings: Pick<LoadSettings, 'threads' |
   return Math.floor(id / sendersOf(settings)) % settings.keys;
 }
 
+/** Why the schedule lacks the load that the settings ask for, if it does. */
+export function missingLoad(settings: LoadSettings): string | undefined {
+  const { profile, rate, lowRate, seconds, period } = settings;
+  const countOf = (changed: Partial<LoadSettings>): number =>
+    new Schedule(planOf({ ...settings, ...changed }, false).measured.segments).count;
+  const count = countOf({});
+  if (count === 0) return `no record is due within ${seconds} s: raise --rate or --seconds`;
+  if (profile === 'steady' || rate <= lowRate || count > countOf({ rate: lowRate })) return undefined;
+  const remedy =
+    profile === 'burst' && seconds < period ? `set --seconds to the --period of ${period}` : 'raise --rate';
+  return `no ${profile} is sent within ${seconds} s, only the low rate: ${remedy}`;
+}
+
 /** A trial of a search may ask for far too much, so it does not work off its backlog. */
 export function planOf(settings: LoadSettings, isTrial: boolean): Plan {
   const senders = sendersOf(settings);

@@ -109,7 +109,7 @@ export interface LoadFigures {
 
 /** Whether the test kept up with its schedule, by fixed rules. */
 export interface LoadVerdict {
-  /** `null` for a test that was interrupted. */
+  /** `null` for a test that was interrupted, or whose schedule lacks the load that was asked for. */
   readonly keptUp: boolean | null;
   /** Records a second, over the whole test. */
   readonly askedRate: number;

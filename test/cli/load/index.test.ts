@@ -210,7 +210,7 @@ test('wrong options are refused by their names, before a store is made', async (
     [{ rate: '5' }, 'option rate must'],
     [{ target: undefined }, 'specify either'],
     [{ thresholds: 'p99<1' }, 'array of strings'],
-    [{ keyField: 'a' }, 'keyField requires payloadFile'],
+    [{ keyField: 'a' }, 'keyField requires records'],
     [{ payloadFile: file, size: 9 }, 'size is for made-up records'],
     [{ payloadFile: file, report: file }, 'would overwrite'],
     [{ record: String, threads: 1 }, 'threads must not be combined with record'],
@@ -224,4 +224,39 @@ test('wrong options are refused by their names, before a store is made', async (
   }
   await assert.rejects(load({ target: dir, size: 16 * MIB + 1 }), coded('ERR_MILLRACE_RECORD_TOO_LARGE', '16 MiB'));
   assert.ok(!existsSync(dir));
+});
+
+test('a test whose schedule lacks the load that was asked for fails, and names the cause', async (t) => {
+  const { target } = await served(t);
+  const common = { ...SHORT, target, token, thresholds: ['errors==0'] };
+  const cases: [LoadOptions, RegExp | undefined][] = [
+    [{ profile: 'burst', period: 30 }, /^no burst is sent within 1 s.*--period of 30$/],
+    [{ profile: 'ramp', rate: 2, lowRate: 1 }, /^no ramp is sent/],
+    [{ rate: 1, threads: 2, streams: 2 }, /^no record is due/],
+    [{ profile: 'burst', period: 1 }, undefined],
+    [{ profile: 'ramp' }, undefined],
+    [{ profile: 'ramp', lowRate: 200 }, undefined],
+  ];
+  for (const [options, cause] of cases) {
+    const { outcome, verdict } = await load({ ...common, ...options });
+    assert.deepEqual([outcome, verdict.keptUp === null], cause ? ['failed', true] : ['passed', false]);
+    if (cause) assert.match(verdict.reasons.join(), cause);
+  }
+  const { code, stdout, stderr } = await runCli(['load', target, ...FLAGS, '--token', token, '--profile', 'burst']);
+  assert.equal(code, 1);
+  for (const output of [stdout, stderr]) assert.match(output, /no burst is sent/);
+});
+
+test('a script names its file as the command does, or by the older name', async (t) => {
+  const { target, pathOf } = await served(t);
+  const file = pathOf('songs');
+  writeFileSync(file, 'a\tb\n"1\t2\n');
+  const common = { ...SHORT, target, token, csv: true, quote: 'none' } as const;
+  for (const name of ['records', 'payloadFile']) {
+    const { settings } = await load({ ...common, [name]: file });
+    assert.deepEqual([settings.records, settings.recordBytes], ['file', String.raw`{"a":"\"1","b":"2"}`.length]);
+  }
+  for (const other of [{ payloadFile: file }, { record: String }]) {
+    await assert.rejects(load({ ...common, records: file, ...other }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  }
 });

@@ -15,7 +15,7 @@ const samplesOf = (...medians: number[]): LoadSample[] => medians.map((p50) => (
 
 /** Ten seconds at 1,000 records a second that went well. */
 const GOOD = {
-  settings: { profile: 'steady', rate: 1_000, lowRate: 100, seconds: 10, period: 4, followers: 1 },
+  settings: { profile: 'steady', rate: 1_000, lowRate: 100, seconds: 10, period: 4, threads: 0, followers: 1 },
   seconds: 10.002,
   acknowledged: 10_000,
   unsent: 0,
