@@ -29,9 +29,12 @@ export async function writeOutput<T>(
     throw usageError('--output must not replace a file inside the store');
   }
   const temporary = join(dirname(target), `.millrace-export-${randomUUID()}.tmp`);
-  const remove = (): void => removeFileSync(temporary);
+  let isCreated = false;
+  // Where the file cannot be created, its removal fails too, and would hide the cause.
+  const remove = (): void => (isCreated ? removeFileSync(temporary) : undefined);
   return withCleanup(remove, async () => {
     const file = await writing(path, () => openSync(temporary, 'wx', existing?.mode));
+    isCreated = true;
     let result: T;
     try {
       result = await work((bytes) => writing(path, () => promisify(writeFile)(file, bytes)));
