@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createReadStream, existsSync, rmSync } from 'node:fs';
+import { createReadStream, existsSync, rmSync, statSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -17,6 +17,11 @@ interface Server {
 }
 
 const NEWLINE = 10;
+/** Prints the peak RSS in KiB as the last line. `maxRSS` could be that of the parent. */
+const PEAK_METER = `data:text/javascript,${encodeURIComponent(String.raw`
+  import { readFileSync, writeSync } from 'node:fs';
+  process.on('exit', () => writeSync(1, /VmHWM:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'latin1'))[1]));
+`)}`;
 /** Once through the file would be only one or two flushes. */
 export const PRODUCED_PASSES = 4;
 
@@ -53,11 +58,14 @@ export class BuildRuns {
 
   export(format: 'ndjson' | 'parquet'): Cost {
     const file = join(this.#dir, `export.${format}`);
-    rmSync(file, { force: true });
     const output = ['--output', file, '--json'];
-    const cost = commandCost(process.execPath, [this.#cli, 'export', this.#source(), 's', ...output]);
-    assert.equal((JSON.parse(cost.output) as { records: number }).records, this.#inputs.rows);
-    return cost;
+    const args = ['--import', PEAK_METER, this.#cli, 'export', this.#source(), 's', ...output];
+    const cost = commandCost(process.execPath, args);
+    const [summary = '', peak] = cost.output.split('\n');
+    const { size } = statSync(file);
+    rmSync(file);
+    assert.equal((JSON.parse(summary) as { records: number }).records, this.#inputs.rows);
+    return { ...cost, peak: 1_024 * Number(peak), size };
   }
 
   read(): Cost {

@@ -7,6 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 export interface Cost {
   readonly cpu: number;
   readonly wall: number;
+  /** The peak RSS, and the size of the file that was written, in bytes. */
+  readonly peak?: number;
+  readonly size?: number;
 }
 
 const TICKS_PER_SECOND = 100;

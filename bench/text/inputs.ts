@@ -1,5 +1,5 @@
 /** The files of `npm run bench:text`: the same rows as CSV, as JSON lines, as records and in lines of about 1 KiB. */
-import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
 import { recordsOf } from '../start/corpus.ts';
@@ -69,10 +69,12 @@ export const CORPORA: readonly Corpus[] = [
   },
 ];
 
-export function writeInputs(dir: string, corpus: Corpus, rows: number): Inputs {
+/** Each file is written when it is first asked for. */
+export function inputsOf(dir: string, corpus: Corpus, rows: number): Inputs {
   mkdirSync(dir, { recursive: true });
   const write = (name: string, head: string, lineOf: (row: Row, index: number) => string): string => {
     const [path, rowAt] = [join(dir, name), corpus.rows()];
+    if (existsSync(path)) return path;
     const file = openSync(path, 'w');
     writeSync(file, head);
     for (let first = 0; first < rows; first += ROWS_AT_ONCE) {
@@ -96,15 +98,22 @@ export function writeInputs(dir: string, corpus: Corpus, rows: number): Inputs {
   return {
     rows,
     largeLines: Math.ceil(rows / perLine),
-    csv: write('rows.csv', header, (row) => `${csvOf(row)}\n`),
+    get csv() {
+      return write('rows.csv', header, (row) => `${csvOf(row)}\n`);
+    },
     // The kernel leaves a row that begins with a byte order mark to the parser.
-    oddCsv: write('odd.csv', header, (row, index) => `${index % 10 === 9 ? '\uFEFF' : ''}${csvOf(row)}\n`),
-    json: write('rows.ndjson', '', (row) => `${JSON.stringify(row)}\n`),
-    records: write('records.ndjson', '', (row) => `${recordOf(row)}\n`),
-    large: write(
-      'large.txt',
-      '',
-      (row, index) => JSON.stringify(row) + ((index + 1) % perLine === 0 || index + 1 === rows ? '\n' : ','),
-    ),
+    get oddCsv() {
+      return write('odd.csv', header, (row, index) => `${index % 10 === 9 ? '\uFEFF' : ''}${csvOf(row)}\n`);
+    },
+    get json() {
+      return write('rows.ndjson', '', (row) => `${JSON.stringify(row)}\n`);
+    },
+    get records() {
+      return write('records.ndjson', '', (row) => `${recordOf(row)}\n`);
+    },
+    get large() {
+      const endOf = (index: number): string => ((index + 1) % perLine === 0 || index + 1 === rows ? '\n' : ',');
+      return write('large.txt', '', (row, index) => JSON.stringify(row) + endOf(index));
+    },
   };
 }
