@@ -81,8 +81,8 @@ export interface CrcKernel extends Pick<KernelMemory, 'memory'> {
 
 /** Each `AREA` of `text/memory.h`. */
 export type TextArea =
-  | ('input' | 'output' | 'ranges' | 'times' | 'ids' | 'first_lines' | 'offsets' | 'header_counts')
-  | `${'key' | 'value'}_${'starts' | 'lengths' | 'kinds'}`
+  | ('input' | 'output' | 'ranges' | 'times' | 'ids' | 'first_lines' | 'offsets' | 'header_counts' | 'value_kinds')
+  | `${'key' | 'value'}_${'starts' | 'lengths'}`
   | ('key_path' | 'time_path' | 'common_headers' | 'names' | 'name_ends' | 'initials' | 'name_hashes');
 
 /** Each `RESULT` there. */

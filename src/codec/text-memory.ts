@@ -19,7 +19,6 @@ export class TextMemory {
   readonly valueStarts: Int32Array = this.#view(Int32Array, 'value_starts');
   readonly valueLengths: Int32Array = this.#view(Int32Array, 'value_lengths');
   readonly headerCounts: Int32Array = this.#view(Int32Array, 'header_counts');
-  readonly keyKinds: Buffer = this.#bytes('key_kinds');
   readonly valueKinds: Buffer = this.#bytes('value_kinds');
   readonly keyPath: Buffer = this.#bytes('key_path');
   readonly timePath: Buffer = this.#bytes('time_path');

@@ -4,10 +4,8 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import type { RecordCursor } from '../record/record-cursor.ts';
 
 const LINE_FORM = { read: 0, request: 1, exported: 2 } as const;
-/** What a key or a value is to an export. A key is never `json`. */
-export const KIND = { nothing: 0, text: 1, binary: 2, json: 3 } as const;
-
-type Bytes = Uint8Array | null;
+/** What a value is to an export. */
+export const KIND = { nothing: 0, text: 1, binary: 2, json: 3, other: 4 } as const;
 
 /** Makes the line of a record, with its LF, as the kernel would. */
 type LineOf = (index: number) => Buffer;
@@ -40,38 +38,18 @@ export function writeLines(
   );
 }
 
-/**
- * Calls `plain` for each record with a copy of its key and of its value, and their kinds. For one whose JSON an export
- * would change, it calls `other`. Returns the bytes that the copies keep in memory.
- */
-export function classified(
-  batch: RecordBatch,
-  plain: (index: number, key: Bytes, keyKind: number, value: Bytes, valueKind: number) => void,
-  other: (index: number) => void,
-): number {
-  let copiedBytes = 0;
+/** The kind of each record's value. Above `json`, an export changes its JSON, or the kernel has not seen it. */
+export function valueKinds(batch: RecordBatch): Uint8Array {
+  const kinds = new Uint8Array(batch.length);
   inRows(
     batch,
-    (
-      { kernel, input, keyStarts, keyLengths, keyKinds, valueStarts, valueLengths, valueKinds },
-      first,
-      count,
-      bytes,
-    ) => {
-      kernel.classify(count);
-      const { buffer } = new Uint8Array(input.subarray(0, bytes));
-      copiedBytes += bytes;
-      const part = (start = 0, length = 0): Bytes => (length < 0 ? null : new Uint8Array(buffer, start, length));
-      for (let row = 0; row < count; row += 1) {
-        const kind = valueKinds[row] as number;
-        const key = part(keyStarts[row], keyLengths[row]);
-        if (kind > KIND.json) other(first + row);
-        else plain(first + row, key, keyKinds[row] as number, part(valueStarts[row], valueLengths[row]), kind);
-      }
+    (memory, first, count) => {
+      memory.kernel.classify(count);
+      memory.valueKinds.copy(kinds, first, 0, count);
     },
-    other,
+    (index) => (kinds[index] = KIND.other),
   );
-  return copiedBytes;
+  return kinds;
 }
 
 /**
@@ -80,15 +58,15 @@ export function classified(
  */
 function inRows(
   batch: RecordBatch,
-  loaded: (memory: TextMemory, first: number, count: number, bytes: number) => void,
+  loaded: (memory: TextMemory, first: number, count: number) => void,
   left: (index: number) => void,
 ): void {
   const memory = textMemory();
   const cursor = batch.cursor();
   cursor.next();
   for (let first = 0; first < batch.length;) {
-    const [count, bytes] = memory === undefined ? [0, 0] : loadRows(memory, cursor, batch.length - first);
-    if (memory !== undefined && count > 0) loaded(memory, first, count, bytes);
+    const count = memory === undefined ? 0 : loadRows(memory, cursor, batch.length - first);
+    if (memory !== undefined && count > 0) loaded(memory, first, count);
     else {
       left(first);
       cursor.next();
@@ -97,8 +75,8 @@ function inRows(
   }
 }
 
-/** Takes up to `most` records from the cursor's on, which may go backwards. */
-function loadRows(memory: TextMemory, cursor: RecordCursor, most: number): [count: number, bytes: number] {
+/** Takes up to `most` records from the cursor's on, which may go backwards. Returns how many. */
+function loadRows(memory: TextMemory, cursor: RecordCursor, most: number): number {
   const { input, offsets, times, keyStarts, keyLengths, valueStarts, valueLengths, headerCounts } = memory;
   let start = cursor.keyAt;
   let end = start;
@@ -121,5 +99,5 @@ function loadRows(memory: TextMemory, cursor: RecordCursor, most: number): [coun
   cursor.bytes.copy(input, 0, start, end);
   memory.kernel.loaded_rows(count, start);
   memory.fillings += 1;
-  return [count, end - start];
+  return count;
 }

@@ -86,8 +86,8 @@ function textsOf(records: readonly RecordInput[]) {
     read: shown(jsonLinesOf(batch)),
     backwards: shown(jsonLinesOf(batch.reversed())),
     exported: [...encoder.add('a "stream"', batch), encoder.end()].map(shown),
-    columns: Object.values(group.columns).map((cells: unknown[]) =>
-      cells.map((cell) => (cell instanceof Uint8Array ? shown(cell) : cell)),
+    columns: Object.values(group.columns).map(({ values, levels }) =>
+      [values, levels.slice(0, group.entries)].map(shown),
     ),
   };
 }

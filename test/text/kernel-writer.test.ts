@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { snappyUncompress } from 'hyparquet';
 import { textMemory } from '../../src/codec/text-memory.ts';
 import { linesOf } from '../../src/text/kernel-writer.ts';
-import { snappyCompressor } from '../../src/text/snappy.ts';
+import { compressByKernel } from '../../src/text/snappy.ts';
 import { assertSameTexts } from '../support/both-paths.ts';
 import { stagedOf } from '../support/staged-records.ts';
 import { shortOrLong } from '../support/length.ts';
@@ -59,7 +59,11 @@ test("records beyond the kernel's memory give the same lines and columns", async
 });
 
 test("the library reads the kernel's Snappy", () => {
-  const compress = snappyCompressor()!;
+  const compress = (bytes: Buffer) => {
+    const parts: Buffer[] = [];
+    assert.ok(compressByKernel(bytes, (part) => parts.push(Buffer.from(part))));
+    return Buffer.concat(parts);
+  };
   const part = fc.tuple(fc.uint8Array({ maxLength: 3_000, size: 'max' }), fc.nat(70_000));
   const property = fc.property(fc.array(part, { maxLength: 4 }), (parts) => {
     const bytes = Buffer.concat(parts.map(([unit, length]) => Buffer.alloc(length, unit.length > 0 ? unit : 0)));

@@ -11,7 +11,7 @@ import { AWKWARD } from './awkward-records.ts';
 
 const skip = whyNoDuckDb() ?? false;
 const NOON = Date.UTC(2026, 0, 31, 12);
-const ORDERS = 70_000;
+const ORDERS = 140_000;
 const LINES = `read_ndjson('awkward.ndjson', columns = {stream: 'TEXT', "offset": 'BIGINT', time: 'TIMESTAMPTZ',
   timestamp: 'BIGINT', key: 'TEXT', key_base64: 'TEXT', value: 'JSON', value_text: 'TEXT', value_base64: 'TEXT',
   headers: 'STRUCT(name TEXT, value TEXT, value_base64 TEXT)[]'})`;
@@ -67,7 +67,7 @@ for (const { format, table, binary } of FORMATS) {
     test('is filtered by time without a schema', async () => {
       const rows = await query(`SELECT min("offset"), sum(value.amount::INT) FROM 'orders.${format}'
         WHERE stream = 'orders' AND time >= '2026-01-31 12:00:30Z'`);
-      assert.deepEqual(rows, [['30000', '80000']]);
+      assert.deepEqual(rows, [['30000', '220000']]);
     });
   });
 }
@@ -81,10 +81,10 @@ test('the queries of the guide work', { skip }, async () => {
   const guide = readFileSync(join(ROOT, 'docs/guides/export.md'), 'utf8');
   const queries = [...guide.matchAll(/```sql\n(.*?);\n```/gs)].flatMap(([, block = '']) => block.split(';'));
   assert.deepEqual(await Promise.all(queries.map(query)), [
-    [['NZ', '140000.00']],
-    [['2026-01-31 12:00:00+00', '70000']],
+    [['NZ', '280000.00']],
+    [['2026-01-31 12:00:00+00', '140000']],
     [['orders', '50000']],
+    [['NZ', '280000']],
     [['NZ', '140000']],
-    [['NZ', '70000']],
   ]);
 });

@@ -126,10 +126,7 @@ EXPORT("format") u32 format(u32 form, u32 from, u32 to, u32 prefix_bytes) {
   return from;
 }
 
-/* Notes for each of the first `count` rows what its key and its value are to an export. */
+/* Notes for each of the first `count` rows what its value is to an export. */
 EXPORT("classify") void classify(u32 count) {
-  for (u32 row = 0; row < count; row++) {
-    key_kinds[row] = text_kind(input + key_starts[row], key_lengths[row]);
-    value_kinds[row] = value_kind(input + value_starts[row], value_lengths[row]);
-  }
+  for (u32 row = 0; row < count; row++) value_kinds[row] = value_kind(input + value_starts[row], value_lengths[row]);
 }

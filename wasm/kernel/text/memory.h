@@ -47,7 +47,6 @@ AREA(i32, value_starts, ROWS)
 AREA(i32, value_lengths, ROWS)
 AREA(i32, header_counts, ROWS)
 /* What `classify` has found. */
-AREA(u8, key_kinds, ROWS)
 AREA(u8, value_kinds, ROWS)
 AREA(u8, key_path, PATH_BYTES)
 AREA(u8, time_path, PATH_BYTES)

@@ -1,101 +1,123 @@
-/** The columns of one row group, filled a batch at a time. Text stays bytes: the library would encode it again. */
+/** The columns of one row group, filled from the bytes of batches without an object for each record. */
+import { isUtf8 } from 'node:buffer';
+import { viewOf } from '../../../base/bytes.ts';
 import type { RecordBatch } from '../../../index.ts';
-import { classified, KIND } from '../../../text/kernel-writer.ts';
-import { type Content, contentOf, isDate, type Row, withRow } from './row.ts';
+import { HEADERS_MAX, MIB } from '../../../limits/limits.ts';
+import type { RecordCursor } from '../../../record/record-cursor.ts';
+import { KIND, valueKinds } from '../../../text/kernel-writer.ts';
+import { Column } from './parquet-column.ts';
+import { type Content, isDate, type Row, withRow } from './row.ts';
 
-/** What a row or a header counts beside its content, so that empty ones fill a group too. */
-const ENTRY_BYTES = 256;
-const NO_HEADERS: readonly Header[] = [];
+/** The most records that `add` takes. A group exceeds its size by no more than these. */
+export const RECORDS_AT_ONCE = 256;
+const GROUP_BYTES: number = 16 * MIB;
+const GROUP_ENTRIES = 131_072;
+const ENTRIES_MAX: number = GROUP_ENTRIES + RECORDS_AT_ONCE * HEADERS_MAX;
+/** The definition levels of a header without this kind of value, and with it. Without a header, it is 0. */
+const HEADER = { lacks: 1, has: 2 } as const;
+const NOT_ASCII = 0x80808080;
 
-type Bytes = Uint8Array | null;
+export type ColumnName =
+  | ('stream' | 'offset' | 'time' | 'timestamp' | 'key' | 'keyBytes')
+  | ('value' | 'valueText' | 'valueBytes' | 'headerName' | 'headerText' | 'headerBytes');
 
-interface Header {
-  readonly name: string;
-  readonly value: Bytes;
-  readonly value_bytes: Bytes;
-}
-
-export interface Columns {
-  readonly stream: string[];
-  readonly offset: bigint[];
-  readonly time: (bigint | null)[];
-  readonly timestamp: bigint[];
-  readonly key: Bytes[];
-  readonly key_bytes: Bytes[];
-  readonly value: Bytes[];
-  readonly value_text: Bytes[];
-  readonly value_bytes: Bytes[];
-  readonly headers: (readonly Header[])[];
-}
+const column = (defined: number): Column => new Column(defined, ENTRIES_MAX);
 
 export class RowGroup {
-  readonly columns: Columns = {
-    stream: [],
-    offset: [],
-    time: [],
-    timestamp: [],
-    key: [],
-    key_bytes: [],
-    value: [],
-    value_text: [],
-    value_bytes: [],
-    headers: [],
+  readonly columns: Readonly<Record<ColumnName, Column>> = {
+    stream: column(0),
+    offset: column(0),
+    time: column(1),
+    timestamp: column(0),
+    key: column(1),
+    keyBytes: column(1),
+    value: column(1),
+    valueText: column(1),
+    valueBytes: column(1),
+    headerName: column(HEADER.lacks),
+    headerText: column(HEADER.has),
+    headerBytes: column(HEADER.has),
   };
-  /** About what it holds in memory. */
-  bytes: number = 0;
+  rows: number = 0;
+  /** Each header is an entry of the last three columns, and so is each row without one. */
+  entries: number = 0;
+  /** For each of these entries: 1 if it belongs to the same row as the one before. */
+  readonly repetitions: Uint8Array = new Uint8Array(ENTRIES_MAX);
+  /** The names of the first and the last stream in the order of UTF-8. */
+  bounds: readonly [least: Buffer, most: Buffer] | undefined;
 
+  get isFull(): boolean {
+    const bytes = Object.values(this.columns).reduce((sum, { length }) => sum + length, 0);
+    return bytes >= GROUP_BYTES || this.entries >= GROUP_ENTRIES;
+  }
+
+  /** The group must not be full, and the batch not empty. */
   add(stream: string, batch: RecordBatch): void {
+    const name = Buffer.from(stream);
+    const [least, most] = this.bounds ?? [name, name];
+    this.bounds = [name.compare(least) < 0 ? name : least, name.compare(most) > 0 ? name : most];
     const { columns } = this;
-    const addRow = (index: number): void => withRow(stream, batch.record(index), (row) => this.#addRow(row));
-    const copiedBytes = classified(
-      batch,
-      (index, key, keyKind, value, valueKind) => {
-        const given = batch.headers(index);
-        const headers =
-          given.length === 0 ? NO_HEADERS : given.map(([name, each]) => headerOf([name, contentOf(each)]));
-        this.#addPlace(stream, batch.offset(index), batch.timestamp(index), headers);
-        columns.key.push(keyKind === KIND.text ? key : null);
-        columns.key_bytes.push(keyKind === KIND.binary ? key : null);
-        columns.value.push(valueKind === KIND.json ? value : null);
-        columns.value_text.push(valueKind === KIND.text ? value : null);
-        columns.value_bytes.push(valueKind === KIND.binary ? value : null);
-      },
-      addRow,
-    );
-    this.bytes += copiedBytes;
+    const nameView = viewOf(name);
+    const kinds = valueKinds(batch);
+    const cursor = batch.cursor();
+    const view = viewOf(cursor.bytes);
+    for (let index = 0; cursor.next(); index += 1) {
+      const row = this.rows;
+      const { timestamp } = cursor;
+      columns.stream.addBytes(row, nameView, 0, name.length);
+      columns.offset.addInteger(row, cursor.offset);
+      if (isDate(timestamp)) columns.time.addInteger(row, timestamp);
+      columns.timestamp.addInteger(row, timestamp);
+      addTextOrBytes(row, view, cursor.keyAt, cursor.keyBytes, columns.key, columns.keyBytes);
+      const kind = kinds[index] as number;
+      if (kind > KIND.json) withRow(stream, batch.record(index), (found) => this.#addValueOf(found));
+      else if (kind !== KIND.nothing) {
+        const target = kind === KIND.json ? columns.value : kind === KIND.text ? columns.valueText : columns.valueBytes;
+        target.addBytes(row, view, cursor.valueAt, cursor.valueBytes);
+      }
+      if (cursor.headerCount > 0) this.#addHeaders(cursor, view);
+      this.entries += Math.max(1, cursor.headerCount);
+      this.rows += 1;
+    }
   }
 
-  #addRow({ stream, offset, timestamp, key, json, original, headers, bytes }: Row): void {
-    const { columns } = this;
-    this.#addPlace(stream, offset, timestamp, headers.map(headerOf));
-    columns.key.push(text(key));
-    columns.key_bytes.push(binary(key));
-    columns.value.push(text(json));
-    columns.value_text.push(text(original));
-    columns.value_bytes.push(binary(original));
-    this.bytes += bytes;
+  clear(): void {
+    for (const each of Object.values(this.columns)) each.clear(this.entries);
+    this.repetitions.fill(0, 0, this.entries);
+    this.rows = this.entries = 0;
+    this.bounds = undefined;
   }
 
-  #addPlace(stream: string, offset: number, timestamp: number, headers: readonly Header[]): void {
-    const { columns } = this;
-    const time = BigInt(timestamp);
-    columns.stream.push(stream);
-    columns.offset.push(BigInt(offset));
-    columns.time.push(isDate(timestamp) ? time : null);
-    columns.timestamp.push(time);
-    columns.headers.push(headers);
-    this.bytes += ENTRY_BYTES * (1 + headers.length);
+  #addValueOf({ json, original }: Row): void {
+    const { value, valueText, valueBytes } = this.columns;
+    addContent(this.rows, json, value);
+    addContent(this.rows, original, typeof original === 'string' ? valueText : valueBytes);
+  }
+
+  #addHeaders(cursor: RecordCursor, view: DataView): void {
+    const { headerName, headerText, headerBytes } = this.columns;
+    for (let entry = this.entries; cursor.nextHeader(); entry += 1) {
+      this.repetitions[entry] = Number(entry > this.entries);
+      headerName.addBytes(entry, view, cursor.headerNameAt, cursor.headerNameBytes);
+      headerText.levels[entry] = headerBytes.levels[entry] = HEADER.lacks;
+      addTextOrBytes(entry, view, cursor.headerValueAt, cursor.headerValueBytes, headerText, headerBytes);
+    }
   }
 }
 
-function headerOf([name, value]: Row['headers'][number]): Header {
-  return { name, value: text(value), value_bytes: binary(value) };
+/** A length of -1 is null in both columns. */
+function addTextOrBytes(entry: number, view: DataView, at: number, bytes: number, text: Column, binary: Column): void {
+  if (bytes < 0) return;
+  let bits = 0;
+  let done = 0;
+  for (; done + 4 <= bytes; done += 4) bits |= view.getInt32(at + done, true);
+  for (; done < bytes; done += 1) bits |= view.getUint8(at + done);
+  const isText = (bits & NOT_ASCII) === 0 || isUtf8(new Uint8Array(view.buffer, view.byteOffset + at, bytes));
+  (isText ? text : binary).addBytes(entry, view, at, bytes);
 }
 
-function text(content: Content): Buffer | null {
-  return typeof content === 'string' ? Buffer.from(content) : null;
-}
-
-function binary(content: Content): Buffer | null {
-  return typeof content === 'string' ? null : content;
+function addContent(row: number, content: Content, target: Column): void {
+  if (content === null) return;
+  const bytes = typeof content === 'string' ? Buffer.from(content) : content;
+  target.addBytes(row, viewOf(bytes), 0, bytes.length);
 }

@@ -1,21 +1,12 @@
 /** Rows as a Parquet file, a row group at a time. */
-import type * as Library from 'hyparquet-writer';
-import { loaded } from '../../command/open-place.ts';
+import type { ByteWriter, SchemaElement } from 'hyparquet-writer';
 import type { RecordBatch } from '../../../index.ts';
-import { snappyCompressor } from '../../../text/snappy.ts';
-import { type Columns, RowGroup } from './parquet-group.ts';
+import { type ColumnName, RECORDS_AT_ONCE, RowGroup } from './parquet-group.ts';
+import { type ChunkMetadata, type Library, loadLibrary, type Metadata } from './parquet-library.ts';
+import { type Leaf, PageWriter, takeBytes } from './parquet-pages.ts';
 import type { Encoder } from './row.ts';
 
-type Element = Library.SchemaElement;
-
-interface Column extends Pick<Library.ColumnSource, 'encoding' | 'statistics'> {
-  /** Its own element, then those nested in it. */
-  readonly schema: readonly [Element & { readonly name: keyof Columns }, ...Element[]];
-}
-
-const GROUP_BYTES = 16 * 1024 * 1024;
-/** A group exceeds its size by no more than these. */
-const RECORDS_AT_ONCE = 256;
+const MAGIC: Buffer = Buffer.from('PAR1');
 
 const BYTES = { type: 'BYTE_ARRAY', repetition_type: 'OPTIONAL' } as const;
 const TEXT = { ...BYTES, converted_type: 'UTF8', logical_type: { type: 'STRING' } } as const;
@@ -26,87 +17,111 @@ const TIME = {
   converted_type: 'TIMESTAMP_MILLIS',
   logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: true, unit: 'MILLIS' },
 } as const;
-const VALUE = { name: 'value', ...BYTES, logical_type: { type: 'JSON' } } as const;
 
-/** Statistics stay in memory until the end, so only columns with short values have them. */
-const COLUMNS: readonly Column[] = [
-  { schema: [{ name: 'stream', ...TEXT, repetition_type: 'REQUIRED' }], statistics: true },
-  { schema: [{ name: 'offset', ...INTEGER }], statistics: true, encoding: 'PLAIN' },
-  { schema: [{ name: 'time', ...TIME }], statistics: true },
-  { schema: [{ name: 'timestamp', ...INTEGER }], statistics: true },
-  { schema: [{ name: 'key', ...TEXT }] },
-  { schema: [{ name: 'key_bytes', ...BYTES }] },
-  { schema: [VALUE], encoding: 'PLAIN' },
-  { schema: [{ name: 'value_text', ...TEXT }], encoding: 'PLAIN' },
-  { schema: [{ name: 'value_bytes', ...BYTES }], encoding: 'PLAIN' },
-  {
-    schema: [
-      { name: 'headers', repetition_type: 'REQUIRED', converted_type: 'LIST', num_children: 1 },
-      { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
-      { name: 'element', repetition_type: 'REQUIRED', num_children: 3 },
-      { name: 'name', ...TEXT, repetition_type: 'REQUIRED' },
-      { name: 'value', ...TEXT },
-      { name: 'value_bytes', ...BYTES },
-    ],
-  },
+const SCHEMA: SchemaElement[] = [
+  { name: 'record', num_children: 10 },
+  { name: 'stream', ...TEXT, repetition_type: 'REQUIRED' },
+  { name: 'offset', ...INTEGER },
+  { name: 'time', ...TIME },
+  { name: 'timestamp', ...INTEGER },
+  { name: 'key', ...TEXT },
+  { name: 'key_bytes', ...BYTES },
+  { name: 'value', ...BYTES, converted_type: 'JSON', logical_type: { type: 'JSON' } },
+  { name: 'value_text', ...TEXT },
+  { name: 'value_bytes', ...BYTES },
+  { name: 'headers', repetition_type: 'REQUIRED', converted_type: 'LIST', num_children: 1 },
+  { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
+  { name: 'element', repetition_type: 'REQUIRED', num_children: 3 },
+  { name: 'name', ...TEXT, repetition_type: 'REQUIRED' },
+  { name: 'value', ...TEXT },
+  { name: 'value_bytes', ...BYTES },
 ];
+
+const HEADER = ['headers', 'list', 'element'] as const;
+/** In the order of the schema. */
+const LEAVES: Readonly<Record<ColumnName, Leaf>> = {
+  stream: { path: ['stream'], type: 'BYTE_ARRAY' },
+  offset: { path: ['offset'], type: 'INT64', isPlain: true },
+  time: { path: ['time'], type: 'INT64' },
+  timestamp: { path: ['timestamp'], type: 'INT64' },
+  key: { path: ['key'], type: 'BYTE_ARRAY' },
+  keyBytes: { path: ['key_bytes'], type: 'BYTE_ARRAY' },
+  value: { path: ['value'], type: 'BYTE_ARRAY', isPlain: true },
+  valueText: { path: ['value_text'], type: 'BYTE_ARRAY', isPlain: true },
+  valueBytes: { path: ['value_bytes'], type: 'BYTE_ARRAY', isPlain: true },
+  headerName: { path: [...HEADER, 'name'], type: 'BYTE_ARRAY' },
+  headerText: { path: [...HEADER, 'value'], type: 'BYTE_ARRAY' },
+  headerBytes: { path: [...HEADER, 'value_bytes'], type: 'BYTE_ARRAY' },
+};
 
 /** Throws `ERR_MILLRACE_UNSUPPORTED` if the library is not installed. */
 export async function parquetEncoder(): Promise<Encoder> {
-  return new ParquetEncoder(await loaded('hyparquet-writer', () => importUnbundled('hyparquet-writer')));
+  return new ParquetEncoder(await loadLibrary());
 }
 
-/** A bundler would fail on a package that is not installed. */
-function importUnbundled(name: string): Promise<typeof Library> {
-  return import(/* webpackIgnore: true */ /* @vite-ignore */ name) as Promise<typeof Library>;
-}
-
-/** The library writes to memory here, so its calls return no promises. */
 class ParquetEncoder implements Encoder {
-  readonly #output: Library.ByteWriter;
-  readonly #file: Library.ParquetWriter;
-  #group = new RowGroup();
+  readonly #library: Library;
+  readonly #output: ByteWriter;
+  readonly #pages: PageWriter;
+  readonly #group = new RowGroup();
+  readonly #written: Metadata['row_groups'] = [];
 
-  constructor({ ByteWriter, ParquetWriter }: typeof Library) {
-    const schema = [{ name: 'record', num_children: COLUMNS.length }, ...COLUMNS.flatMap((column) => column.schema)];
-    this.#output = new ByteWriter();
-    const snappy = snappyCompressor();
-    const compressors = snappy === undefined ? {} : { SNAPPY: snappy };
-    this.#file = new ParquetWriter({ writer: this.#output, schema, statistics: false, compressors });
+  constructor(library: Library) {
+    this.#library = library;
+    this.#output = new library.ByteWriter();
+    this.#output.appendBytes(MAGIC);
+    this.#pages = new PageWriter(library, this.#output);
   }
 
   *add(stream: string, batch: RecordBatch): Generator<Uint8Array, void> {
     for (let rest = batch; rest.length > 0; rest = rest.rest(RECORDS_AT_ONCE)) {
       this.#group.add(stream, rest.first(RECORDS_AT_ONCE));
-      if (this.#group.bytes < GROUP_BYTES) continue;
+      if (!this.#group.isFull) continue;
       this.#writeGroup();
-      yield this.#take();
+      yield takeBytes(this.#output);
     }
   }
 
   end(): Uint8Array {
-    this.#writeGroup();
-    // Readers look for this older annotation. Given it earlier, the library would encode the JSON a second time.
-    this.#file.schema = this.#file.schema.map((each) => (each === VALUE ? { ...each, converted_type: 'JSON' } : each));
-    void this.#file.finish();
-    return this.#take();
+    if (this.#group.rows > 0) this.#writeGroup();
+    this.#library.writeMetadata(this.#output, {
+      version: 2,
+      created_by: 'millrace',
+      schema: SCHEMA,
+      num_rows: this.#written.reduce((sum, group) => sum + group.num_rows, 0n),
+      row_groups: this.#written,
+      metadata_length: 0,
+    });
+    this.#output.appendBytes(MAGIC);
+    return takeBytes(this.#output);
   }
 
   #writeGroup(): void {
-    const { columns } = this.#group;
-    this.#group = new RowGroup();
-    const columnData = COLUMNS.map(({ schema: [{ name }], ...options }) => ({
-      name,
-      data: columns[name],
-      offsetIndex: false,
-      ...options,
+    const group = this.#group;
+    const start = this.#output.offset;
+    const columns = (Object.keys(LEAVES) as ColumnName[]).map((name) => ({
+      file_offset: BigInt(this.#output.offset),
+      meta_data: { ...this.#pages.write(LEAVES[name], group.columns[name], group), ...statisticsOf(name, group) },
     }));
-    void this.#file.write({ columnData, rowGroupSize: columns.offset.length });
+    this.#written.push({
+      columns,
+      num_rows: BigInt(group.rows),
+      total_byte_size: columns.reduce((sum, { meta_data }) => sum + meta_data.total_uncompressed_size, 0n),
+      total_compressed_size: BigInt(this.#output.offset - start),
+    });
+    group.clear();
   }
+}
 
-  #take(): Uint8Array {
-    const part = this.#output.getBytes();
-    this.#output.index = 0;
-    return part;
+/** Statistics stay in memory until the end, so only columns with short values have them. */
+function statisticsOf(name: ColumnName, { columns, rows, bounds }: RowGroup): Pick<ChunkMetadata, 'statistics'> {
+  const { count, least, most } = columns[name];
+  const statistics = { null_count: BigInt(rows - count) };
+  if (name === 'stream' && bounds !== undefined) {
+    return { statistics: { ...statistics, min_value: String(bounds[0]), max_value: String(bounds[1]) } };
   }
+  if (LEAVES[name].type !== 'INT64') return {};
+  return {
+    statistics: count === 0 ? statistics : { ...statistics, min_value: BigInt(least), max_value: BigInt(most) },
+  };
 }

@@ -10,7 +10,6 @@ export type Content = string | Buffer | null;
 
 /** It shares no memory with its record. */
 export interface Row {
-  readonly stream: string;
   readonly offset: number;
   readonly timestamp: number;
   readonly key: Content;
@@ -19,8 +18,6 @@ export interface Row {
   /** The value, unless `json` is exactly that. */
   readonly original: Content;
   readonly headers: readonly (readonly [name: string, value: Content])[];
-  /** Of the record's key, headers and value. */
-  readonly bytes: number;
 }
 
 /** A file format. Each part of the file that it gives out is valid until the next. */
@@ -40,7 +37,7 @@ const [YEAR_1, YEAR_10000] = [-62_135_596_800_000, 253_402_300_800_000];
 /** What `use` makes of the record's row. */
 export function withRow<T>(stream: string, record: AccessedRecord, use: (row: Row) => T): T {
   try {
-    return use(rowOf(stream, record));
+    return use(rowOf(record));
   } catch (cause) {
     if (!/Invalid string length|Cannot create a string longer/.test(String(cause))) throw cause;
     const { offset } = record;
@@ -52,26 +49,18 @@ export function withRow<T>(stream: string, record: AccessedRecord, use: (row: Ro
   }
 }
 
-function rowOf(stream: string, record: AccessedRecord): Row {
+function rowOf(record: AccessedRecord): Row {
   const { offset, timestamp, key, value, headers } = record;
   const content = contentOf(value);
   const json = typeof content === 'string' ? jsonOf(content, value as Buffer) : null;
   return {
-    stream,
     offset,
     timestamp,
     key: contentOf(key),
     json,
     original: json === content ? null : content,
     headers: headers.map(([name, header]) => [name, contentOf(header)]),
-    bytes: bytesOf(record),
   };
-}
-
-function bytesOf({ key, value, headers }: AccessedRecord): number {
-  let bytes = (key?.length ?? 0) + (value?.length ?? 0);
-  for (const [name, header] of headers) bytes += name.length + (header?.length ?? 0);
-  return bytes;
 }
 
 /** Whether SQL has a date for it. */
@@ -79,7 +68,7 @@ export function isDate(timestamp: number): boolean {
   return timestamp >= YEAR_1 && timestamp < YEAR_10000;
 }
 
-export function contentOf(bytes: Buffer | null): Content {
+function contentOf(bytes: Buffer | null): Content {
   return bytes && (isUtf8(bytes) ? bytes.toString() : Buffer.from(bytes));
 }
 
