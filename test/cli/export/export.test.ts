@@ -104,13 +104,18 @@ test('mistakes are named, and change no file', async () => {
   assertUntouched(file);
 });
 
-test('a write that fails half way leaves the old file', async () => {
-  const file = oldFile();
-  const command = [process.execPath, MAIN, 'export', fixture.store, 's', '-o', file];
-  const { stderr } = await finished(spawn('bash', ['-c', 'ulimit -f 8; exec "$@"', '-', ...command]));
-  assert.match(stderr, /WRITE_FAILED: cannot write .*EFBIG/);
-  assertUntouched(file);
-});
+for (const [when, stream, blocks] of [
+  ['half way', 's', 8],
+  ['at the last part', 'o-b', 0],
+] as const) {
+  test(`a write that fails ${when} leaves the old file`, async () => {
+    const file = oldFile();
+    const command = [process.execPath, MAIN, 'export', fixture.store, stream, '-o', file];
+    const { stderr } = await finished(spawn('bash', ['-c', `ulimit -f ${blocks}; exec "$@"`, '-', ...command]));
+    assert.match(stderr, /WRITE_FAILED: cannot write .*EFBIG/);
+    assertUntouched(file);
+  });
+}
 
 for (const [signal, code] of [
   ['SIGINT', 130],

@@ -10,6 +10,7 @@ import { isSystemError } from '../../../base/system-error.ts';
 import { usageError } from '../../command/usage.ts';
 import { deniedOr } from '../../../errors/access-denied.ts';
 import { MillraceError } from '../../../errors/millrace-error.ts';
+import { ByteCollector } from '../../lines/byte-collector.ts';
 import { withCleanup } from '../interruption.ts';
 
 export type Write = (bytes: Uint8Array) => Promise<void>;
@@ -37,7 +38,7 @@ export async function writeOutput<T>(
     isCreated = true;
     let result: T;
     try {
-      result = await work((bytes) => writing(path, () => promisify(writeFile)(file, bytes)));
+      result = await writingBehind((bytes) => writing(path, () => promisify(writeFile)(file, bytes)), work);
       await writing(path, () => promisify(fsync)(file));
     } finally {
       closeSync(file);
@@ -48,6 +49,23 @@ export async function writeOutput<T>(
     });
     return result;
   });
+}
+
+/** Lets `work` make its next part while a copy of the last is written. No write outlasts the call. */
+async function writingBehind<T>(write: Write, work: (write: Write) => Promise<T>): Promise<T> {
+  const copy = new ByteCollector();
+  let written: Promise<void> = Promise.resolve();
+  try {
+    return await work(async (bytes) => {
+      await written;
+      copy.push(bytes);
+      written = write(copy.lend());
+      // The next part reports a failure, or the end does.
+      written.catch(() => undefined);
+    });
+  } finally {
+    await written;
+  }
 }
 
 async function writing<T>(file: string, act: () => T | Promise<T>): Promise<T> {
