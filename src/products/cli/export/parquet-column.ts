@@ -17,6 +17,8 @@ export class Column {
   /** Of the integers. */
   least: number = Infinity;
   most: number = -Infinity;
+  /** How many were above all before them. At least so many are distinct. */
+  rises: number = 0;
   #memory: Buffer = Buffer.allocUnsafeSlow(SHORT_BYTES);
   #view: DataView = viewOf(this.#memory);
 
@@ -34,7 +36,9 @@ export class Column {
     const at = this.#add(entry, 8);
     writeInt64(this.#view, at, value);
     if (value < this.least) this.least = value;
-    if (value > this.most) this.most = value;
+    if (value <= this.most) return;
+    this.most = value;
+    this.rises += 1;
   }
 
   addBytes(entry: number, source: DataView, from: number, bytes: number): void {
@@ -46,7 +50,7 @@ export class Column {
 
   clear(entries: number): void {
     this.levels.fill(0, 0, entries);
-    this.count = this.length = 0;
+    this.count = this.length = this.rises = 0;
     this.least = Infinity;
     this.most = -Infinity;
   }

@@ -30,8 +30,13 @@ export class DictionaryMaker {
     const indexes = this.#indexes.subarray(0, count);
     let length = 0;
     let entryBytes = 0;
-    for (let value = 0, at = 0; value < count; value += 1) {
-      const bytes = width ?? 4 + view.getInt32(at, true);
+    for (let value = 0, at = 0, bytes = 0; value < count; value += 1, at += bytes) {
+      const previous = at - bytes;
+      bytes = width ?? 4 + view.getInt32(at, true);
+      if (value > 0 && isSame(view, previous, at, bytes)) {
+        indexes[value] = indexes[value - 1] as number;
+        continue;
+      }
       let slot = hashOf(view, at, bytes) >>> (32 - slotBits);
       let index = (slots[slot] as number) - 1;
       for (let probes = 1; index >= 0 && !isSame(view, starts[index] as number, at, bytes); probes += 1) {
@@ -47,7 +52,6 @@ export class DictionaryMaker {
         slots[slot] = length += 1;
       }
       indexes[value] = index;
-      at += bytes;
     }
     const bits = 32 - Math.clz32(length - 1);
     if (length === 0 || 2 * (entryBytes + (count * bits) / 8) > values.length) return undefined;

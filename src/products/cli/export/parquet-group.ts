@@ -2,8 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { viewOf } from '../../../base/bytes.ts';
 import type { RecordBatch } from '../../../index.ts';
+import type { RecordCursor } from '../../../internal.ts';
 import { HEADERS_MAX, MIB } from '../../../limits/limits.ts';
-import type { RecordCursor } from '../../../record/record-cursor.ts';
 import { KIND, valueKinds } from '../../../text/kernel-writer.ts';
 import { Column } from './parquet-column.ts';
 import { type Content, isDate, type Row, withRow } from './row.ts';

@@ -33,8 +33,9 @@ export class PageWriter {
 
   /** Returns the column's entry for the footer. */
   write({ path, type, isPlain }: Leaf, column: Column, group: RowGroup): ChunkMetadata {
-    const { values, count } = column;
-    const dictionary = isPlain ? undefined : this.#dictionaries.of(values, count, type === 'INT64' ? 8 : undefined);
+    const { values, count, rises } = column;
+    const width = type === 'INT64' ? 8 : undefined;
+    const dictionary = isPlain || 2 * rises > count ? undefined : this.#dictionaries.of(values, count, width);
     const encoding: Encoding = dictionary === undefined ? 'PLAIN' : 'RLE_DICTIONARY';
     const isRepeated = path.length > 1;
     const entries = isRepeated ? group.entries : group.rows;
