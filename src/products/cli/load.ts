@@ -33,8 +33,8 @@ export function loadCommand(): Command {
         'a store and keeps it for further tests. Elsewhere, it writes to new streams with a prefix of their own. ' +
         'The verdict is "did not keep up" below 95 % of the asked rate, above 1 s of latency at p99, or with a ' +
         'growing backlog. Exit code 4 if a threshold is missed; 1 if --verify finds a fault, if the test is too ' +
-        'short for a burst, or if a record was ' +
-        'rejected, never sent or never acknowledged and no threshold allows that.',
+        'short for a burst, or if a record was rejected, never sent or never acknowledged and no threshold ' +
+        'allows that.',
     )
     .option('--objects <place>', `with --coordinator: ${PLACES}`)
     .addOption(inlineOption())

@@ -68,8 +68,8 @@ export class CsvTable implements Table {
     if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#cut(false);
     const { maxRowBytes: maxBytes } = this.#options;
     if (this.#held.length <= maxBytes) return;
-    const problem = `a quote is not closed within ${maxBytes} bytes, which is the most that a row may have: ${NO_QUOTING}`;
-    throw refuse(this.#line, problem, 'ERR_MILLRACE_RECORD_TOO_LARGE', { maxBytes });
+    const problem = `a quote is not closed within ${maxBytes} bytes, which is the most that a row may have`;
+    throw refuse(this.#line, `${problem}: ${NO_QUOTING}`, 'ERR_MILLRACE_RECORD_TOO_LARGE', { maxBytes });
   }
 
   *end(): Generator<Rows, void> {
