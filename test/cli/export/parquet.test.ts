@@ -128,8 +128,9 @@ test('statistics bound the streams in the order of UTF-8, and the numbers', asyn
 test('keys, headers and times that repeat are stored once, and others stay plain', async () => {
   const dictionariesOf = async (distinct: number) => {
     const records = times(10_000, (index) => {
-      const number = (index * 7_919) % distinct;
-      return { key: digest(number), timestamp: number, headers: [[`h${number}`, digest(-number)]] };
+      const number = distinct === Infinity ? index : digest(index).readUInt32LE(9) % distinct;
+      const key = digest(number);
+      return { key, timestamp: key.readUInt32LE(), headers: [[String(key), digest(-number)]] };
     });
     const [group] = await assertReadsBack({ s: records });
     const chunks = group!.columns.map(({ meta_data }) => meta_data!);
@@ -137,8 +138,16 @@ test('keys, headers and times that repeat are stored once, and others stay plain
       .filter(({ encodings }) => encodings.includes('RLE_DICTIONARY'))
       .map((each) => each.path_in_schema.at(-1));
   };
-  assert.deepEqual(await dictionariesOf(2_000), ['stream', 'time', 'timestamp', 'key', 'name', 'value']);
-  assert.deepEqual(await dictionariesOf(10_000), ['stream']);
+  assert.deepEqual(await dictionariesOf(201), ['stream', 'time', 'timestamp', 'key', 'name', 'value']);
+  assert.deepEqual(await dictionariesOf(Infinity), ['stream']);
+});
+
+test('times in short runs stay plain, because they compress better than their indexes', async () => {
+  const [group] = await assertReadsBack({ s: times(30_000, (index) => ({ timestamp: 17e11 + 1_000 * (index >> 2) })) });
+  assert.deepEqual(
+    group!.columns.slice(2, 4).map(({ meta_data }) => meta_data!.encodings),
+    [['PLAIN'], ['PLAIN']],
+  );
 });
 
 test('values that were made to collide stay plain', () => {

@@ -15,6 +15,8 @@ export interface Leaf {
 }
 
 type Encoding = 'PLAIN' | 'RLE_DICTIONARY';
+/** A dictionary whose indexes are as a data page holds them. */
+type Encoded = Pick<Dictionary, 'entries' | 'length'> & { readonly indexes: Uint8Array };
 
 export class PageWriter {
   readonly #library: Library;
@@ -33,9 +35,8 @@ export class PageWriter {
 
   /** Returns the column's entry for the footer. */
   write({ path, type, isPlain }: Leaf, column: Column, group: RowGroup): ChunkMetadata {
-    const { values, count, rises } = column;
-    const width = type === 'INT64' ? 8 : undefined;
-    const dictionary = isPlain || 2 * rises > count ? undefined : this.#dictionaries.of(values, count, width);
+    const { values, count } = column;
+    const dictionary = isPlain ? undefined : this.#dictionaryOf(column, type === 'INT64' ? 8 : undefined);
     const encoding: Encoding = dictionary === undefined ? 'PLAIN' : 'RLE_DICTIONARY';
     const isRepeated = path.length > 1;
     const entries = isRepeated ? group.entries : group.rows;
@@ -44,7 +45,7 @@ export class PageWriter {
     const dataStart = this.#output.offset;
     const repetitionBytes = this.#writeLevels(group.repetitions.subarray(0, entries), Number(isRepeated));
     const definitionBytes = this.#writeLevels(column.levels.subarray(0, entries), column.defined);
-    rawBytes += this.#writePage(dictionary === undefined ? values : this.#indexesOf(dictionary), {
+    rawBytes += this.#writePage(dictionary?.indexes ?? values, {
       type: 'DATA_PAGE_V2',
       data_page_header_v2: {
         num_values: entries,
@@ -73,15 +74,31 @@ export class PageWriter {
     };
   }
 
-  #writeDictionary({ entries, length }: Dictionary): number {
-    const header = { num_values: length, encoding: 'PLAIN' } as const;
-    return this.#writePage(entries, { type: 'DICTIONARY_PAGE', dictionary_page_header: header });
+  /** Snappy alone does better with some columns, such as times that come four at once, so both ways are measured. */
+  #dictionaryOf({ values, count, rises }: Column, width: number | undefined): Encoded | undefined {
+    const found = 2 * rises > count ? undefined : this.#dictionaries.of(values, count, width);
+    if (found === undefined) return undefined;
+    this.#indexes.appendUint8(found.bits);
+    this.#library.writeRleBitPackedHybrid(this.#indexes, found.indexes, found.bits);
+    const indexes = takeBytes(this.#indexes);
+    const isSmaller =
+      this.#compressedBytes(found.entries) + this.#compressedBytes(indexes) < this.#compressedBytes(values);
+    return isSmaller ? { ...found, indexes } : undefined;
   }
 
-  #indexesOf({ indexes, bits }: Dictionary): Uint8Array {
-    this.#indexes.appendUint8(bits);
-    this.#library.writeRleBitPackedHybrid(this.#indexes, indexes, bits);
-    return takeBytes(this.#indexes);
+  #compressedBytes(bytes: Uint8Array): number {
+    let sum = 0;
+    this.#compress(bytes, (part) => (sum += part.length));
+    return sum;
+  }
+
+  #compress(bytes: Uint8Array, write: (part: Uint8Array) => void): void {
+    if (!compressByKernel(bytes, write)) write(this.#library.snappyCompress(bytes));
+  }
+
+  #writeDictionary({ entries, length }: Encoded): number {
+    const header = { num_values: length, encoding: 'PLAIN' } as const;
+    return this.#writePage(entries, { type: 'DICTIONARY_PAGE', dictionary_page_header: header });
   }
 
   /** Returns their bytes. Levels that can only be 0 are not stored. */
@@ -94,8 +111,7 @@ export class PageWriter {
     const body = this.#body;
     const output = this.#output;
     const rawBytes = body.index + values.length;
-    const append = (part: Uint8Array): void => body.appendBytes(part);
-    if (!compressByKernel(values, append)) append(this.#library.snappyCompress(values));
+    this.#compress(values, (part) => body.appendBytes(part));
     const start = output.offset;
     const sizes = { uncompressed_page_size: rawBytes, compressed_page_size: body.index };
     this.#library.writePageHeader(output, { ...header, ...sizes });
