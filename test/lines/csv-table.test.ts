@@ -224,10 +224,15 @@ test('stray quotes that join rows get a warning, and mean nothing without quotin
     const joined = await read(input, {}, size);
     assert.equal(joined.values.length, 298);
     assert.match(joined.notes.join('\n'), /^lines 152 to 252 look like rows, .* add --quote none$/);
+    assert.deepEqual(await read(input, { quote: 'double' }, size), { ...joined, notes: [] });
     const { values, notes } = await read(input, { quote: 'none' }, size);
     assert.deepEqual([values.map((value) => (JSON.parse(value) as { title: string }).title), notes], [titles, []]);
   }
   assert.deepEqual((await read('a,b,c\n1,"two\nlines",3\n')).notes, []);
+  for (const options of [{}, { columns: ['a', 'b'], headerLine: 1 }]) {
+    const { notes } = await read('id\t"t\n1\ta\n2\tb"\n3\tc\n4\td\n', options);
+    assert.match(notes.join('\n'), /^lines 1 to 3 look like rows/);
+  }
 });
 
 test('without quoting, the header and the first rows are cut alike', async () => {

@@ -4,7 +4,7 @@ import { required } from '../../base/assert.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { reorderedTest } from './csv-reordered.ts';
-import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS } from './csv-rows.ts';
+import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS, warnOfJoinedRows } from './csv-rows.ts';
 import { neededColumns } from '../../text/field-record.ts';
 import { formOf, type Warn } from '../../text/input-forms.ts';
 import { refuse } from '../../text/json-line.ts';
@@ -115,6 +115,7 @@ function givenHeader(
     return { separator, names, replaced: isNames ? written : undefined, end: start, nextLine: line };
   if (first.fault === 'open' && canWait) return undefined;
   if (first.fault === 'open' || first.fault === 'unpaired') throw refuse(first.line, QUOTE_FAULTS[first.fault]);
+  warnOfJoinedRows(first, separator, names.length, options);
   return { separator, names, replaced: written, end: start + first.text.length + 1, nextLine: first.nextLine };
 }
 
@@ -148,6 +149,7 @@ function writtenHeader(
   const names = namesOf(header, rows, suggest);
   checkFields(header, names, rows, options, suggest);
   warnOfDoubts(header, rows, options, suggest);
+  warnOfJoinedRows(header, separator, names.length, options);
   const end = start + header.start + header.text.length + 1;
   return { separator: names.length > 1 ? separator : (given ?? ','), names, end, nextLine: header.nextLine };
 }

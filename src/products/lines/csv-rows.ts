@@ -3,7 +3,10 @@
  * the last row of a live input, and could not go on behind a malformed one.
  */
 import { CsvError, type Options, parse } from 'csv-parse/sync';
+import type { Warn } from '../../text/input-forms.ts';
 import type { Dialect } from '../../text/table-shape.ts';
+
+type Doubting = Pick<Dialect, 'quote'> & { readonly warn: Warn };
 
 export interface CsvRow {
   readonly line: number;
@@ -76,13 +79,17 @@ export function isEmptyRow({ cells, fault }: CsvRow): boolean {
 }
 
 /**
- * Whether a cell has line breaks, and the first and the last line would each be a row of `width` cells without quoting.
- * Two stray quotes in such an input join all rows between them.
+ * Warns if a cell has line breaks, and the first and the last line would each be a row of `width` cells without
+ * quoting. Two stray quotes in such an input join all rows between them. Returns whether that may be so.
  */
-export function spansRows({ line, nextLine, text }: CsvRow, separator: string, width: number): boolean {
+export function warnOfJoinedRows(row: CsvRow, separator: string, width: number, options: Doubting): boolean {
+  const { line, nextLine, text } = row;
   if (nextLine === line + 1) return false;
   const ends = [text.subarray(0, text.indexOf(NEWLINE)), text.subarray(text.lastIndexOf(NEWLINE) + 1)];
-  return ends.every((end) => countOf(end, separator) === width - 1);
+  if (ends.some((end) => countOf(end, separator) !== width - 1)) return false;
+  const doubt = `lines ${line} to ${nextLine - 1} look like rows, but quotes join them into one`;
+  if (options.quote === undefined) options.warn(`${doubt}: if that is right, add --quote double; ${NO_QUOTING}`);
+  return true;
 }
 
 /** In a cell that does not begin with a quote, one can only stand for itself, as in `5" disk`. */

@@ -7,7 +7,7 @@ import { MIB } from '../../limits/limits.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
 import { reorderedTest } from './csv-reordered.ts';
-import { type CsvRow, csvRows, isEmptyRow, NO_QUOTING, QUOTE_FAULTS, spansRows } from './csv-rows.ts';
+import { type CsvRow, csvRows, isEmptyRow, NO_QUOTING, QUOTE_FAULTS, warnOfJoinedRows } from './csv-rows.ts';
 import { refuse } from '../../text/json-line.ts';
 import { type TableShape, tableShape } from '../../text/table-shape.ts';
 import type { Rows, Table } from './line-appender.ts';
@@ -149,11 +149,8 @@ export class CsvTable implements Table {
     const { line, cells, fault } = row;
     if (fault !== undefined) throw refuse(line, QUOTE_FAULTS[fault]);
     if (isEmptyRow(row)) return BLANK;
-    if (!this.#hasWarnedOfQuotes && spansRows(row, separator, names.length)) {
-      this.#hasWarnedOfQuotes = true;
-      const lines = `lines ${line} to ${row.nextLine - 1}`;
-      this.#options.warn(`${lines} look like rows, but quotes join them into one: ${NO_QUOTING}`);
-    }
+    if (!this.#hasWarnedOfQuotes)
+      this.#hasWarnedOfQuotes = warnOfJoinedRows(row, separator, names.length, this.#options);
     if (!isUtf8(row.text)) throw refuse(line, NOT_UTF8);
     if (cells.length !== names.length) {
       const remedy = this.#options.quote === 'none' ? 'cannot be read with --quote none' : 'must be in quotes';
