@@ -35,6 +35,7 @@ export function outcomeText(result: LoadResult): string {
   }
   if (result.interrupted !== undefined) return `The test failed: ${result.interrupted} cut it short.`;
   const causes = judged.filter(({ isGood }) => isGood === false).map(({ title }) => title.toLowerCase());
+  if (result.verdict.keptUp === null) causes.unshift('verdict');
   return `The test failed: see the ${causes.join(' and the ') || 'verdict'}.`;
 }
 

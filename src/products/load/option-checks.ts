@@ -158,9 +158,12 @@ function checkCombinations(options: AnyLoadOptions, settings: LoadSettings, warn
   if (profile !== 'steady') refuse(['findMax'], 'requires --profile steady');
   else if (isSet(options.lowRate)) warn('--low-rate is ignored without --profile ramp or burst');
   if (profile !== 'burst' && isSet(options.period)) warn('--period is ignored without --profile burst');
-  if (profile !== 'steady' && settings.lowRate >= settings.rate) warn(`--rate is not above --low-rate: it is no peak`);
+  if (profile !== 'steady' && settings.lowRate >= settings.rate) warn('--rate is not above --low-rate: it is no peak');
   const missing = isSet(options.findMax) ? undefined : missingLoad(settings);
   if (missing !== undefined) warn(`the test will fail, because ${missing}`);
+  else if (profile === 'burst' && settings.seconds < settings.period) {
+    warn(`the only burst is cut short: set --seconds to the --period of ${settings.period}`);
+  }
 }
 
 /** For a script, which has options where the command has flags. */

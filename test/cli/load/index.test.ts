@@ -231,6 +231,7 @@ test('a test whose schedule lacks the load that was asked for fails, and names t
   const common = { ...SHORT, target, token, thresholds: ['errors==0'] };
   const cases: [LoadOptions, RegExp | undefined][] = [
     [{ profile: 'burst', period: 30 }, /^no burst is sent within 1 s.*--period of 30$/],
+    [{ profile: 'burst', period: 30, lowRate: 200 }, /^no burst is sent/],
     [{ profile: 'ramp', rate: 2, lowRate: 1 }, /^no ramp is sent/],
     [{ rate: 1, threads: 2, streams: 2 }, /^no record is due/],
     [{ profile: 'burst', period: 1 }, undefined],
@@ -242,9 +243,14 @@ test('a test whose schedule lacks the load that was asked for fails, and names t
     assert.deepEqual([outcome, verdict.keptUp === null], cause ? ['failed', true] : ['passed', false]);
     if (cause) assert.match(verdict.reasons.join(), cause);
   }
-  const { code, stdout, stderr } = await runCli(['load', target, ...FLAGS, '--token', token, '--profile', 'burst']);
+  const flags = ['load', target, ...FLAGS, '--token', token, '--profile', 'burst'];
+  const { code, stdout, stderr } = await runCli([...flags, '--threshold', 'p99<1us']);
   assert.equal(code, 1);
+  assert.match(stdout, /see the verdict and the thresholds/);
   for (const output of [stdout, stderr]) assert.match(output, /no burst is sent/);
+  const cut = await runCli([...flags, '--seconds', '4', '--period', '5', '--low-rate', '200']);
+  assert.match(cut.stderr, /it is no peak[^]*the only burst is cut short/);
+  assert.equal(cut.code, 0);
 });
 
 test('a script names its file as the command does, or by the older name', async (t) => {
