@@ -24,7 +24,7 @@ Commands count with their start and their flush. A server is warmed up by one pa
 The peers fill a table of typed columns from the same files, and export it. Subjects take turns in rotating order.
 
   --rows <n>        rows of each corpus (default 500,000); the exports have ten times as many
-  --rounds <n>      runs of each measurement, of which the median counts (default 3)
+  --rounds <n>      runs of each measurement, of which the median counts (default 4; keep it even)
   --only <text>     only the rows whose corpus and name contain this text
   --against <path>  a built checkout in place of release 0.7.0, which is otherwise built from the git history
   --dir <path>      working directory, on a real disk (default .data in the current directory)
@@ -79,7 +79,7 @@ const LONG_FACTOR = 10;
 const { values } = parseArgs({
   options: {
     rows: { type: 'string', default: '500000' },
-    rounds: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '4' },
     only: { type: 'string', default: '' },
     against: { type: 'string' },
     dir: { type: 'string' },
@@ -129,23 +129,28 @@ async function measureCorpus(
       say(`${name} is left out: ${needs} is not installed`);
       continue;
     }
-    const subjects: Subject[] = builds.map(([subject, build]) => [subject, () => given.run(build)]);
+    const groups: Subject[][] = [builds.map(([subject, build]) => [subject, () => given.run(build)])];
     for (const peer of PEERS) {
       if (task !== undefined && peer.isInstalled) {
-        subjects.push([peer.name, () => peerCost(peer, task, join(dir, peer.name), corpus, inputs)]);
+        groups.push([[peer.name, () => peerCost(peer, task, join(dir, peer.name), corpus, inputs)]]);
       }
     }
-    report(given, await costsOf(subjects), given.records?.(inputs));
+    report(given, await costsOf(groups), given.records?.(inputs));
   }
   rmSync(dir, { recursive: true });
 }
 
 type Subject = readonly [name: string, run: () => Cost | undefined | Promise<Cost>];
 
-async function costsOf(subjects: readonly Subject[]): Promise<Map<string, Cost[]>> {
+/**
+ * A run is cheaper behind one that has just freed as much memory. So the builds, which are a group, change places in
+ * each round, and the groups move on after every two.
+ */
+async function costsOf(groups: readonly Subject[][]): Promise<Map<string, Cost[]>> {
   const costs = new Map<string, Cost[]>();
   for (let round = 0; round < rounds; round += 1) {
-    for (const [name, run] of rotated(subjects, round + 1)) {
+    const order = rotated(groups, Math.floor(round / 2) + 1).flatMap((group) => rotated(group, round + 1));
+    for (const [name, run] of order) {
       const cost = await run();
       if (cost !== undefined) costs.set(name, [...(costs.get(name) ?? []), cost]);
     }
