@@ -13,10 +13,7 @@ import { editsOf, NO_EDITS, type ReplicaSource } from './source.ts';
 import type { Standby } from './standby.ts';
 import type { Target } from './target.ts';
 import type { Tenure } from './tenure.ts';
-
-/** How long an edit waits for a target that does not answer: for the claim, and after a quiet interval. */
-const CLAIM_PATIENCE = 5_000;
-const CHECK_PATIENCE = 1_000;
+import { type WaitEvent, type WaitStep, waitStep } from './wait-rule.ts';
 
 export interface AdmissionParts {
   readonly source: ReplicaSource;
@@ -45,8 +42,8 @@ export class Admission {
   #cancelPatience: (() => void) | undefined;
   /** Since the last call of `giveUp`. */
   #isAnswering = false;
-  /** Answers do not extend the wait: without the option, a plain restart takes changes within 5 s. */
-  #isWaitFixed = false;
+  /** Whether the standby had seen the target when the wait began. */
+  #hadSeenTarget = false;
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
@@ -58,21 +55,13 @@ export class Admission {
     };
   }
 
-  /** How long the waiting edits still wait if no answer comes. */
-  get #patience(): number {
-    const { isNewcomer, standby, source, claimTimeout } = this.#parts;
-    if (source.gate.hasOpened) return this.isDown ? 0 : CHECK_PATIENCE;
-    if (isNewcomer && !standby.isSuccessor) return Infinity;
-    return claimTimeout ?? (this.isDown ? 0 : CLAIM_PATIENCE);
-  }
-
-  /** A slow target may yet say that this directory is behind. Attempts that keep failing get answers for ever. */
+  /** The target has answered a request. */
   answered(): void {
-    const { gate } = this.#parts.source;
-    if (!gate.isAsked || gate.hasOpened || this.isDown) return;
+    const step = this.#decide('answer');
+    if (step === 'nothing') return;
     this.#isAnswering = true;
     noteProgress();
-    if (!this.#isWaitFixed) this.#startPatience();
+    this.#take(step);
   }
 
   /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
@@ -97,25 +86,23 @@ export class Admission {
     // Another new store was first.
     const isOvertaken = !hasUnsentEdits && point === undefined && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
     if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
-    else if (this.#patience === 0) this.#goOn(messageOf(error));
-    else if (this.#patience === Infinity && !(isMillraceError(error) && error.retryable)) this.#refuse(error);
+    else this.#take(this.#decide(isMillraceError(error) && error.retryable ? 'failure' : 'denial'), error);
   }
 
   /** While the store closes: refuses the edits that would wait long for a target that is not answering. */
   giveUp(cause: unknown): void {
-    if (this.#parts.source.gate.hasOpened) this.#goOn();
-    else if ((this.isDown || !this.#isAnswering) && this.#patience > CLAIM_PATIENCE) this.#refuse(cause);
+    this.#take(this.#decide('closing'), cause);
     this.#isAnswering = false;
   }
 
   async #admit(): Promise<void> {
-    const { source, claimTimeout, isNewcomer, standby } = this.#parts;
+    const { source, standby } = this.#parts;
     const { gate, environment } = source;
     const release = environment.timers.hold();
-    this.#isWaitFixed = claimTimeout === undefined && !isNewcomer && standby.hasSeenTarget;
+    this.#hadSeenTarget = standby.hasSeenTarget;
     // The target may be back since the last attempt.
     this.isDown &&= gate.hasOpened;
-    this.#startPatience();
+    this.#take(this.#decide('asked'));
     if (gate.hasOpened) void this.check().then(() => this.#verdict.then(() => gate.open()));
     else this.#parts.claim();
     await gate.ask();
@@ -123,17 +110,37 @@ export class Admission {
     release();
   }
 
-  #startPatience(): void {
+  #decide(event: WaitEvent): WaitStep {
+    const { source, isNewcomer, standby, claimTimeout } = this.#parts;
+    const state = {
+      isAsked: source.gate.isAsked,
+      hasOpened: source.gate.hasOpened,
+      isNewcomer,
+      isSuccessor: standby.isSuccessor,
+      hadSeenTarget: this.#hadSeenTarget,
+      claimTimeout,
+      isDown: this.isDown,
+      isAnswering: this.#isAnswering,
+    };
+    return waitStep(state, event);
+  }
+
+  #take(step: WaitStep, cause: unknown = 'no attempt has succeeded in time'): void {
+    if (step === 'goOn') this.#goOn(messageOf(cause));
+    else if (step === 'refuse') this.#refuse(cause);
+    else if (typeof step === 'number') this.#waitFor(step);
+  }
+
+  #waitFor(patience: number): void {
     const { timers } = this.#parts.source.environment;
+    const timedOut = (): void => void this.#verdict.then(() => this.#take(this.#decide('timeout')));
     this.#cancelPatience?.();
-    if (this.#patience < Infinity)
-      this.#cancelPatience = timers.after(this.#patience, () => void this.#verdict.then(() => this.#goOn()));
+    if (patience < Infinity) this.#cancelPatience = timers.after(patience, timedOut);
   }
 
   /** Lets the waiting edits pass without the target's word. */
-  #goOn(why: string = 'no attempt has succeeded in time'): void {
+  #goOn(why: string): void {
     const [{ gate, paths }, { descriptor }] = [this.#parts.source, this.#parts.target];
-    if (!gate.isAsked || this.#patience === Infinity) return;
     if (!gate.hasOpened)
       warn(
         'MILLRACE_REPLICA_UNCLAIMED',
@@ -145,8 +152,7 @@ export class Admission {
 
   #refuse(cause: unknown): void {
     const what = `${nameOf(this.#parts.target.descriptor)} could not be claimed (${messageOf(cause)})`;
-    if (this.#parts.source.gate.isAsked)
-      this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
+    this.#stop(`${what}: writing has stopped; close the store and open it again`, 'unclaimed', cause);
   }
 
   #replaced(cause: unknown): void {

@@ -10,9 +10,9 @@ const breaks = 'a second writer or an older copy cannot damage the history of a 
 export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'a failed attempt ends a claimTimeout',
-    file: 'src/backup/replica/admission.ts',
-    source: `claimTimeout ?? (this.isDown ? 0 : CLAIM_PATIENCE)`,
-    replacement: `this.isDown ? 0 : (claimTimeout ?? CLAIM_PATIENCE)`,
+    file: 'src/backup/replica/wait-rule.ts',
+    source: `claimTimeout ?? (isDown ? 0 : CLAIM_PATIENCE)`,
+    replacement: `isDown ? 0 : (claimTimeout ?? CLAIM_PATIENCE)`,
     breaks: deploys,
     caughtBy: test('replica/restarts', 'a claimTimeout outlasts failed attempts'),
   },
