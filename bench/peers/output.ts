@@ -6,6 +6,7 @@ import { LEGEND, measured, READS, valueText, WRITES } from '../report/comparison
 import { spreadOf } from '../statistics.ts';
 import { stealText } from '../steal.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
+import { busyWarnings } from './busy.ts';
 import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
 
 export function peerResultsText(results: PeerResults): string {
@@ -28,6 +29,7 @@ export function peerResultsText(results: PeerResults): string {
     `${minutes.toFixed(1)} minutes in total.`,
     `Command: ${results.command}`,
     stealText(results.steal),
+    ...busyWarnings(workloads),
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     '',
   ].join('\n');

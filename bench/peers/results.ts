@@ -28,6 +28,8 @@ export interface PeerRow {
   readonly samples: Readonly<Record<string, readonly number[]>>;
   /** One for each round. */
   readonly steal?: readonly Steal[];
+  /** The share of all cores that was in use just before each round. */
+  readonly busy?: readonly number[];
   /** Why rounds are missing. */
   readonly failure?: string;
 }

@@ -8,6 +8,7 @@ import { runChild } from '../processes.ts';
 import { rotated } from '../statistics.ts';
 import { quietRound, type Steal } from '../steal.ts';
 import { isOwn, judgeBudgets, JUDGED } from './budgets.ts';
+import { BUSY_MAX, busyShare } from './busy.ts';
 import type { PeerJob, PeerValues } from './child.ts';
 import { slowSyncs } from './http/slow-syncs.ts';
 import type { PeerBenchOptions } from './options.ts';
@@ -26,6 +27,7 @@ const TRICKLE_TIMEOUT = 20 * 60_000;
 export interface GrowingRow extends PeerRow {
   readonly samples: Record<string, number[]>;
   readonly steal: Steal[];
+  readonly busy: number[];
   failure?: string;
 }
 
@@ -133,7 +135,7 @@ function firstRound(
     peers
       .filter((peer) => takesPart(peer, workload, options))
       .map((peer): Run => {
-        const row: GrowingRow = { peer: peer.name, samples: {}, steal: [] };
+        const row: GrowingRow = { peer: peer.name, samples: {}, steal: [], busy: [] };
         rows.get(workload.name)!.push(row);
         return { workload, peer, row };
       }),
@@ -145,6 +147,9 @@ async function takeSample(run: Run, place: string, context: Context): Promise<vo
   const { workload, peer, row } = run;
   const { options, signal, ballast, elapsed } = context;
   process.stderr.write(`${elapsed().toFixed(1)} min: ${place}: ${workload.name}, ${peerLabel(peer.name)}\n`);
+  const busy = options.quick ? 0 : await busyShare();
+  row.busy.push(busy);
+  if (busy > BUSY_MAX) process.stderr.write(`  the machine is busy: ${Math.round(busy * 100)}% of its cores are in use\n`);
   await ballast.fill();
   const repeats = elapsed() < options.minutes + options.settleMinutes ? options.repeats : 0;
   try {

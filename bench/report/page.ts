@@ -4,6 +4,7 @@ import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts'
 import { htmlPage } from '../../src/products/report/page.ts';
 import { formatRatio, peerLabel } from '../format.ts';
 import { isOwn, judgeBudgets, JUDGED } from '../peers/budgets.ts';
+import { busyWarnings } from '../peers/busy.ts';
 import { AGAINST } from '../peers/peer.ts';
 import { lengthsOf, type PeerResults } from '../peers/results.ts';
 import { isNoisy, stealText } from '../steal.ts';
@@ -85,6 +86,7 @@ function warnings(results: PeerResults): string[] {
     ...(isEmpty ? ['No workload has figures for both millrace and a peer.'] : []),
     ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
     ...(isNoisy(steal) ? [stealText(steal)] : []),
+    ...busyWarnings(workloads),
     ...absent.map(({ name, reason }) => `Skipped ${name}: ${reason}`),
     ...workloads.flatMap(({ name, rows }) =>
       rows.flatMap(({ peer, failure }) =>
