@@ -6,10 +6,13 @@ import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure } from '../workload.ts';
 
 /** Three rounds of two equal engines lie on one side of 1 in a quarter of all runs. */
-const TIE = 0.05;
+const MARGIN = 0.05;
+/** A wider range may hide a real difference. */
+const TIE_WIDTH = 0.1;
 export const LEGEND: string =
   "A ratio divides millrace's median by that of the peer that is best in that figure. Higher is better for rates,\n" +
-  'and lower for the rest. If the range of the rounds comes within 5% of 1, it is a tie. One round decides nothing.';
+  'and lower for the rest. A win or a loss needs every round over 5% away from 1, on the same side. Otherwise it is\n' +
+  'a tie if every round is within 10% of 1, and undecided if the range is wider or there is only one round.';
 
 /** Titles, each with the names that its figure has in the results. */
 export type Measures = Readonly<Record<string, readonly string[]>>;
@@ -39,7 +42,7 @@ export interface Comparison extends Figure {
   readonly ratio: number;
   /** Of the ratios within the rounds, if there were several. */
   readonly rounds: Spread | undefined;
-  /** A tie is a ratio whose range comes within `TIE` of 1. */
+  /** As `LEGEND` explains. */
   readonly verdict: 'win' | 'loss' | 'tie' | 'undecided';
   /** The ratio, inverted where lower is better. It is below 1 where millrace loses. */
   readonly advantage: number;
@@ -83,8 +86,8 @@ export function valueText({ unit }: Comparison, value: number): string {
 
 function verdictOf(rounds: Spread | undefined, advantage: number): Comparison['verdict'] {
   if (rounds === undefined) return 'undecided';
-  if (rounds.min <= 1 + TIE && rounds.max >= 1 - TIE) return 'tie';
-  return advantage < 1 ? 'loss' : 'win';
+  if (rounds.min > 1 + MARGIN || rounds.max < 1 - MARGIN) return advantage < 1 ? 'loss' : 'win';
+  return rounds.min >= 1 - TIE_WIDTH && rounds.max <= 1 + TIE_WIDTH ? 'tie' : 'undecided';
 }
 
 function worstFirst(left: Pick<Comparison, 'advantage'>, right: Pick<Comparison, 'advantage'>): number {

@@ -77,9 +77,31 @@ suite('the report', () => {
     );
   });
 
-  test('calls a ratio a tie if its rounds lie on both sides of 1, and has two digits', () => {
-    const tied = reportPage({ ...peers, workloads: [workload('tied', [9, 12.34, 13], [])] });
-    assert.match(tied.replaceAll(/<[^>]+>/g, ''), /12\/s1\.2x \(0\.90-1\.3\) tie/);
+  test('calls only a narrow range around 1 a tie, and has two digits', () => {
+    for (const [rates, cell] of [
+      [[9, 10.34, 11], '10/s1.0x (0.90-1.1) tie'],
+      [[5.4, 6.6, 11], '6.6/s0.66x (0.54-1.1) undecided'],
+      [[10.4, 12.34, 13], '12/s1.2x (1.0-1.3) undecided'],
+      [[10.6, 10.7, 10.8], '11/s1.1x (1.1-1.1) win'],
+      [[5.4, 6.6, 9.4], '6.6/s0.66x (0.54-0.94) loss'],
+    ] as const) {
+      const text = reportPage({ ...peers, workloads: [workload('close', [...rates], [])] }).replaceAll(/<[^>]+>/g, '');
+      assert.ok(text.includes(cell), cell);
+    }
+  });
+
+  test('warns, as the text does, if a tenth of the samples found the machine busy', () => {
+    const quiet = new Array<number>(9).fill(0.2);
+    for (const [busy, isBusy] of [
+      [[...quiet, 0.5], true],
+      [[...quiet, 0.2, 0.5], false],
+      [[], false],
+    ] as const) {
+      const rows = [{ peer: 'millrace', samples: {}, busy }];
+      const results = { ...peers, workloads: [{ ...workload('shared', [], []), rows }] };
+      for (const output of [peerResultsText(results), reportPage(results)])
+        assert.equal(output.includes('BUSY MACHINE'), isBusy);
+    }
   });
 
   test("shows the last run from the user's directory, and the published one otherwise or on request", (t) => {
