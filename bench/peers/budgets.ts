@@ -97,6 +97,9 @@ const WATCHED: readonly Pick<Budget, 'workload' | 'figure' | 'bound'>[] = [
   { workload: 'text-alone', figure: 'peak memory', bound: 'at most' },
   { workload: 'ingest-1k-4096', figure: 'peak memory', bound: 'at most' },
   { workload: 'ingest-1k-4096', figure: 'processor time a million records', bound: 'at most' },
+  ...['30', '100', '300', '1000'].map(
+    (size) => ({ workload: `job-${size}mb`, figure: 'rate', bound: 'at least' }) as const,
+  ),
   { workload: 'reopen', figure: 'time', bound: 'at most' },
 ];
 

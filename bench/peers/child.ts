@@ -14,7 +14,7 @@ import { OpenLoop } from './open-loop.ts';
 import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
 import { processorSeconds } from './processor.ts';
 import { bytesOf, getMany, getOneByOne, scanAll } from './reading.ts';
-import type { RunLength } from './run-length.ts';
+import { type RunLength, warmUp } from './run-length.ts';
 import { measureService, measureTrickle } from './services/measure.ts';
 import type { ServiceName } from './services/service.ts';
 import { measureShortReads } from './services/short-reads.ts';
@@ -23,6 +23,7 @@ export interface PeerJob {
   readonly peer: string;
   readonly step:
     | 'ingest'
+    | 'job'
     | 'follow'
     | 'open loop'
     | 'load'
@@ -47,8 +48,6 @@ export interface PeerJob {
   readonly seconds: number;
   /** Of a judged ingest, in place of both, or of a judged scan. */
   readonly timed: RunLength | undefined;
-  /** The warm-up of an ingest is repeated until the WAL has stopped growing. */
-  readonly awaitsGrowth?: boolean;
   readonly reads: number;
   /** Records a second, of an open loop. */
   readonly rate?: number | undefined;
@@ -69,7 +68,7 @@ if (peer === undefined) throw new Error(`unknown peer ${job.peer}`);
 const clock = job.step === 'trickle' ? new FastClock() : undefined;
 // A load only prepares the step that is measured.
 const hostBytes = job.heapBytes === undefined || job.step.startsWith('load') ? NaN : growLiveHeap(job.heapBytes);
-await peer.load?.();
+if (job.step !== 'job') await peer.load?.();
 const values = await stepOf(job.step)(peer, job);
 const peakBytes = values['peak memory'] ?? process.resourceUsage().maxRSS * KIB;
 await answer({ ...values, ...known({ [ADDED_MEMORY.name]: peakBytes - hostBytes }) });
@@ -83,6 +82,7 @@ function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<Pe
   }
   const steps = {
     ingest,
+    job: wholeJob,
     follow,
     'open loop': openLoop,
     load,
@@ -109,6 +109,17 @@ function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<PeerVal
   return ingestPool(messagePool(recordBytes), (options) => openText!(options, shape), groups, job);
 }
 
+/** What a short-lived process pays: loading the engine, a new store, the appends without a warm-up, and closing. */
+async function wholeJob({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+  const producer = new Producer(poolFor(job));
+  const begun = performance.now();
+  const log = await open({ ...job, ...producer.answers });
+  const { records, p99 } = await producer.run(log, { ...job, groups });
+  await log.close();
+  const seconds = (performance.now() - begun) / 1_000;
+  return { rate: records / seconds, 'ack p99': p99, records, duration: seconds };
+}
+
 function follow({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
   const followers = new Followers(job.streams);
   return ingestPool(poolFor(job), (options) => followers.open(open, options), groups, job, followers);
@@ -129,12 +140,8 @@ async function ingestPool<Value>(
   const producer = new Producer(pool);
   const log = await open({ ...job, ...producer.answers });
   const limits = { ...job, groups };
-  const warmUp = { ...limits, records: Math.ceil(job.records * WARM_UP_SHARE), seconds: job.seconds * WARM_UP_SHARE };
-  let walBytes: number | undefined;
-  do {
-    walBytes = log.walBytes?.();
-    await producer.run(log, warmUp);
-  } while (job.awaitsGrowth === true && log.walBytes?.() !== walBytes);
+  const short = { ...limits, records: Math.ceil(job.records * WARM_UP_SHARE), seconds: job.seconds * WARM_UP_SHARE };
+  await warmUp(log, () => producer.run(log, short));
   await followers?.caughtUp();
   const processorBefore = processorSeconds(log);
   const { records, seconds: appending, p50, p99 } = await producer.run(log, { ...limits, ...job.timed });

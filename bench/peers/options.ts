@@ -48,7 +48,7 @@ Compares millrace with other storage engines and a raw-disk baseline, using the 
 machine. The engines take turns in rotating order, and each run has its own process. The results are saved for
 npm run bench:report. Relative paths start at the checkout, except that of --records, which starts where you are.
 
-  --records <file>  run five short workloads with the lines of this file, beside SQLite and lmdb, in about three
+  --records <file>  run six short workloads with the lines of this file, beside SQLite and lmdb, in about three
                     minutes; - is standard input; the defaults are then --seconds 2 --repeats 0 --ballast 0
   --quick           smoke test with tiny sizes; its figures are meaningless
   --rounds <n>      rounds (default 3, quick 1); without --publish, the trickle and engines that acknowledge
@@ -61,7 +61,7 @@ npm run bench:report. Relative paths start at the checkout, except that of --rec
   --cap <n>         judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many
                     seconds (default 10), except behind HTTP
   --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
-                    loading data for reads takes up to four times as long; the trickle has no time limit;
+                    loading data for reads takes up to four times as long; the trickle and jobs are not affected;
                     also the length of HTTP runs (default 21 or 81, quick 1)
   --minutes <n>     skip rounds that would probably end after this limit (default 25), and repeat none after it;
                     the first round and the open loop always run

@@ -1,6 +1,6 @@
 /** The short set of workloads that `--records` runs. */
 import { MIB } from '../../src/limits/limits.ts';
-import { FOLLOW_FIGURES, INGEST_FIGURES, type PeerWorkload, READ_FIGURES } from './workloads.ts';
+import { FOLLOW_FIGURES, INGEST_FIGURES, JOB_FIGURES, type PeerWorkload, READ_FIGURES } from './workloads.ts';
 
 const WINDOW = 4_096;
 /** Of the records in flight. */
@@ -27,6 +27,12 @@ export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] 
   };
   return [
     of('bulk', WINDOW, 1, 'one stream'),
+    {
+      ...of('first-128-mib', WINDOW, 1, 'one stream in a new store, from import to close'),
+      kind: 'job',
+      bytes: 128 * MIB,
+      figures: JOB_FIGURES,
+    },
     of('many-streams', WINDOW, 1_000, '1,000 streams round-robin'),
     of('one-by-one', 1, 1, 'one stream'),
     {

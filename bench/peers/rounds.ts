@@ -149,7 +149,8 @@ async function takeSample(run: Run, place: string, context: Context): Promise<vo
   process.stderr.write(`${elapsed().toFixed(1)} min: ${place}: ${workload.name}, ${peerLabel(peer.name)}\n`);
   const busy = options.quick ? 0 : await busyShare();
   row.busy.push(busy);
-  if (busy > BUSY_MAX) process.stderr.write(`  the machine is busy: ${Math.round(busy * 100)}% of its cores are in use\n`);
+  if (busy > BUSY_MAX)
+    process.stderr.write(`  the machine is busy: ${Math.round(busy * 100)}% of its cores are in use\n`);
   await ballast.fill();
   const repeats = elapsed() < options.minutes + options.settleMinutes ? options.repeats : 0;
   try {

@@ -1,4 +1,5 @@
-/** How long a timed run lasts. */
+/** How long a timed run and its warm-up last. */
+import type { PeerWriter } from './peer.ts';
 
 export interface RunLength {
   /** The run ends with whichever comes first. */
@@ -12,4 +13,13 @@ export function isOver(length: RunLength, records: number, seconds: number): boo
   const { enough } = length;
   if (records >= length.records || seconds >= length.seconds) return true;
   return enough !== undefined && records >= enough.records && seconds >= enough.seconds;
+}
+
+/** Repeats `run` until the WAL has stopped growing, which a store pays for only once in its life. */
+export async function warmUp(log: Pick<PeerWriter<unknown>, 'walBytes'>, run: () => Promise<unknown>): Promise<void> {
+  let before: number | undefined;
+  do {
+    before = log.walBytes?.();
+    await run();
+  } while (log.walBytes?.() !== before);
 }

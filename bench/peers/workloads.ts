@@ -13,7 +13,15 @@ import type { RunLength } from './run-length.ts';
 import type { ServiceName } from './services/service.ts';
 import { SERVICE_WORKLOADS } from './services/workloads.ts';
 
-export type PeerWorkloadKind = 'ingest' | 'follow' | 'open loop' | 'read' | 'reopen' | 'short reads' | ServiceName;
+export type PeerWorkloadKind =
+  | 'ingest'
+  | 'job'
+  | 'follow'
+  | 'open loop'
+  | 'read'
+  | 'reopen'
+  | 'short reads'
+  | ServiceName;
 
 export interface PeerWorkload {
   readonly name: string;
@@ -47,6 +55,9 @@ export const INGEST_FIGURES: readonly Figure[] = [
   RECORDS,
   { name: 'duration', unit: 'seconds', better: 'lower' },
 ];
+export const JOB_FIGURES: readonly Figure[] = INGEST_FIGURES.filter(({ name }) =>
+  ['rate', 'ack p99', 'records', 'duration'].includes(name),
+);
 export const FOLLOW_FIGURES: readonly Figure[] = [
   ...INGEST_FIGURES.slice(0, 3),
   { name: 'follower p50', unit: 'ms', better: 'lower' },
@@ -80,6 +91,7 @@ const SIZES = [
   { label: '100', text: '100 B', bytes: 100 },
   { label: '16k', text: '16 KiB', bytes: 16 * KIB },
 ] as const;
+const JOB_MEGABYTES = [30, 100, 300, 1_000];
 const WINDOWS = [4_096, 64, 1];
 const INGEST_BYTES = 1_024 * MIB;
 const READ_BYTES = 512 * MIB;
@@ -136,6 +148,7 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
   ['ingest-1k-64', RIVALS],
   ['ingest-1k-8', RIVALS],
   ['ingest-1k-1', RIVALS],
+  ...JOB_MEGABYTES.map((size) => [`job-${size}mb`, RIVALS] as const),
   ['streams-1000', RIVALS],
   ['conditional-10000', ['better-sqlite3']],
   ['open-loop', RIVALS],
@@ -197,6 +210,15 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     corpus: 'real',
     recordBytes: REAL_RECORD_BYTES,
   },
+  ...JOB_MEGABYTES.map((size): PeerWorkload => ({
+    ...WIDE_INGEST,
+    name: `job-${size}mb`,
+    what: `${size.toLocaleString('en-US')} MB of 1 KiB JSON records to a new store, from import to close, 4,096 in flight`,
+    kind: 'job',
+    recordBytes: KIB,
+    bytes: size * 1e6,
+    figures: JOB_FIGURES,
+  })),
   {
     ...WIDE_INGEST,
     name: 'streams-1000',
@@ -302,13 +324,14 @@ export function jobFor(
     records: Math.max(1, Math.floor((bytes * share) / recordBytes)),
     seconds: secondsFor(peer, workload, options),
     timed: judgedLength(peer, workload, options),
-    awaitsGrowth: window < WIDE && !options.quick && workload.pool === undefined,
     reads: Math.ceil(Math.min(READS, READ_BYTES / recordBytes) * share),
     heapBytes: options.heapBytes,
   };
 }
 
 function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): number {
+  // With tiny records of the user's, a job could take minutes.
+  if (workload.kind === 'job') return workload.pool === undefined ? UNLIMITED : options.capSeconds;
   if (HTTP_WORKLOADS.includes(workload)) {
     const seconds = isOwn(peer.name) && workload.kind === 'accounts' ? ACCOUNTS_SECONDS : HTTP_SECONDS;
     return options.seconds ?? (options.quick ? 1 : seconds);
@@ -356,12 +379,17 @@ export function lengthText(options: PeerBenchOptions): string {
     return `${heap} ${lengthText({ ...options, heapBytes: undefined })}`;
   }
   const limit = `at most ${ingestSeconds(options)} s`;
-  if (options.records !== undefined) return `Appends are timed for ${limit}, after a warm-up of half of that.`;
+  if (options.records !== undefined) {
+    return (
+      `Appends are timed for ${limit}, after a warm-up that lasts until the WAL has stopped growing. ` +
+      `The first 128 MiB have no warm-up, and stop after ${options.capSeconds} s.`
+    );
+  }
   if (options.quick || options.seconds !== undefined) return `Ingests last ${limit}, not the length that targets need.`;
   const { seconds, bytes, records } = JUDGED_MIN;
   return (
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
-    `${records / 1e6} million records. Services do a fixed number of operations. ` +
+    `${records / 1e6} million records. Jobs and services do a fixed number of operations. ` +
     `Other engines stop at ${options.capSeconds} s, except in the trickle. Other ingests last ${limit}. ` +
     `HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
   );

@@ -132,7 +132,7 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 90);
+    assert.equal(judged.length, 94);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
     for (const { workload, rival = 'lmdb' } of judged) {
       assert.ok(['millrace', AGAINST, ...JUDGED_WORKLOADS.get(workload)!].includes(rival));

@@ -6,6 +6,7 @@ import { suite, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { allPeers } from '../../../bench/peers/adapters.ts';
 import { millrace } from '../../../bench/peers/adapters/millrace.ts';
+import type { PeerValues } from '../../../bench/peers/child.ts';
 import { readPool, writePool } from '../../../bench/peers/corpora.ts';
 import { Followers } from '../../../bench/peers/following.ts';
 import { Producer } from '../../../bench/peers/ingest.ts';
@@ -14,9 +15,12 @@ import { ownWorkloads } from '../../../bench/peers/own-workloads.ts';
 import { type Peer, unreadable } from '../../../bench/peers/peer.ts';
 import { bytesOf } from '../../../bench/peers/reading.ts';
 import { readRecordFile, USED_MAX } from '../../../bench/peers/record-file.ts';
-import { PEER_WORKLOADS, roundsFor, takesPart } from '../../../bench/peers/workloads.ts';
+import { warmUp } from '../../../bench/peers/run-length.ts';
+import { jobFor, PEER_WORKLOADS, roundsFor, takesPart } from '../../../bench/peers/workloads.ts';
+import { runChild } from '../../../bench/processes.ts';
 import { rotated } from '../../../bench/statistics.ts';
-import { MIB } from '../../../src/limits/limits.ts';
+import { open } from '../../../src/index.ts';
+import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
@@ -71,8 +75,37 @@ suite('--records', () => {
     }
     assert.deepEqual(
       ownWorkloads('pool', MIB).map(({ window }) => window),
-      [16, 16, 1, 16, 16],
+      [16, 16, 16, 1, 16, 16],
     );
+  });
+
+  /** Runs a workload's child with a pool of one 1 KiB record. */
+  async function measure(t: TestContext, name: string, ...args: string[]) {
+    const pool = fileOf(t, '');
+    writePool(pool, [Buffer.alloc(KIB, 'a')]);
+    const workload = ownWorkloads(pool, KIB).find((one) => one.name === name)!;
+    const dir = join(dirname(pool), 'store');
+    const job = {
+      ...jobFor(millrace, workload, dir, parsePeerOptions(['--records', pool, ...args])),
+      step: workload.kind,
+    };
+    return { dir, values: (await runChild('peers/child.js', job, { timeout: 120_000 })) as PeerValues };
+  }
+
+  test('the first 128 MiB are timed in a new store, however short the other workloads are', async (t) => {
+    const { dir, values } = await measure(t, 'first-128-mib', '--seconds', '0.001');
+    const store = await open(dir, { readOnly: true });
+    atEnd(t, () => store.close());
+    const { nextOffset } = await (await store.stream('stream-0')).info();
+    assert.equal(nextOffset, values['records']);
+    assert.ok(nextOffset === 128 * KIB || values['duration']! >= 10);
+  });
+
+  test('the steady rate is timed after a warm-up in which the WAL did not grow', async () => {
+    const sizes = [1, 2, 3, 3, 3, 3];
+    let runs = 0;
+    await warmUp({ walBytes: () => sizes[runs]! }, async () => (runs += 1));
+    assert.equal(runs, 3);
   });
 
   /** It cannot follow, and shows records before it acknowledges them. */
@@ -111,13 +144,13 @@ suite('--records', () => {
     assert.deepEqual(steps, ['commit', 'read 1', 'commit', 'read 1']);
   });
 
-  for (const [name, open] of Object.entries({ millrace: millrace.open, 'an engine that is polled': polled })) {
+  for (const [name, openLog] of Object.entries({ millrace: millrace.open, 'an engine that is polled': polled })) {
     test(`readers follow ${name} to its last record`, async (t) => {
       const producer = new Producer(['a', 'bc', 'def'].map((text) => Buffer.from(text)));
       const followers = new Followers(4);
       const limits = { window: 7, streams: 4, groups: 1, records: 101, seconds: Infinity } as const;
       const dir = join(dirname(fileOf(t, '')), 'store');
-      const log = await followers.open(open, { ...limits, dir, recordBytes: 2, ...producer.answers });
+      const log = await followers.open(openLog, { ...limits, dir, recordBytes: 2, ...producer.answers });
       atEnd(t, () => log.close());
       for (let run = 0; run < 2; run += 1) {
         await producer.run(log, limits);
