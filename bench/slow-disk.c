@@ -1,7 +1,7 @@
 /*
  * Makes a fast disk a slow one, for a process that loads this with LD_PRELOAD (Linux). Its direct writes share
  * SLOW_DISK_MB megabytes a second, in the order of their arrival. Its syncs, and its positional writes with O_DSYNC,
- * take SLOW_SYNC_MS milliseconds longer. Other I/O is not delayed. See docs/reference/benchmarks.md.
+ * take SLOW_SYNC_MS milliseconds longer. Other I/O is not delayed. See docs/internals/benchmarks.md.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -80,4 +80,9 @@ ssize_t pwrite64(int descriptor, const void *source, size_t bytes, off64_t posit
   double end = book(descriptor, bytes);
   ssize_t written = finish(real_pwrite64(descriptor, source, bytes, position), end);
   return sync_seconds > 0 && (fcntl(descriptor, F_GETFL) & O_DSYNC) ? finish_sync(written) : written;
+}
+
+/* Some builds of Node, such as conda-forge's, call it by this name. */
+ssize_t pwrite(int descriptor, const void *source, size_t bytes, off_t position) {
+  return pwrite64(descriptor, source, bytes, position);
 }
