@@ -46,15 +46,21 @@ const POSTGRES = [
   'store/shared',
   'transfers/',
 ];
+const TEXT = [...CLI, ...SERVER];
+/** With the campaigns, which have no folder in `src`. */
+const WAL = ['wal/', 'faults/', 'kill/'];
+const STORE = ['store/', 'bits/', 'kill/', 'stress/'];
+const COMPACTION = ['compaction/', 'deletion/'];
 const EVERYTHING = [''];
 
-/** What a changed path adds to the core. The first row that it starts with counts, and without one, everything runs. */
+/** What a changed path adds to the core. The first row that it starts with counts. */
 const ROWS = Object.entries({
   'src/products/cli/': CLI,
   'src/products/client/': CLI,
   'src/products/command/': CLI,
-  'src/products/lines/': [...CLI, ...SERVER],
-  'src/text/': [...CLI, ...SERVER],
+  'src/products/lines/': TEXT,
+  'src/text/': TEXT,
+  'wasm/kernel/text': TEXT,
   'src/products/server/': SERVER,
   'src/server.ts': SERVER,
   'src/products/kafka/': KAFKA,
@@ -70,10 +76,16 @@ const ROWS = Object.entries({
   'src/backends/': EVERYTHING,
   'src/backup/': BACKUP,
   'src/testing/': ['compaction/', 'deletion/', 'docs/', 'faults/', 'wal/'],
-  'src/read/': ['read/collections.'],
-  'src/stream/': ['read/collections.'],
-  'src/': [],
-  'workers/': [],
+  'src/stream/': ['stream/', 'read/collections.'],
+  'src/store/consumer-': [...STORE, ...CONSUME],
+  'src/store/': STORE,
+  'src/compaction/': COMPACTION,
+  'src/wal/': WAL,
+  'src/index.ts': [],
+  'src/internal.ts': [],
+  'src/objects.ts': [],
+  'workers/wal.worker.ts': WAL,
+  'workers/pool.worker.ts': [...COMPACTION, 'store/threads/'],
   'wasm/': [],
   'bench/': ['bench/'],
   'examples/': ['examples/'],
@@ -92,14 +104,14 @@ const ROWS = Object.entries({
   '.ci/passed': [],
 });
 
-/** A test runs itself, and a helper of tests without a row runs its folder. */
+/** A test runs itself. Without a row, `src/X/` and a helper in `test/X/` run `test/X/`, and any other path everything. */
 function testsOf(path) {
   const test = /^test\/(.+\.)test\.ts$/.exec(path)?.[1];
   if (test !== undefined) return [test];
   const row = ROWS.find(([start]) => path.startsWith(start));
   if (row !== undefined) return row[1];
   if (path.endsWith('.md')) return [];
-  return /^test\/([^/]+\/)/.exec(path)?.slice(1) ?? EVERYTHING;
+  return /^(?:src|test)\/([^/]+\/)/.exec(path)?.slice(1) ?? EVERYTHING;
 }
 
 export function needsEverything(path) {

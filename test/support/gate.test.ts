@@ -10,7 +10,8 @@ const ROOT = join(import.meta.dirname, '../../..');
 const script = (name: string): Promise<unknown> => import(import.meta.resolve(`../../../scripts/${name}.mjs`));
 const { changedPaths } = (await script('changed-paths')) as { changedPaths: (root: string) => string[] | undefined };
 const { suiteOf } = (await script('suites')) as { suiteOf: (file: string) => string };
-const { gateFiles } = (await script('gate-tests')) as {
+const { gateFiles, needsEverything } = (await script('gate-tests')) as {
+  needsEverything: (path: string) => boolean;
   gateFiles: (files: string[], changed: string[] | undefined, bugs: typeof PLANTED_BUGS) => string[];
 };
 
@@ -18,6 +19,7 @@ const compiled = (name: string): string => `dist/test/${name}.test.js`;
 const FILES = readdirSync(join(ROOT, 'dist/test'), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.test.js'))
   .map((file) => `dist/test/${file}`);
+const SOURCE_FOLDERS = readdirSync(join(ROOT, 'src')).filter((name) => !name.endsWith('.ts'));
 const CORE = gateFiles(FILES, [], PLANTED_BUGS);
 const addedBy = (...changed: string[]): string[] =>
   gateFiles(FILES, changed, PLANTED_BUGS).filter((file) => !CORE.includes(file));
@@ -29,9 +31,29 @@ test('the gate always runs the test of every planted bug', () => {
   }
 });
 
-test('a change to the engine adds nothing to the core', () => {
-  const changed = ['src/wal/writer.ts', 'workers/wal.worker.ts', 'wasm/lz4.ts', 'test/wal/writer.test.ts'];
-  assert.deepEqual(addedBy(...changed, 'CHANGELOG.md', '.ci/passed'), []);
+test('a quick test, a page outside docs and the record of a pass add nothing to the core', () => {
+  assert.deepEqual(addedBy('test/wal/writer.test.ts', 'CHANGELOG.md', '.ci/passed'), []);
+});
+
+test('a folder of the engine selects its own tests', () => {
+  const selected = (path: string): string[] => gateFiles(FILES, [path], PLANTED_BUGS);
+  const system = FILES.filter((file) => suiteOf(file) === 'system');
+  for (const folder of SOURCE_FOLDERS) {
+    const own = system.filter((file) => file.startsWith(`dist/test/${folder}/`));
+    assert.deepEqual(new Set(own.filter((file) => selected(`src/${folder}/a.ts`).includes(file))), new Set(own));
+  }
+  assert.ok(addedBy('src/append/lane.ts').every((file) => file.startsWith('dist/test/append/')));
+  assert.deepEqual(addedBy('wasm/kernel/text/json.h'), addedBy('src/text/a.ts'));
+  assert.deepEqual(addedBy('src/store/consumer-moves.ts'), addedBy('src/store/a.ts', 'src/products/consume/a.ts'));
+});
+
+test('no system test of the engine or a product is beyond the reach of its source', () => {
+  const sources = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
+    .map((file) => `src/${file}`)
+    .filter((path) => path.endsWith('.ts') && !needsEverything(path) && !path.startsWith('src/testing/'));
+  const selected = gateFiles(FILES, sources, PLANTED_BUGS);
+  const left = FILES.filter((file) => suiteOf(file) === 'system' && !selected.includes(file));
+  assert.deepEqual(new Set(left.map((file) => file.split('/')[2])), new Set(['bench', 'docs', 'support']));
 });
 
 test('a change adds the tests of its product, its backend or backups, and no others', () => {
