@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { attachProducer } from '../../src/index.ts';
 import { ProducerHandle } from '../../src/store/producers/handle.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
-import { RUNTIMES } from './runtimes.ts';
+import { NODE_20, RUNTIMES } from './runtimes.ts';
 
 const ROOT: string = join(import.meta.dirname, '..', '..', '..');
 const PROGRAM: string = join(import.meta.dirname, 'installs-program.js');
@@ -40,9 +40,8 @@ function install(project: string): void {
   for (const name of ['piscina', 'xxhash-wasm', 'lru-cache']) copy(join('node_modules', name), name);
 }
 
-const own = { name: 'this Node', command: [process.execPath], missing: false };
 // Versions differ in which failures to load they remember.
-for (const { name, command, missing } of [own, ...RUNTIMES.filter((runtime) => runtime.name === 'Node 24')]) {
+for (const { name, command, missing } of [NODE_20, ...RUNTIMES.filter((runtime) => runtime.name === 'Node 24')]) {
   suite(name, { skip: missing, concurrency: 2 }, () => {
     for (const [program, title] of Object.entries(PROGRAMS)) {
       test(title, async (t) => {

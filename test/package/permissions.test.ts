@@ -6,11 +6,10 @@ import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { StoreFolder, texts } from '../support/test-store.ts';
 import { CLI, LIBRARY } from './project.ts';
-import { RUNTIMES } from './runtimes.ts';
+import { NODE_20, RUNTIMES } from './runtimes.ts';
 
-const OWN_FLAG = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission';
 const NODES = [
-  { name: 'this Node', command: [process.execPath], missing: false, flag: OWN_FLAG } as const,
+  { ...NODE_20, flag: '--experimental-permission' },
   ...RUNTIMES.filter(({ name }) => name.startsWith('Node')).map((node) => ({ ...node, flag: '--permission' })),
 ];
 const READS = ['--allow-fs-read=*'];

@@ -20,6 +20,9 @@ function runtime(name: string, file: string, ...flags: string[]): Runtime {
   return { name, command: [path, ...flags], missing };
 }
 
+/** The oldest supported version, for what differs on it. The gate runs the tests themselves on Node 24. */
+export const NODE_20: Runtime = runtime('Node 20', 'node-20/bin/node');
+
 export const RUNTIMES: readonly Runtime[] = [
   runtime('Node 24', 'node-24/bin/node'),
   runtime('Node 26', 'node-26/bin/node'),

@@ -4,13 +4,12 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { RUNTIMES } from '../package/runtimes.ts';
+import { NODE_20, RUNTIMES } from '../package/runtimes.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
 const PROGRAM = join(import.meta.dirname, 'collections-program.js');
-const THIS_NODE = { name: `Node ${process.version}`, command: [process.execPath], missing: false } as const;
 
-for (const { name, command, missing } of [THIS_NODE, ...RUNTIMES.filter((each) => each.name.startsWith('Node'))]) {
+for (const { name, command, missing } of [NODE_20, ...RUNTIMES.filter((each) => each.name.startsWith('Node'))]) {
   test(`on ${name}, no reader causes two full collections, or changes a flag`, { skip: missing }, async (t) => {
     const { stdout } = await promisify(execFile)(command[0], [PROGRAM, new StoreFolder(t).parent]);
     const counts = Object.entries(JSON.parse(stdout) as Record<string, number>);
