@@ -50,7 +50,7 @@ type WarningCode =
   | 'MILLRACE_IGNORED_OPTION'
   /** [Inline objects](diskless.md) have reached their bound, so appends go to the object store. */
   | 'MILLRACE_INLINE_FULL'
-  /** The `descriptor.module` of a [custom object store](../guides/custom-backends.md) is not an absolute URL. */
+  /** The `descriptor.module` of a [custom object store](custom-backends.md) is not an absolute URL. */
   | 'MILLRACE_INVALID_DESCRIPTOR'
   /** A [Kafka listener](kafka.md#access-control) has started with `noAuth`, so every client has full access. */
   | 'MILLRACE_KAFKA_NO_AUTH'

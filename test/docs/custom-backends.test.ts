@@ -18,7 +18,7 @@ import { fileNameOf, pageAt } from './snippets.ts';
 /** Below the package: modules find it by its own name. */
 const folder = mkdtempSync(join(import.meta.dirname, 'backends-'));
 after(() => rmSync(folder, { recursive: true }));
-for (const { code } of pageAt('docs/guides/custom-backends.md').snippets) {
+for (const { code } of pageAt('docs/reference/custom-backends.md').snippets) {
   const name = fileNameOf(code);
   assert.ok(name, 'every snippet is a file');
   const compiled = ts.transpile(code, { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 });
