@@ -169,7 +169,7 @@ async function openLoop({ open }: Peer, job: PeerJob): Promise<PeerValues> {
   const length = job.timed?.enough?.seconds ?? job.seconds;
   const producer = new OpenLoop(poolFor(job));
   const log = await open({ ...job, ...producer.answers });
-  await producer.run(log, offered, length * WARM_UP_SHARE);
+  await warmUp(log, () => producer.run(log, offered, length * WARM_UP_SHARE));
   const { records, seconds, p50, p99 } = await producer.run(log, offered, length);
   await log.close();
   return { offered, achieved: records / seconds, 'ack p50': p50, 'ack p99': p99, records };

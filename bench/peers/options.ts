@@ -59,7 +59,7 @@ npm run bench:report. Relative paths start at the checkout, except that of --rec
   --against <dir>   also run the millrace build in this checkout, and judge regressions against it; without it,
                     --judged builds the last release from git history, and keeps it in the working directory
   --cap <n>         judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many
-                    seconds (default 10), except behind HTTP
+                    seconds (default 10), except behind HTTP, in jobs and in the trickle
   --seconds <n>     time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged);
                     loading data for reads takes up to four times as long; the trickle and jobs are not affected;
                     also the length of HTTP runs (default 21 or 81, quick 1)

@@ -295,7 +295,7 @@ export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBench
   if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
   if (peer.name === 'millrace' || peer.name === AGAINST) return true;
-  if (kind === 'follow') return RIVALS.includes(peer.name);
+  if (kind === 'follow' || kind === 'job') return RIVALS.includes(peer.name);
   if (options.records !== undefined) return RIVALS.includes(peer.name) || options.peers.length > 0;
   if (!options.judged || options.peers.length > 0) return true;
   return judgedWorkloads(options).get(name)?.includes(peer.name) ?? false;
@@ -390,7 +390,7 @@ export function lengthText(options: PeerBenchOptions): string {
   return (
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Jobs and services do a fixed number of operations. ` +
-    `Other engines stop at ${options.capSeconds} s, except in the trickle. Other ingests last ${limit}. ` +
+    `Other engines stop at ${options.capSeconds} s, except in jobs and the trickle. Other ingests last ${limit}. ` +
     `HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
   );
 }

@@ -102,7 +102,7 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
   };
   return {
     append: (options.conditional === true ? appendExpected : append)(streams, options),
-    walBytes: () => diskBytes(join(options.dir, 'wal')),
+    walBytes: () => walBytes(options),
     count: async () => (await first.info()).nextOffset,
     get: async (index) => (await first.get(index))?.value ?? undefined,
     scan: async (visit) => {
@@ -120,6 +120,10 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
       return store.close();
     },
   };
+}
+
+function walBytes({ dir }: PeerOptions): number {
+  return diskBytes(join(dir, 'wal'));
 }
 
 function appendEach(streams: readonly Millrace.Stream[], { acknowledged, failed }: PeerOptions): PeerLog['append'] {
@@ -168,6 +172,7 @@ function textIn(checkout: string): (options: PeerOptions, shape: Shape) => Promi
           send(messages[index]!, streams[(firstStream + index) % streams.length]!).then(done, failed);
         }
       },
+      walBytes: () => walBytes(options),
       close: () => store.close(),
     };
   };
