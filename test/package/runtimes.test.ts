@@ -7,7 +7,7 @@ import { suite, test } from 'node:test';
 import { SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { open } from '../../src/index.ts';
 import { CLI } from './project.ts';
-import { OFFLINE, RUNTIMES } from './runtimes.ts';
+import { NODE_20, OFFLINE, RUNTIMES } from './runtimes.ts';
 
 const PROGRAM: string = join(import.meta.dirname, 'runtimes-program.js');
 const GARBAGE_LIMIT: string = new URL('../../../dist/src/base/garbage-limit.js', import.meta.url).href;
@@ -16,7 +16,7 @@ function assertPrints({ status, stdout, stderr }: SpawnSyncReturns<string>, expe
   assert.deepEqual({ status, stdout, stderr }, { status: 0, stdout: expected, stderr: '' });
 }
 
-for (const { name, command, missing } of RUNTIMES) {
+for (const { name, command, missing } of [NODE_20, ...RUNTIMES]) {
   const [program, ...flags] = command;
   const run = (cwd: string, args: readonly string[], input = ''): SpawnSyncReturns<string> => {
     const env = { ...process.env, ...OFFLINE };
