@@ -72,7 +72,7 @@ export class Machine {
   #coordinator: Promise<Coordinator> | undefined;
 
   constructor(t: TestContext, mode: Mode, seed: number) {
-    atEnd(t, () => this.#kills.forEach((kill) => kill()));
+    atEnd(t, () => this.halt());
     this.#mode = mode;
     this.random = new SeededRandom(seed);
   }
@@ -110,6 +110,11 @@ export class Machine {
     const booted = { store, environment, service, isDead: false, stall, kill };
     this.#kills.push(kill);
     return booted;
+  }
+
+  /** Kills its processes, and lets go of their stores. A test holds on to each of its machines until it ends. */
+  halt(): void {
+    for (const kill of this.#kills.splice(0)) kill();
   }
 
   async image(): Promise<Image> {

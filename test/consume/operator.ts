@@ -83,6 +83,7 @@ class Operator {
     }
     await this.#round('drain');
     await this.#machine.finish(this.#host.store.close());
+    this.#machine.halt();
   }
 
   #pick<T>(choices: readonly T[]): T {
