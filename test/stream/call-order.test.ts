@@ -235,6 +235,8 @@ suite('while a truncation waits for room in an outage', () => {
       collectGarbage();
       return process.memoryUsage().heapUsed;
     };
+    // On Node 24, the heap settles only in the third round.
+    for (let round = 0; round < 2; round += 1) await heapAfterAborts();
     const before = await heapAfterAborts();
     assert.ok((await heapAfterAborts()) - before < 2_000 * 500);
     await other.storeOffset('billing', 1);
