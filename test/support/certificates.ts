@@ -1,6 +1,7 @@
 /** Certificates for servers on the loopback interface, made by `openssl`. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { run } from './child-processes.ts';
 
 export interface Certificate {
@@ -24,7 +25,7 @@ export async function makeCertificate(
   return { certFile, keyFile, cert: readFileSync(certFile, 'utf8'), key: readFileSync(keyFile, 'utf8') };
 }
 
-/** For 127.0.0.1, signed by `authority`. With `days` below 0 it has expired. */
+/** For 127.0.0.1, signed by `authority`. With 0 `days` it has expired: newer versions of OpenSSL refuse fewer. */
 export async function signCertificate(authority: Certificate, name: string, days: number): Promise<Certificate> {
   const directory = dirname(authority.certFile);
   const own = await makeCertificate(directory, `${name}-unsigned`);
@@ -45,5 +46,7 @@ export async function signCertificate(authority: Certificate, name: string, days
     '-out',
     certFile,
   ]);
+  // It is valid through the second in which it was made.
+  if (days === 0) await sleep(1_000);
   return { ...own, certFile, cert: readFileSync(certFile, 'utf8') };
 }

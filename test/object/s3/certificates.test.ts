@@ -53,7 +53,7 @@ test('a certificate that cannot be trusted is refused at once, with its cause an
     [createServer(await signCertificate(authority, 'good', 1), accept), /^1 3000000$/],
     [createServer(stranger, accept), /^1 \w+_REFUSED .*DEPTH_ZERO_SELF_SIGNED_CERT.*NODE_EXTRA_CA_CERTS/],
     [createServer(await signCertificate(stranger, 'foreign', 1), accept), /^1 \w+_REFUSED .*UNABLE_TO_.*NODE_EXTRA_CA/],
-    [createServer(await signCertificate(authority, 'old', -1), accept), /^1 \w+_REFUSED .*CERT_HAS_EXPIRED.*renew/],
+    [createServer(await signCertificate(authority, 'old', 0), accept), /^1 \w+_REFUSED .*CERT_HAS_EXPIRED.*renew/],
     [createServer(elsewhere, accept), /^1 \w+_REFUSED .*ALTNAME_INVALID.*another host name/],
     [createPlainServer(accept), /^1 \w+_REFUSED .*http:\/\/ endpoint/],
     [createRawServer((socket) => socket.once('data', () => socket.resetAndDestroy())), /^2 \w+_UNAVAILABLE /],
