@@ -160,10 +160,6 @@ ssize_t pwrite64(int file, const void *bytes, size_t count, off64_t position) {
   return written;
 }
 
-ssize_t pwrite(int file, const void *bytes, size_t count, off_t position) {
-  return pwrite64(file, bytes, count, position);
-}
-
 static int synchronize(long number, int file) {
   char buffer[PATH_BYTES], action[32];
   const char *path = path_of(file, buffer);
@@ -244,3 +240,8 @@ int open64(const char *name, int flags, ...) {
   finish("open", path, action);
   return file;
 }
+
+/* Some builds of Node, such as conda-forge's, call these by their plain names. */
+int open(const char *name, int flags, ...) __attribute__((alias("open64")));
+int ftruncate(int file, off_t size) __attribute__((alias("ftruncate64")));
+ssize_t pwrite(int file, const void *bytes, size_t count, off_t position) __attribute__((alias("pwrite64")));
