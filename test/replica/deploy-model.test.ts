@@ -137,7 +137,8 @@ const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
     const old = fleet.live;
     old.replicaControl?.sendEagerly();
     await fleet.work(old, false);
-    await until('the point', async () => old.stats().replica?.lag === 0);
+    // The lag also counts the results of upkeep, which are no edits and wait for the interval.
+    await until('the point', async () => (await stepsOf(await fleet.scene.restored())) === fleet.steps);
     await fleet.switchTo(fleet.newDisk());
     await fleet.work();
     await old.close();
