@@ -104,7 +104,7 @@ const ROWS = Object.entries({
   '.ci/passed': [],
 });
 
-/** A test runs itself. Without a row, `src/X/` and a helper in `test/X/` run `test/X/`, and any other path everything. */
+/** A test runs itself. Without a row, `src/X/` and `test/X/` run the tests in `test/X/`, and other paths all tests. */
 function testsOf(path) {
   const test = /^test\/(.+\.)test\.ts$/.exec(path)?.[1];
   if (test !== undefined) return [test];

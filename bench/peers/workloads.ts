@@ -213,7 +213,7 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   ...JOB_MEGABYTES.map((size): PeerWorkload => ({
     ...WIDE_INGEST,
     name: `job-${size}mb`,
-    what: `${size.toLocaleString('en-US')} MB of 1 KiB JSON records to a new store, from import to close, 4,096 in flight`,
+    what: `${size.toLocaleString('en-US')} MB of 1 KiB JSON records, 4,096 in flight, from import to close`,
     kind: 'job',
     recordBytes: KIB,
     bytes: size * 1e6,
