@@ -368,10 +368,19 @@ suite('dashboard', { skip: reason }, () => {
     await page.reload();
     await page.waitForSelector('#state[data-state="live"]');
     assert.equal(await page.getAttribute('html', 'data-theme'), 'dark', 'the choice is kept');
-    await page.focus('#ingest-chart');
-    await page.waitForTimeout(1_500);
-    await page.keyboard.press('End');
-    assert.match(await textOf(page, '#ingest-chart .reading'), /now$/);
+  });
+
+  test('the point of a chart that a key picks stays picked while new samples arrive', async (t) => {
+    const { page } = await openPage(t, (await served(t)).server.url);
+    await page.waitForSelector('#ingest-rate:text-is("0")');
+    // One task presses the key and reads, so that no refresh comes between them.
+    const picked = await page.evaluate<string>(`
+      document.querySelector('#ingest-chart').dispatchEvent(new KeyboardEvent('keydown', { key: 'End' }));
+      document.querySelector('#ingest-chart .reading').textContent`);
+    assert.equal(picked, '0/s · now');
+    await page.press('#ingest-chart', 'ArrowLeft');
+    await refreshes(page, 4);
+    assert.match(await textOf(page, '#ingest-chart .reading'), /^0\/s · \d+ s ago$/);
   });
 
   test('says when the connection is lost, and claims no rates until it is back', async (t) => {

@@ -64,7 +64,7 @@ export class Chart {
     this.#points = points;
     const length = (points.at(-1)?.at ?? 0) - (points[0]?.at ?? 0);
     this.#scale = SPANS.find(({ span }) => span >= length) ?? SPANS.at(-1);
-    const index = points.indexOf(picked);
+    const index = points.findIndex(({ at }) => at === picked?.at);
     this.#picked = index < 0 ? undefined : index;
     this.#draw();
   }
