@@ -48,7 +48,7 @@ Compares millrace with other storage engines and a raw-disk baseline, using the 
 machine. The engines take turns in rotating order, and each run has its own process. The results are saved for
 npm run bench:report. Relative paths start at the checkout, except that of --records, which starts where you are.
 
-  --records <file>  run six short workloads with the lines of this file, beside SQLite and lmdb, in about three
+  --records <file>  run six short workloads with the lines of this file, beside SQLite and lmdb, in about four
                     minutes; - is standard input; the defaults are then --seconds 2 --repeats 0 --ballast 0
   --quick           smoke test with tiny sizes; its figures are meaningless
   --rounds <n>      rounds (default 3, quick 1); without --publish, the trickle and engines that acknowledge
