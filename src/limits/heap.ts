@@ -7,7 +7,7 @@ import { MIB } from './limits.ts';
 /** The main thread is not told the size of its young generation. By default, that is less than a tenth of the heap. */
 const MAIN_YOUNG_MIB = 48;
 /** V8 ends the process when several collections in a row take most of the time and leave the old space fuller. */
-const SAFE_SHARE = 0.8;
+export const SAFE_SHARE = 0.8;
 
 /**
  * The size of the old generation. V8's heap limit includes the young generation, which keeps nothing. A worker's

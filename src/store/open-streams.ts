@@ -9,6 +9,7 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import { assert, required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
+import { spentOnObjects } from '../base/young-objects.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { oldSpaceBytes } from '../limits/heap.ts';
@@ -39,6 +40,9 @@ const CONFIGS_AT_ONCE = 8_192;
 
 /** Milliseconds that a deletion waits for earlier calls on its stream. */
 const DELETION_PATIENCE = 1_000;
+
+/** What opening a stream costs, in the units of a `Slicer`. */
+const OPEN_WORK = 16;
 
 const EMPTY = { firstOffset: 0, nextOffset: 0, epoch: 0 };
 
@@ -433,6 +437,7 @@ export class OpenStreams {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
+    spentOnObjects(OPEN_WORK);
     const isMissing = config !== undefined && this.#parts.lacksStream?.(name) === true;
     if (known === undefined && this.#streams.size >= RECENT_STREAMS) {
       // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.

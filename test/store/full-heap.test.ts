@@ -6,7 +6,9 @@ import { StoreFolder } from '../support/test-store.ts';
 
 test('a store at its stream limit flushes, recovers, backs up and verifies within the heap', (t) => {
   const program = fileURLToPath(new URL('full-heap-process.js', import.meta.url));
-  const command = ['--expose-gc', '--max-old-space-size=64', program, new StoreFolder(t).dir, new StoreFolder(t).dir];
+  // Without its marking threads, V8 falls behind as it does on a busy machine.
+  const flags = ['--expose-gc', '--max-old-space-size=64', '--no-concurrent-marking'];
+  const command = [...flags, program, new StoreFolder(t).dir, new StoreFolder(t).dir];
   const run = (step: string): SpawnSyncReturns<string> =>
     spawnSync(process.execPath, [...command, step], { encoding: 'utf8' });
   const filled = run('fill');
