@@ -3,7 +3,7 @@
  * counted, not timed: a small store never pauses, and a simulation replays by its seed.
  */
 import { setImmediate } from './event-loop.ts';
-import { spentOnObjects } from './young-objects.ts';
+import { youngObjects } from './young-objects.ts';
 
 /** A computation that yields the work done since its previous yield. One unit is roughly a microsecond. */
 export type Sliced<Result> = Generator<number, Result, void>;
@@ -16,7 +16,7 @@ export class Slicer {
 
   /** Counts the work, and returns a pause to await when a slice is full. */
   spend(work: number): Promise<void> | undefined {
-    spentOnObjects(work);
+    youngObjects?.spent(work);
     this.#work += work;
     if (this.#work < SLICE_WORK) return undefined;
     this.#work = 0;

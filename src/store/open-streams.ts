@@ -9,7 +9,7 @@ import { unlessGone } from '../coordinator/unless-gone.ts';
 import { assert, required } from '../base/assert.ts';
 import { READ_COST } from '../base/loop-share.ts';
 import { Turns } from '../base/turns.ts';
-import { spentOnObjects } from '../base/young-objects.ts';
+import { youngObjects } from '../base/young-objects.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { oldSpaceBytes } from '../limits/heap.ts';
@@ -437,7 +437,7 @@ export class OpenStreams {
     const { coordinator, writer, shared } = this.#parts;
     const known = this.#streams.use(name);
     if (known !== undefined && writer !== undefined && !shared) return known;
-    spentOnObjects(OPEN_WORK);
+    youngObjects?.spent(OPEN_WORK);
     const isMissing = config !== undefined && this.#parts.lacksStream?.(name) === true;
     if (known === undefined && this.#streams.size >= RECENT_STREAMS) {
       // Within one turn of the event loop, the collector takes nothing that a weak reference was made of.
