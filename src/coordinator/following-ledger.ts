@@ -23,7 +23,7 @@ export interface LogFollower {
   /** Reads what the WAL has behind the flushed fillings, without showing it yet. */
   read(flushed: State['lanes']): Promise<void>;
   readonly applied: (event: StateEvent) => void;
-  /** Shows what was read, as far as it continues `state`. Resolves with whether a flush may let it read more. */
+  /** Shows what was read, as far as it continues `state`. Resolves with whether another pass should follow at once. */
   show(state: State, isReloaded: boolean): Promise<boolean>;
   /** After a pass that has applied the whole manifest: throws if the files are those of another copy of the store. */
   checkFiles(): void;

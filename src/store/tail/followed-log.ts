@@ -18,6 +18,17 @@ import { FollowedLane } from './followed-lane.ts';
 import type { FollowedStreams } from './followed-streams.ts';
 
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
+/**
+ * A race with the writer cannot stop that many passes in a row. The second finds the block that the first has missed,
+ * unless the writer has reused its slot, and then the manifest of the third has the flush.
+ */
+const PASSES_TO_WARN = 3;
+
+interface Stop {
+  readonly problem: string;
+  /** How many in a row it has stopped. */
+  readonly passes: number;
+}
 
 export class FollowedLog implements LogFollower {
   readonly streams: FollowedStreams;
@@ -28,8 +39,8 @@ export class FollowedLog implements LogFollower {
   /** By lane, the check of its shutdown marker, and the folder and flush that it was made for. */
   readonly #marks = new Map<number, { readonly key: string; readonly holds: (() => boolean) | undefined }>();
   /** What stopped each lane in this pass, and in the one before. */
-  #stops = new Map<number, string>();
-  #earlierStops = new Map<number, string>();
+  #stops = new Map<number, Stop>();
+  #earlierStops = new Map<number, Stop>();
   /** The streams that the manifest has changed since the last pass. */
   #changed = new Set<number>();
   #isUnreadable = false;
@@ -94,7 +105,7 @@ export class FollowedLog implements LogFollower {
       });
     }
     this.#judge();
-    return released.length > 0;
+    return released.length > 0 || [...this.#stops.values()].some(({ passes }) => passes === PASSES_TO_WARN - 1);
   }
 
   checkFiles(): void {
@@ -141,13 +152,14 @@ export class FollowedLog implements LogFollower {
     try {
       await work();
     } catch (error) {
-      if (!this.#stops.has(lane)) this.#stops.set(lane, messageOf(error));
+      if (this.#stops.has(lane)) return;
+      const [problem, earlier] = [messageOf(error), this.#earlierStops.get(lane)];
+      this.#stops.set(lane, { problem, passes: earlier?.problem === problem ? earlier.passes + 1 : 1 });
     }
   }
 
-  /** A race with the writer is over by the next pass, whose manifest is newer than all that this one has read. */
   #judge(): void {
-    const [, problem] = [...this.#stops].find(([lane, stop]) => this.#earlierStops.get(lane) === stop) ?? [];
+    const problem = [...this.#stops.values()].find(({ passes }) => passes >= PASSES_TO_WARN)?.problem;
     if (problem !== undefined && !this.#isUnreadable) {
       warn('MILLRACE_WAL_UNREADABLE', `the WAL cannot be read, so newer records appear only once flushed: ${problem}`);
     }

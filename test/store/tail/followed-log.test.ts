@@ -6,6 +6,7 @@ import type { Store, WalOptions } from '../../../src/index.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { survivingPages } from '../../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
+import { InProcessPool } from '../../../src/testing/in-process-pool.ts';
 import { SimulatedEnvironment } from '../../../src/testing/simulated-environment.ts';
 import { openReader } from '../../support/stepped-reader.ts';
 import { coded, numbered, SMALL_WAL, texts } from '../../support/test-store.ts';
@@ -228,6 +229,40 @@ for (const old of [['old'], numbered(3)]) {
     assert.deepEqual([await valuesIn(reader), warnings], [[...old, 'mid', 'new'], []]);
   });
 }
+
+test('a reader that the writer overtakes in two polls in a row does not take that for corruption', async (t) => {
+  const { disk, writer, stream, reader, poll, warnings } = await start(t);
+  const values = numbered(20);
+  const append = async (from: number, to: number): Promise<void> => {
+    for (const value of values.slice(from, to)) await stream.append(value);
+  };
+  let allowFlush!: () => void;
+  const mayFlush = new Promise<void>((resolve) => (allowFlush = resolve));
+  const [open, stat] = [disk.open.bind(disk), disk.statSync.bind(disk)];
+  const { flush } = InProcessPool.prototype;
+  t.mock.method(InProcessPool.prototype, 'flush', function (this: InProcessPool, ...call: Parameters<typeof flush>) {
+    return mayFlush.then(() => flush.apply(this, call));
+  });
+  let pass = 0;
+  // A changed folder makes the reader open its files again.
+  t.mock.method(disk, 'statSync', (path: string) => stat(path) && { ...stat(path), modifiedAt: pass + 1 });
+  t.mock.method(disk, 'open', async (...call: Parameters<typeof open>) => {
+    const file = await open(...call);
+    if (call[0] !== FIRST_SLOT) return file;
+    pass += 1;
+    // While the reader syncs the first slot, the writer fills it and goes on in the second.
+    if (pass === 1) t.mock.method(file, 'sync', () => append(1, 18));
+    // It reuses the first slot before the reader has come back for the rest.
+    if (pass === 2) await (allowFlush(), writer.flush()).then(() => append(18, 20));
+    return file;
+  });
+  await append(0, 1);
+  await poll();
+  assert.deepEqual([await valuesIn(reader), (await stream.info()).nextOffset], [values.slice(0, 1), 18]);
+  await poll();
+  await poll();
+  assert.deepEqual([await valuesIn(reader), warnings], [values, []]);
+});
 
 for (const isFlushed of [false, true]) {
   test(`a truncation in ${isFlushed ? 'a segment' : 'the WAL'} fails exactly the reads that passed it`, async (t) => {
