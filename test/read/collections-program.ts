@@ -22,6 +22,7 @@ import { serveKafka } from '../../src/products/kafka/index.ts';
 import { serve } from '../../src/server.ts';
 import { produce } from '../kafka/produce/requests.ts';
 import { batchOf } from '../kafka/records/batches.ts';
+import { until } from '../support/child-processes.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { RawClient } from '../support/kafka.ts';
 
@@ -31,7 +32,7 @@ const RECORDS = 32_768;
 const LARGE = Buffer.alloc(300_000);
 const LARGE_RECORDS = 450;
 const PASSES = 3;
-/** About 400 MiB. V8 allows buffers a tenth of that, and Node 20 by itself collects them only after 32 MiB. */
+/** About 400 MiB. V8 allows buffers a tenth of that. */
 const LIVE_OBJECTS = 5_000_000;
 /** A reader copies the slots, and the first copies of large ones are worth a collection each. */
 const SHORT_WAL = { slotBytes: 2 * 2 ** 20 };
@@ -208,8 +209,11 @@ async function countCollections(dir: string): Promise<void> {
     counts[name] = collections;
   }
   await close();
-  assert.deepEqual({ flags: cachedDataVersionTag(), globals: Object.getOwnPropertyNames(globalThis) }, before);
-  assert.deepEqual([runInNewContext('typeof gc'), live.length], ['undefined', LIVE_OBJECTS]);
+  // The closed store's WAL worker collects now, and has the flag set for a moment if that is its first time.
+  const isRestored = async () =>
+    cachedDataVersionTag() === before.flags && runInNewContext('typeof gc') === 'undefined';
+  await until('the reset of the flags', isRestored, 10_000);
+  assert.deepEqual([Object.getOwnPropertyNames(globalThis), live.length], [before.globals, LIVE_OBJECTS]);
   process.stdout.write(JSON.stringify(counts));
 }
 
