@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { collectsTooLate, YOUNG_BYTES_MAX, YoungBuffers } from '../../src/base/young-buffers.ts';
+import { YoungBuffers, youngBytesMax } from '../../src/base/young-buffers.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
+
+const YOUNG_BYTES_MAX = 8 * MIB;
 
 function watched() {
   const heap = { live: 100 * MIB, garbage: 0, looks: 0, requests: 0 };
-  const buffers = new YoungBuffers({
+  const buffers = new YoungBuffers(YOUNG_BYTES_MAX, {
     bufferBytes: () => ((heap.looks += 1), heap.live + heap.garbage),
     collect: () => void Object.assign(heap, { garbage: 0, requests: heap.requests + 1 }),
   });
@@ -48,12 +50,12 @@ test('short reads share a look', () => {
   assert.equal(heap.looks, 10);
 });
 
-test('only Node 24 to 26 need it', () => {
+test('only Node 20 to 26 need it, and Node 24 to 26 sooner', () => {
   const versions = ['11.3.244', '12.9.202', '13.6.233', '14.6.202', '15.0.1'];
   assert.deepEqual(
-    versions.filter((v8) => collectsTooLate({ v8 })),
-    ['13.6.233', '14.6.202'],
+    versions.map((v8) => youngBytesMax({ v8 })),
+    [16 * MIB, 16 * MIB, 8 * MIB, 8 * MIB, undefined],
   );
   for (const other of [{ v8: '13.6.233', bun: '1.5.0' }, { v8: '14.0.1', deno: '2.5.0' }, {}])
-    assert.equal(collectsTooLate(other), false);
+    assert.equal(youngBytesMax(other), undefined);
 });
