@@ -15,7 +15,7 @@ import type { StateEvent } from './state/event.ts';
 import type { State } from './state/state.ts';
 import { checkSpareHeap, fitsTwice } from './state/stream-limit.ts';
 
-/** Passes of one refresh, beside a writer that flushes during each. */
+/** Passes of one refresh. Another follows a flush, or confirms a fault in the WAL. */
 const PASSES_MAX = 3;
 
 /** Follows the WAL that continues the manifest. It reports its own failures. */
@@ -137,7 +137,7 @@ export class FollowingLedger implements Ledger {
     this.#loaded = undefined;
   }
 
-  /** Resolves with whether another pass may find more. */
+  /** Resolves with whether another pass should follow at once. */
   async #follow(): Promise<boolean> {
     const current = await readCurrent(this.#place).finally(this.#place.held?.check);
     this.#checkContinuity(current?.fileNumber ?? Infinity);

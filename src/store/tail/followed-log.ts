@@ -19,8 +19,8 @@ import type { FollowedStreams } from './followed-streams.ts';
 
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /**
- * A race with the writer cannot stop that many passes in a row. The second finds the block that the first has missed,
- * unless the writer has reused its slot, and then the manifest of the third has the flush.
+ * A race with the writer cannot stop that many passes in a row for the same reason. The second finds the block that the
+ * first has missed, unless the writer has reused its slot, and then the manifest of the third has the flush.
  */
 const PASSES_TO_WARN = 3;
 
