@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import type { FlushJob } from '../../../src/flush/flush-job.ts';
 import type { Store, WalOptions } from '../../../src/index.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { survivingPages } from '../../../src/testing/disk/power-loss.ts';
@@ -239,9 +240,10 @@ test('a reader that the writer overtakes in two polls in a row does not take tha
   let allowFlush!: () => void;
   const mayFlush = new Promise<void>((resolve) => (allowFlush = resolve));
   const [open, stat] = [disk.open.bind(disk), disk.statSync.bind(disk)];
-  const { flush } = InProcessPool.prototype;
-  t.mock.method(InProcessPool.prototype, 'flush', function (this: InProcessPool, ...call: Parameters<typeof flush>) {
-    return mayFlush.then(() => flush.apply(this, call));
+  const held = t.mock.method(InProcessPool.prototype, 'flush', async function (this: InProcessPool, job: FlushJob) {
+    await mayFlush;
+    held.mock.restore();
+    return this.flush(job);
   });
   let pass = 0;
   // A changed folder makes the reader open its files again.
