@@ -1,6 +1,6 @@
 /** What every object store must do, whatever it is made of or wrapped in. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { ObjectEntry, ObjectStore } from '../object/object-store.ts';

@@ -1,7 +1,7 @@
 /** The package works with the oldest version that it allows of each peer dependency. They come from the registry. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { buildSync } from 'esbuild';
@@ -11,6 +11,7 @@ import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
 
 const RUN_MS_MAX = 300_000;
+const FAST_CHECK_5 = '5.0.1';
 const PROGRAM = JSON.stringify(new URL('peers-program.js', import.meta.url));
 const TRACED = JSON.stringify(new URL('traced-program.js', import.meta.url));
 
@@ -22,9 +23,11 @@ let project: TemporaryDirectory;
 before(() => {
   project = temporaryDirectory();
   const oldest = Object.entries(manifest.peerDependencies).map(([name, range]) => {
-    assert.match(range, /^\^\d+\.\d+\.\d+$/);
-    return `${name}@${range.slice(1)}`;
+    const [first] = range.split(' || ');
+    assert.match(first, /^\^\d+\.\d+\.\d+$/);
+    return `${name}@${first.slice(1)}`;
   });
+  oldest.push(`fast-check-5@npm:fast-check@${FAST_CHECK_5}`);
   writeFileSync(join(project.path, 'package.json'), '{}');
   const install = ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', ...oldest];
   // `scripts/test.mjs` passes the certificates on under another name.
@@ -107,5 +110,14 @@ test('the oldest @aws-sdk/client-s3 serves a store, also from a bundle', { skip:
 });
 
 test('the oldest fast-check runs the contract suites', () => {
+  assert.match(call('declareContracts', ['millrace/testing']), /^# pass [1-9]/m);
+});
+
+const tooOld = Number.parseInt(process.versions.node, 10) < 22 && 'fast-check 5 needs Node 22';
+test('fast-check 5 is accepted, and runs the contract suites', { skip: tooOld }, (t) => {
+  assert.ok(manifest.peerDependencies['fast-check'].split(' || ').includes(`^${FAST_CHECK_5}`));
+  const nearest = join(project.path, 'node_modules/millrace/node_modules/fast-check');
+  symlinkSync(join(project.path, 'node_modules/fast-check-5'), nearest, 'junction');
+  t.after(() => unlinkSync(nearest));
   assert.match(call('declareContracts', ['millrace/testing']), /^# pass [1-9]/m);
 });

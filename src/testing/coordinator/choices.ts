@@ -1,5 +1,5 @@
 /** Random histories as lists of choices: what to do, with numbers that choose among what is there by then. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export interface Choice<Kind extends string> {
   readonly kind: Kind;

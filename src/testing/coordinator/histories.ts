@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManualClock } from '../../base/clock.ts';
 import { History, steps } from './history.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from './bench.ts';

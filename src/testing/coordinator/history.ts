@@ -1,6 +1,6 @@
 /** Random histories of a coordinator, each step held against the model. */
 import assert from 'node:assert/strict';
-import type fc from 'fast-check';
+import type * as fc from 'fast-check';
 import type { ManualClock } from '../../base/clock.ts';
 import type { BatchPart } from '../../coordinator/batches.ts';
 import type {
