@@ -113,7 +113,7 @@ test('the oldest fast-check runs the contract suites', () => {
   assert.match(call('declareContracts', ['millrace/testing']), /^# pass [1-9]/m);
 });
 
-const tooOld = Number.parseInt(process.versions.node, 10) < 22 && 'fast-check 5 needs Node 22';
+const tooOld = process.versions.node.localeCompare('22.12', 'en', { numeric: true }) < 0 && 'it needs Node 22.12';
 test('fast-check 5 is accepted, and runs the contract suites', { skip: tooOld }, (t) => {
   assert.ok(manifest.peerDependencies['fast-check'].split(' || ').includes(`^${FAST_CHECK_5}`));
   const nearest = join(project.path, 'node_modules/millrace/node_modules/fast-check');
