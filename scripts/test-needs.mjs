@@ -78,6 +78,7 @@ export const SLOW = ['kafka/long-lists.', 'object/s3/real-server.', 'package/old
 export const LONG = [
   ...SLOW,
   'backup/kill.',
+  'consume/operators.',
   'coordinator/postgres/contract.',
   'deletion/postgres.',
   'faults/campaign.',
