@@ -62,7 +62,7 @@ export class FaultProxy {
 
   constructor(target: string) {
     this.#target = new URL(target);
-    this.#server = createServer((request, response) => {
+    this.#server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
       this.#handle(request, response).catch(() => request.socket.destroy());
     });
   }

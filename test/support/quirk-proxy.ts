@@ -30,7 +30,7 @@ export class QuirkProxy {
   constructor(target: string, quirks: readonly Quirk[]) {
     this.#target = new URL(target);
     this.quirks = quirks;
-    this.#server = createServer((request, response) => {
+    this.#server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
       this.#answer(request).then(
         ({ status, headers = {}, body }) => {
           const length = request.method === 'HEAD' ? {} : { 'content-length': Buffer.byteLength(body) };

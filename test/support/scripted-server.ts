@@ -27,7 +27,8 @@ export class ScriptedServer {
   #unanswered: (() => void)[] | undefined;
 
   constructor() {
-    this.#server = createServer((request, response) => {
+    // Closing an idle connection can reset the next request, a fault that no script asked for.
+    this.#server = createServer({ keepAliveTimeout: 0 }, (request, response) => {
       const pieces: Buffer[] = [];
       request.on('data', (piece: Buffer) => pieces.push(piece));
       const answer = (): void => {

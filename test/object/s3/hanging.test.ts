@@ -23,7 +23,7 @@ async function patientStore(
   listener: RequestListener,
   shared = allocateStoreMemory(),
 ): Promise<S3ObjectStore> {
-  const server = createServer(listener).listen(0, '127.0.0.1');
+  const server = createServer({ keepAliveTimeout: 0 }, listener).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   new StoreMemory(shared).setLimit(BODY.length, 1_200);
