@@ -32,7 +32,7 @@ const OPTIONS = {
   bundle: true,
   platform: 'node',
   format: 'esm',
-  target: 'node20',
+  target: 'node26',
   // What is loaded only when it is used stays apart: optional peers, commands, jobs.
   splitting: true,
   packages: 'external',
