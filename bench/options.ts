@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { GIB, MIB } from '../src/limits/limits.ts';
+import { CHECKOUT } from './paths.ts';
 
 export interface BenchOptions {
   readonly quick: boolean;
@@ -121,7 +122,7 @@ export function makeDirectory(path: string): string {
 }
 
 /** The folder of the benchmarks in the checkout, where runs that are compared with are kept. */
-export const SOURCES: string = join(import.meta.dirname, '..', '..', 'bench');
+export const SOURCES: string = join(CHECKOUT, 'bench');
 export const SAVED_RESULTS: string = join(SOURCES, 'results.json');
 /** Of the last run of `bench:peers` from the current directory. */
 export const lastPeerResults = (): string => join(workingDirectory(undefined), 'millrace-peers.json');

@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CHECKOUT } from './paths.ts';
 
 /** Quoted for a POSIX shell. */
 export function commandOf(script: string, args: readonly string[]): string {
@@ -10,7 +11,7 @@ export function commandOf(script: string, args: readonly string[]): string {
 }
 
 /** With the commit where the checkout has one, and `-dirty` where it differs from it. */
-export function millraceVersion(checkout: string = join(import.meta.dirname, '..', '..')): string {
+export function millraceVersion(checkout: string = CHECKOUT): string {
   const manifest = join(checkout, 'package.json');
   if (!existsSync(manifest)) return 'millrace of an unknown version';
   const { version } = JSON.parse(readFileSync(manifest, 'utf8')) as { version: string };

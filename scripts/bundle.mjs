@@ -4,21 +4,17 @@
  * (docs/internals/decisions/packaging.md). What package.json exports is bundled together, so that each class exists
  * once; a worker is a process of its own in that respect, and bundled by itself.
  */
-import { appendFileSync, copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { NARROW_BARRELS } from './bundle-barrels.mjs';
 import { inLayers } from './bundle-layers.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
 
 /** Relative to the repository. */
-export const BUNDLE = 'dist/bundle';
+const BUNDLE = 'dist/bundle';
 /** Programs of tests that are started very often, each by itself. Their workers are those of the bundle. */
-export const PROGRAMS = 'dist/programs';
-const STARTED_OFTEN = [
-  'dist/test/kill/child.js',
-  'dist/test/kill/producer.worker.js',
-  'dist/test/support/store-child.js',
-];
+const PROGRAMS = 'dist/programs';
+const STARTED_OFTEN = ['test/kill/child.ts', 'test/kill/producer.worker.ts', 'test/support/store-child.ts'];
 /** Entries that load without the bulk of the engine. */
 const LIGHT_ENTRIES = ['cli', 'objects', 'postgres', 's3', 'server'];
 /** Read at run time: where they lie in `dist`, and which of them. */
@@ -48,8 +44,8 @@ const OPTIONS = {
 
 /** Modules that name files by where they lie among the compiled ones, and what that becomes within the bundle. */
 const PLACES = [
-  { filter: /[\\/]thread[\\/]worker-files\.js$/, compiled: '../../workers/', bundled: '' },
-  { filter: /[\\/]wasm[\\/]kernel\.js$/, compiled: 'kernel/${', bundled: 'kernel/${' },
+  { filter: /[\\/]thread[\\/]worker-files\.[jt]s$/, compiled: '../../workers/', bundled: '' },
+  { filter: /[\\/]wasm[\\/]kernel\.[jt]s$/, compiled: 'kernel/${', bundled: 'kernel/${' },
 ];
 
 /** Finds workers and kernels in the bundle, which is at `folder` for what is built. */
@@ -60,7 +56,8 @@ function filesIn(folder) {
         const text = readFileSync(path, 'utf8');
         if (!text.includes(compiled))
           throw new Error(`${path} does not contain ${compiled}: update PLACES in scripts/bundle.mjs`);
-        return { contents: text.replaceAll(compiled, `${folder}/${bundled}`), resolveDir: dirname(path) };
+        const contents = text.replaceAll(compiled, `${folder}/${bundled}`);
+        return { contents, loader: 'default', resolveDir: dirname(path) };
       });
     }
   };
@@ -77,7 +74,7 @@ const CONSTANT = /^var ([A-Z]\w*) = /gm;
  * Restores the names of classes, which show in `inspect` and heap snapshots: `keepNames` would name every closure too,
  * at run time. Restores `const`, which V8 folds into optimized code, in the columns that the source maps expect.
  */
-export const DECLARATIONS = {
+const DECLARATIONS = {
   name: 'declarations',
   setup: ({ initialOptions, onEnd }) =>
     onEnd(({ metafile }) => {
@@ -98,8 +95,8 @@ export async function bundle() {
   const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const { library, workers } = entriesOf(manifest);
   const groups = Object.entries(workers).map(([name, file]) => ({ [name]: file }));
-  const programs = STARTED_OFTEN.map((file) => ({ [file.replace(/^dist\/test\/|\.js$/g, '')]: file }));
-  const results = await Promise.all([
+  const programs = STARTED_OFTEN.map((file) => ({ [file.replace(/^test\/|\.ts$/g, '')]: file }));
+  await Promise.all([
     buildLibrary(library),
     ...groups.map((entryPoints) => buildGroup(entryPoints, BUNDLE, '.')),
     ...programs.map((entryPoints) => buildGroup(entryPoints, PROGRAMS, '../../bundle')),
@@ -107,11 +104,8 @@ export async function bundle() {
   // A running process tells releases apart by the contents of these files: see src/thread/entry-check.ts.
   for (const name of Object.keys(workers))
     appendFileSync(join(ROOT, BUNDLE, `${name}.js`), `// millrace ${manifest.version}\n`);
-  const written = new Set(results.flatMap(({ metafile }) => Object.keys(metafile.outputs)));
-  for (const file of [...copyAssets(), listRuntimeFiles(Object.keys(workers))]) written.add(file);
-  for (const file of [BUNDLE, PROGRAMS].flatMap((folder) => filesBelow(folder))) {
-    if (!written.has(file)) rmSync(join(ROOT, file));
-  }
+  copyAssets();
+  listRuntimeFiles(Object.keys(workers));
 }
 
 /** From package.json, which says for each entry where its declarations are, and what it is called in the bundle. */
@@ -165,19 +159,12 @@ function listRuntimeFiles(workers) {
   writeFileSync(join(ROOT, file), `// Never run. Tells file tracers what millrace loads.\n${lines.join('')}`);
   // A program that was bundled as CommonJS has no `import.meta`.
   appendFileSync(join(ROOT, BUNDLE, 'index.js'), `if (import.meta.url) /* @__PURE__ */ ${urlOf(basename(file))}`);
-  return file;
 }
 
 function copyAssets() {
-  return ASSETS.flatMap(({ folder, files }) =>
-    filesBelow(folder)
-      .map((file) => file.slice(folder.length + 1))
-      .filter((name) => files.test(name))
-      .map((name) => {
-        const target = `${BUNDLE}/${name}`;
-        mkdirSync(dirname(join(ROOT, target)), { recursive: true });
-        copyFileSync(join(ROOT, folder, name), join(ROOT, target));
-        return target;
-      }),
-  );
+  for (const { folder, files } of ASSETS) {
+    const names = filesBelow(folder).map((file) => file.slice(folder.length + 1));
+    for (const name of names.filter((each) => files.test(each)))
+      cpSync(join(ROOT, folder, name), join(ROOT, BUNDLE, name));
+  }
 }

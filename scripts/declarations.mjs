@@ -2,13 +2,13 @@
  * Of the compiled modules, the package has only the declarations that an entry reaches, which are about half of them.
  * `files` in package.json names whole folders, because npm 12 takes minutes over a pattern that matches many files.
  */
-import { appendFileSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import { filesBelow, ROOT } from './paths.mjs';
 
 const FOLDERS = ['dist/src', 'dist/workers', 'dist/wasm'];
 
-/** Lists the rest in `.npmignore` files. A declaration that was deleted would not be emitted again when needed. */
+/** Lists the rest in `.npmignore` files. */
 export async function ignoreUnreachedDeclarations() {
   // Not at the top: a fresh clone imports this module before it has installed anything.
   const { default: ts } = await import('typescript');
@@ -19,11 +19,8 @@ export async function ignoreUnreachedDeclarations() {
       if (fileName.startsWith('.')) reached.add(posix.join(file, '..', fileName.replace(/\.[jt]s$/, '.d.ts')));
     }
   }
-  const files = FOLDERS.flatMap(filesBelow);
-  const isList = (file) => file.endsWith('/.npmignore');
-  for (const file of files.filter(isList)) rmSync(join(ROOT, file));
   // A list for each folder: npm matches each line against every file below it, so one list makes packing slow.
-  for (const file of files.filter((name) => !isList(name) && !reached.has(name))) {
+  for (const file of FOLDERS.flatMap(filesBelow).filter((name) => !reached.has(name))) {
     appendFileSync(join(ROOT, file, '../.npmignore'), `/${posix.basename(file)}\n`);
   }
 }

@@ -121,7 +121,7 @@ export function needsEverything(path) {
 /** The entries of this file, for `staleEntries`. */
 export const GATE_ENTRIES = [...CORE, ...ROWS.flatMap(([, tests]) => tests)];
 
-/** Chooses among compiled test files. `changed` holds paths in the repository, or `undefined` if unknown. */
+/** Chooses among test files. `changed` holds paths in the repository, or `undefined` if unknown. */
 export function gateFiles(files, changed, plantedBugs) {
   const planted = plantedBugs.map(({ caughtBy }) => `${caughtBy.file}.`);
   const tests = [...new Set([...CORE, ...planted, ...(changed?.flatMap(testsOf) ?? EVERYTHING)])];

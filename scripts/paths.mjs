@@ -1,12 +1,8 @@
 /** Where things are, whatever directory a script was started from. */
 import { readdirSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
-
-/** The folders that TypeScript compiles; `dist` mirrors them. */
-export const SOURCE_FOLDERS = ['src', 'workers', 'wasm', 'bench', 'test', 'examples'];
+export const ROOT = dirname(import.meta.dirname);
 
 /** What is installed there is nobody's source: the comparison with other engines has packages of its own. */
 const INSTALLED = /(^|\/)node_modules\//;
@@ -22,11 +18,7 @@ export function filesBelow(folder) {
   }
   return entries
     .filter((entry) => entry.isFile())
-    .map((entry) =>
-      relative(ROOT, join(entry.parentPath ?? entry.path, entry.name))
-        .split(sep)
-        .join('/'),
-    )
+    .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)).split(sep).join('/'))
     .filter((path) => !INSTALLED.test(path))
     .sort();
 }

@@ -2,13 +2,14 @@
  * Decides which test files share a process, and what that process loads first. Loading and optimizing the engine costs
  * each process more than most files need for their tests.
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { ensureLinked, LINKED, linkedPath } from './linked-tree.mjs';
 import { ROOT } from './paths.mjs';
 import { isListed, suiteOf } from './suites.mjs';
 import { LONG, NO_THREADS, REAL_THREADS } from './test-needs.mjs';
 
+/** Holds the entries of a run. */
+const SCRATCH = '.data';
 /** Files in one process. These keep it far from its timeout, and leave work for every core until the end. */
 const FILES_MAX = { quick: 30, engine: 20, system: 5, disks: 1 };
 
@@ -38,8 +39,8 @@ const PATCHES_NODE = /syncBuiltinESMExports|emulated-platform/;
 
 /** Calls `run` with the files to start, one for each process, and a folder that lasts as long as the run. */
 export async function withSharedProcesses(files, run) {
-  await ensureLinked();
-  const folder = mkdtempSync(join(ROOT, LINKED, 'shared-'));
+  mkdirSync(join(ROOT, SCRATCH), { recursive: true });
+  const folder = mkdtempSync(join(ROOT, SCRATCH, 'shared-'));
   try {
     return await run(
       processesOf(files).map((group, rank) => writeEntry(folder, rank, group)),
@@ -59,7 +60,7 @@ function processesOf(files) {
     const suite = suiteOf(file);
     const isLong = isListed(file, LONG);
     const isAlone = isLong || NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text));
-    const kind = isAlone ? file : [suite, file.split('/')[2], ...preloads].join();
+    const kind = isAlone ? file : [suite, file.split('/')[1], ...preloads].join();
     const group = groups.find((other) => other.kind === kind && other.files.length < FILES_MAX[suite]);
     if (group === undefined) groups.push({ kind, isLong, preloads, files: [file] });
     else group.files.push(file);
@@ -75,14 +76,14 @@ export function preloadsOf(file, text) {
     names.push('single-thread-default');
     if (!MEASURES_PROCESS.test(text)) names.push('rare-collections');
   }
-  return names.map((name) => `dist/test/support/${name}.js`);
+  return names.map((name) => `test/support/${name}.ts`);
 }
 
 /** Node starts files in the order of their paths. The name is what a process that crashes or hangs is reported as. */
 function writeEntry(folder, rank, { preloads, files }) {
-  const first = files[0].replace(/^dist\/test\/|\.test\.js$/g, '').replaceAll('/', '-');
+  const first = files[0].replace(/^test\/|\.test\.ts$/g, '').replaceAll('/', '-');
   const others = files.length > 1 ? `-and-${files.length - 1}-more` : '';
   const entry = join(folder, `${String(rank).padStart(3, '0')}-${first}${others}.js`);
-  writeFileSync(entry, [...preloads, ...files].map((file) => `import '../../${linkedPath(file)}';\n`).join(''));
+  writeFileSync(entry, [...preloads, ...files].map((file) => `import '../../${file}';\n`).join(''));
   return relative(ROOT, entry);
 }

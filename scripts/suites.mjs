@@ -103,7 +103,7 @@ export const SUITES = {
   engine: [''],
 };
 
-/** The first suite that lists the compiled file. */
+/** The first suite that lists the file. */
 export function suiteOf(file) {
   return Object.keys(SUITES).find((name) => isListed(file, SUITES[name]));
 }
@@ -120,5 +120,5 @@ export function isListed(file, prefixes) {
 }
 
 function isBelow(file, prefix) {
-  return file.startsWith(`dist/test/${prefix}`);
+  return file.startsWith(`test/${prefix}`);
 }

@@ -1,5 +1,5 @@
 /**
- * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the compiled tests with node:test: the
+ * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the tests with node:test: the
  * quick suite of `suites.mjs`, or those that are named, as with `--system`. Without arguments it prints only a summary.
  *
  * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
@@ -11,11 +11,9 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { changedPaths } from './changed-paths.mjs';
 import { GATE_ENTRIES, gateFiles } from './gate-tests.mjs';
-import { linkedPath } from './linked-tree.mjs';
 import { filesBelow, ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
 import { runNode } from './run-command.mjs';
-import { testSeed } from './seed.mjs';
 import { withSharedProcesses } from './shared-processes.mjs';
 import { isListed, staleEntries, suiteOf, SUITES } from './suites.mjs';
 import { SLOW } from './test-needs.mjs';
@@ -28,7 +26,9 @@ const TIMEOUT_MS = 300_000;
 const SLOW_TIMEOUT_MS = 1_800_000;
 
 /** In each test process. */
-const PRELOADED = ['dist/test/support/published-workers.js', 'dist/test/support/property-settings.js'];
+const PRELOADED = ['test/support/published-workers.ts', 'test/support/property-settings.ts'];
+/** Keeps each module without its types, and compiled. Tests start thousands of processes that load the same ones. */
+const COMPILE_CACHE = join(ROOT, 'node_modules/.cache/tests');
 
 const USAGE =
   'usage: [MILLRACE_SEED=n] npm test -- [--quick] [--engine] [--system] [--disks] [--changed] [--isolate] ' +
@@ -39,7 +39,7 @@ const isIsolated = args.includes('--isolate');
 const named = Object.keys(SUITES).filter((name) => args.includes(`--${name}`));
 const isChanged = args.includes('--changed');
 const options = args.filter((arg) => arg.startsWith('-') && ![...named, 'changed', 'isolate'].includes(arg.slice(2)));
-const filters = args.filter((arg) => !arg.startsWith('-')).map(compiledName);
+const filters = args.filter((arg) => !arg.startsWith('-')).map(pathPart);
 
 if (options.includes('--help') || options.includes('-h')) {
   console.log(USAGE);
@@ -47,7 +47,7 @@ if (options.includes('--help') || options.includes('-h')) {
 }
 await prepare();
 
-const files = filesBelow('dist/test').filter((file) => file.endsWith('.test.js'));
+const files = filesBelow('test').filter((file) => file.endsWith('.test.ts'));
 const absent = staleEntries(files, GATE_ENTRIES);
 if (absent.length > 0) {
   console.error(`millrace: a list of tests in scripts/ names missing files: ${absent.join(', ')}`);
@@ -65,20 +65,24 @@ if (unmatched.length > 0) {
   process.exit(1);
 }
 
-const banner = `millrace: test files: ${chosen.length}, MILLRACE_SEED=${await testSeed()}`;
+const { SEED } = await import('../test/support/seed.ts').catch((error) => {
+  console.error(`millrace: ${error.message}`);
+  process.exit(2);
+});
+const banner = `millrace: test files: ${chosen.length}, MILLRACE_SEED=${SEED}`;
 console.log(banner);
 process.exitCode = await (isIsolated ? runTests(chosen) : withSharedProcesses(chosen, runTests));
 console.log(banner);
 
 async function filesOfGate() {
-  const { PLANTED_BUGS } = await import('../dist/test/planted/catalogue.js');
+  const { PLANTED_BUGS } = await import('../test/planted/catalogue.ts');
   return gateFiles(files, changedPaths(ROOT), PLANTED_BUGS);
 }
 
 function runTests(entries, folder) {
   const isSlow = isIsolated || process.env.MILLRACE_LONG === '1' || chosen.some((file) => isListed(file, SLOW));
   const flags = [
-    ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, isIsolated ? file : linkedPath(file)))}`),
+    ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
     `--test-reporter=${new URL(args.length === 0 ? 'test-summary.mjs' : 'test-reporter.mjs', import.meta.url)}`,
     `--test-concurrency=${CONCURRENCY}`,
     `--test-timeout=${isSlow ? SLOW_TIMEOUT_MS : TIMEOUT_MS}`,
@@ -94,9 +98,9 @@ function runTests(entries, folder) {
  */
 function environment() {
   const { NODE_EXTRA_CA_CERTS, ...rest } = process.env;
-  return { ...rest, MILLRACE_REGISTRY_CA_CERTS: NODE_EXTRA_CA_CERTS };
+  return { NODE_COMPILE_CACHE: COMPILE_CACHE, ...rest, MILLRACE_REGISTRY_CA_CERTS: NODE_EXTRA_CA_CERTS };
 }
 
-function compiledName(filter) {
-  return filter.replaceAll('\\', '/').replace(/^\.\//, '').replace(/\.ts$/, '.js');
+function pathPart(filter) {
+  return filter.replaceAll('\\', '/').replace(/^\.\//, '');
 }

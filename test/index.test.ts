@@ -12,7 +12,7 @@ const run = promisify(execFile);
 
 /** Runs a module that imports the package by its name, from the package's own directory. */
 async function runModule(source: string, ...args: string[]): Promise<string> {
-  const cwd = join(import.meta.dirname, '..', '..');
+  const cwd = join(import.meta.dirname, '..');
   const { stdout } = await run(process.execPath, ['--input-type=module', '--eval', source, ...args], { cwd });
   return stdout;
 }

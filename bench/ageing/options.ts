@@ -2,8 +2,8 @@
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { parseCount, workingDirectory } from '../options.ts';
-import { CHECKOUT } from '../peers/adapters/millrace.ts';
 import { type EngineName, ENGINES, type Scenario, SHAPES } from './scenario.ts';
+import { CHECKOUT } from '../paths.ts';
 
 export interface AgeingOptions extends Omit<Scenario, 'engine' | 'readings'> {
   readonly engines: readonly EngineName[];

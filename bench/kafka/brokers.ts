@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Client, TOPIC } from './client.ts';
+import { programAt } from '../paths.ts';
 
 export type BrokerKind = 'listener' | 'mock';
 
@@ -24,7 +25,7 @@ export async function withBroker<T>(
   const [program, ...args] =
     kind === 'mock'
       ? [join(dir, 'mock-broker'), TOPIC]
-      : [process.execPath, join(import.meta.dirname, 'store-child.js'), join(dir, 'store')];
+      : [process.execPath, programAt('kafka/store-child.js'), join(dir, 'store')];
   const child = spawn(program, [...args, String(partitions)], { stdio: ['pipe', 'pipe', 'inherit'] });
   const ended = once(child, 'exit');
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();

@@ -3,13 +3,14 @@ import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { CHECKOUT } from '../paths.ts';
 
 export const CLIENT_SOURCE = '/usr/share/doc/librdkafka-dev/examples/rdkafka_performance.c';
 export const TOPIC = 'load';
 /** The client repeats this to fill each record. */
 export const PATTERN = 'librdkafka_performance testing!';
 
-const SOURCES: string = join(import.meta.dirname, '../../../bench/kafka');
+const SOURCES: string = join(CHECKOUT, 'bench', 'kafka');
 const TIMEOUT = 120_000;
 const run = promisify(execFile);
 

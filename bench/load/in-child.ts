@@ -1,10 +1,10 @@
 /** Starts `child.ts`. */
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { LoadOptions, LoadResult } from '../../src/products/load/index.ts';
+import { programAt } from '../paths.ts';
 
-const CHILD = fileURLToPath(new URL('./child.js', import.meta.url));
+const CHILD = programAt('load/child.js');
 
 export async function loadInChild(options: LoadOptions): Promise<LoadResult> {
   const args = [CHILD, JSON.stringify(options)];

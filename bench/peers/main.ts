@@ -7,7 +7,6 @@ import { commandOf, millraceVersion } from '../provenance.ts';
 import { writeResults } from '../results.ts';
 import { summariseSteal } from '../steal.ts';
 import { allPeers } from './adapters.ts';
-import { CHECKOUT } from './adapters/millrace.ts';
 import { writePool } from './corpora.ts';
 import { workloadAbsence } from './http/workloads.ts';
 import { ADDED_MEMORY } from './live-heap.ts';
@@ -22,6 +21,7 @@ import { type AbsentPeer, PEER_RESULTS_VERSION, type PeerDescription, type PeerR
 import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
 import { ingestSeconds, lengthText, type PeerWorkload, takesPart, workloadsFor } from './workloads.ts';
+import { CHECKOUT } from '../paths.ts';
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;

@@ -4,9 +4,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { CHECKOUT } from '../paths.ts';
 
 /** The sources of this folder: packages are not compiled. */
-const FOLDER: string = join(import.meta.dirname, '..', '..', '..', 'bench', 'peers');
+const FOLDER: string = join(CHECKOUT, 'bench', 'peers');
 export const MANIFEST: string = join(FOLDER, 'package.json');
 /** Holds the version of Node's addon interface that the packages were installed for. */
 const ABI: string = join(FOLDER, 'node_modules', '.abi');

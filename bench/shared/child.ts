@@ -25,6 +25,7 @@ import {
   type Variant,
   VARIANTS,
 } from './scenario.ts';
+import { CHECKOUT } from '../paths.ts';
 
 type Operation = () => Promise<unknown>;
 
@@ -37,7 +38,7 @@ const VALUES = 4_096;
 const NOISE = Buffer.from(new SeededRandom(1).bytes(VALUES * RECORD_BYTES));
 let values = 0;
 const job = jobOf<Job>();
-const checkout = job.checkout ?? join(import.meta.dirname, '..', '..', '..');
+const checkout = job.checkout ?? CHECKOUT;
 const trips = countRoundTrips(createRequire(join(checkout, 'package.json'))('pg') as typeof pg);
 
 function nextValue(): Buffer {

@@ -1,11 +1,11 @@
 /** Runs the child until enough is acknowledged, and kills it there as a power switch would: without any warning. */
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import type { Expectation } from './expectation.ts';
 import { type Latency, type Message, MessageReader, REPORT_DESCRIPTOR } from './messages.ts';
+import { programAt } from '../paths.ts';
 
-const CHILD: string = join(import.meta.dirname, 'child.js');
+const CHILD: string = programAt('start/child.js');
 
 export interface Crash {
   /** Milliseconds from the open store to the kill. */

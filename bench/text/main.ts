@@ -13,6 +13,7 @@ import { BuildRuns, PRODUCED_PASSES } from './build-runs.ts';
 import type { Cost } from './cost.ts';
 import { CORPORA, type Corpus, type Inputs, inputsOf } from './inputs.ts';
 import { peerCost, PEERS, type PeerTask } from './peer-runs.ts';
+import { CHECKOUT } from '../paths.ts';
 
 const RATIO_COLUMNS = [2, 7];
 const HELP = `usage: npm run bench:text -- [options]
@@ -69,7 +70,6 @@ const CASES: readonly Case[] = [
 ];
 /** Of the wall time, to that of the best peer. */
 const PEER_TARGETS: Readonly<Record<PeerTask, number>> = { csv: 0.5, json: 0.5, ndjson: 1, parquet: 1 };
-const CHECKOUT = join(import.meta.dirname, '..', '..', '..');
 const RELEASE = 'release';
 /** Release 0.7.0. */
 const BASELINE = '872545a4';

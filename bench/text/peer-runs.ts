@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { whyNoDuckDb } from '../../test/support/duckdb.ts';
 import { commandCost, type Cost } from './cost.ts';
 import type { Corpus, Inputs } from './inputs.ts';
+import { programAt } from '../paths.ts';
 
 export type PeerTask = 'csv' | 'json' | 'ndjson' | 'parquet';
 
@@ -57,7 +58,7 @@ export const PEERS: readonly Peer[] = [
       };
     },
     run: (database, statements) =>
-      commandCost(process.execPath, [join(import.meta.dirname, 'duckdb-child.js'), database, statements.join(';')]),
+      commandCost(process.execPath, [programAt('text/duckdb-child.js'), database, statements.join(';')]),
   },
 ];
 

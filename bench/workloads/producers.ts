@@ -5,6 +5,7 @@ import { open, type Store } from '../../src/index.ts';
 import { takeTurns, type Session, type Setting, type Values, type Workload } from '../workload.ts';
 import type { ProducerThreadData } from './producer-thread.ts';
 import { burstRecords, storeDirectory } from './sizes.ts';
+import { programAt } from '../paths.ts';
 
 const THREADS = 2;
 const RECORD_BYTES = 100;
@@ -50,7 +51,7 @@ async function prepare(setting: Setting): Promise<Session> {
 async function startThread(store: Store, stream: string): Promise<Worker> {
   const handle = await store.producer();
   const data: ProducerThreadData = { handle, stream, recordBytes: RECORD_BYTES, window: WINDOW };
-  const worker = new Worker(new URL('./producer-thread.js', import.meta.url), {
+  const worker = new Worker(programAt('workloads/producer-thread.js'), {
     workerData: data,
     transferList: handle.transferList,
   });

@@ -18,11 +18,13 @@ export interface WorkerFiles {
 
 /** A program that was bundled as CommonJS has no `import.meta`. */
 const HERE: string | URL = import.meta.url || pathToFileURL(__filename);
+/** Threads run from the sources if this module does. */
+const EXTENSION: string = String(HERE).endsWith('.ts') ? 'ts' : 'js';
 
 export const workerFiles: WorkerFiles = {
-  wal: new URL(/* turbopackIgnore: true */ '../../workers/wal.worker.js', HERE),
-  pool: new URL(/* turbopackIgnore: true */ '../../workers/pool.worker.js', HERE),
-  load: new URL(/* turbopackIgnore: true */ '../../workers/load.worker.js', HERE),
+  wal: new URL(/* turbopackIgnore: true */ `../../workers/wal.worker.${EXTENSION}`, HERE),
+  pool: new URL(/* turbopackIgnore: true */ `../../workers/pool.worker.${EXTENSION}`, HERE),
+  load: new URL(/* turbopackIgnore: true */ `../../workers/load.worker.${EXTENSION}`, HERE),
 };
 rememberEntries(true);
 

@@ -235,7 +235,7 @@ for (const [name, call] of Object.entries<(streams: Stream[], index: number) => 
 test('process.exit() writes what earlier callbacks of its turn have appended', async (t) => {
   const folder = new StoreFolder(t);
   const program = `
-    import { open } from ${JSON.stringify(new URL('../../src/index.js', import.meta.url))};
+    import { open } from ${JSON.stringify(new URL('../../src/index.ts', import.meta.url))};
     // However slow the disk is.
     const { wait } = Atomics;
     Atomics.wait = (words, index, value) => wait(words, index, value);

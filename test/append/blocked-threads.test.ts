@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
-const ENTRY = JSON.stringify(new URL('../../src/index.js', import.meta.url));
+const ENTRY = JSON.stringify(new URL('../../src/index.ts', import.meta.url));
 const RECORDS = 20;
 
 /** Makes the lane busy, and appends from separate callbacks. The turn's last callback runs `last` and blocks. */

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { StoreFolder } from '../support/test-store.ts';
 
 const SLOW_LOAD = `export async function resolve(name, context, next) {
-  if (name.endsWith('/backup/backup.js')) await new Promise((done) => setTimeout(done, 1500));
+  if (name.endsWith('/backup/backup.ts')) await new Promise((done) => setTimeout(done, 1500));
   return next(name, context);
 }`;
 

@@ -7,9 +7,7 @@ import { readUint64, viewOf } from '../../src/base/bytes.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { FormatPage } from '../support/format-page.ts';
 
-const PAGE = new FormatPage(
-  readFileSync(new URL('../../../docs/internals/formats/backup.md', import.meta.url), 'utf8'),
-);
+const PAGE = new FormatPage(readFileSync(new URL('../../docs/internals/formats/backup.md', import.meta.url), 'utf8'));
 
 const HEAD = {
   storeId: Uint8Array.from({ length: 16 }, (_, index) => index + 1),

@@ -9,7 +9,7 @@ import { shortOrLong } from '../support/length.ts';
 import { numbered, type StoreFolder, texts } from '../support/test-store.ts';
 import { SAME_WORKERS } from '../support/child-options.ts';
 
-const WRITER: string = join(import.meta.dirname, 'writer-process.js');
+const WRITER: string = join(import.meta.dirname, 'writer-process.ts');
 /** Objects that are copied before the kill, at most. */
 const COPIES_MAX = 4;
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 
-const MODULE = JSON.stringify(new URL('../../../dist/src/base/detached.js', import.meta.url));
+const MODULE = JSON.stringify(new URL('../../src/base/detached.ts', import.meta.url));
 /** Node 24 and newer keep contexts in frames, or with this flag on resources, as Node 20 does. */
 const FLAGS = ['--no-async-context-frame'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
 

@@ -7,7 +7,7 @@ test('one object of nextTick outlives full collections, and with it their hidden
     const ticks = [];
     const init = (id, type, trigger, tick) => type === 'TickObject' && ticks.push(new WeakRef(tick));
     require('node:async_hooks').createHook({ init }).enable();
-    import(${JSON.stringify(new URL('../../bundle/index.js', import.meta.url))}).then(() => setTimeout(() => {
+    import(${JSON.stringify(new URL('../../dist/bundle/index.js', import.meta.url))}).then(() => setTimeout(() => {
       gc();
       console.log(String(ticks.filter((tick) => tick.deref()).length));
     }));`;

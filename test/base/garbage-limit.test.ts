@@ -53,7 +53,7 @@ test('a collection leaves on the flag that the application has set', (t) => {
 });
 
 test('flags that the application has fixed are left alone, also by a thread that was not given them', () => {
-  const url = new URL('../../src/base/garbage-limit.js', import.meta.url).href;
+  const url = new URL('../../src/base/garbage-limit.ts', import.meta.url).href;
   const collect = `import('${url}').then((module) => module.collectYoungGarbage())`;
   const script = `${collect}
     .then(() => events.once(new worker_threads.Worker("${collect}", { eval: true, execArgv: [] }), 'exit'))
@@ -64,7 +64,7 @@ test('flags that the application has fixed are left alone, also by a thread that
 });
 
 test('a worker that alone has loaded millrace collects only if the command line shows that flags may be set', () => {
-  const url = new URL('../../src/base/garbage-limit.js', import.meta.url).href;
+  const url = new URL('../../src/base/garbage-limit.ts', import.meta.url).href;
   const inWorker = `const v8 = require('node:v8'), set = v8.setFlagsFromString;
     v8.setFlagsFromString = (flag) => (set(flag), (process.exitCode = 7));
     import('${url}').then((module) => module.collectYoungGarbage());`;

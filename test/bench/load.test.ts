@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { quick, SCENARIOS } from '../../bench/load/scenarios.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
+import { programAt } from '../../bench/paths.ts';
 
-const MAIN = join(import.meta.dirname, '..', '..', 'bench', 'load', 'main.js');
+const MAIN = programAt('load/main.js');
 
 function run(...args: readonly string[]): { code: number | null; stdout: string; stderr: string } {
   const { status, stdout, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8' });

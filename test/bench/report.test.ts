@@ -10,6 +10,7 @@ import { reportPage } from '../../bench/report/page.ts';
 import { PEER_RESULTS_VERSION, type PeerResults, type PeerWorkloadResult } from '../../bench/peers/results.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { figure, resultsOf } from './fixture.ts';
+import { programAt } from '../../bench/paths.ts';
 
 function workload(name: string, rate: number[], p99: number[]): PeerWorkloadResult {
   return {
@@ -108,7 +109,7 @@ suite('the report', () => {
     const directory = temporaryDirectory();
     t.after(() => directory.remove());
     const report = (...args: string[]): string => {
-      const entry = join(import.meta.dirname, '..', '..', 'bench', 'report.js');
+      const entry = programAt('report.js');
       const path = execFileSync(process.execPath, [entry, ...args], { cwd: directory.path, stdio: 'pipe' });
       return readFileSync(String(path).trim(), 'utf8');
     };

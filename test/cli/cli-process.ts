@@ -7,8 +7,8 @@ import { text } from 'node:stream/consumers';
 import { inheritedPreloads } from '../support/single-thread.ts';
 
 /** The command as it is published. */
-export const MAIN: string = join(import.meta.dirname, '..', '..', 'bundle', 'cli.js');
-const HOST: string = join(import.meta.dirname, 'cli-host.js');
+export const MAIN: string = join(import.meta.dirname, '..', '..', 'dist', 'bundle', 'cli.js');
+const HOST: string = join(import.meta.dirname, 'cli-host.ts');
 
 export interface CliRequest {
   readonly args: readonly string[];

@@ -136,7 +136,7 @@ test("the lines in front of one that exceeds a small store's limit are kept, tho
 });
 
 test('a quiet pipe is not waited for when Ctrl-C came before the first read', async () => {
-  const urlOf = (path: string): string => JSON.stringify(new URL(`../../src/${path}.js`, import.meta.url));
+  const urlOf = (path: string): string => JSON.stringify(new URL(`../../src/${path}.ts`, import.meta.url));
   const script = `
     const { appendInput } = await import(${urlOf('products/cli/ingest-input')});
     const { BoundedAppender } = await import(${urlOf('products/lines/bounded-appender')});
@@ -150,12 +150,12 @@ test('a quiet pipe is not waited for when Ctrl-C came before the first read', as
 test('a look at piped input leaves Node able to resolve packages behind symbolic links', async (t) => {
   const link = await newPath(t);
   symlinkSync(import.meta.dirname, link);
-  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/products/cli/input-source.js')}';
-    import.meta.resolve('${pathToFileURL(link).href}/store-fixture.js');
+  const script = `import { refuseDirectory } from '${import.meta.resolve('../../src/products/cli/input-source.ts')}';
+    import.meta.resolve('${pathToFileURL(link).href}/store-fixture.ts');
     refuseDirectory('');
-    console.log(import.meta.resolve('${pathToFileURL(link).href}/cli-process.js'));`;
+    console.log(import.meta.resolve('${pathToFileURL(link).href}/cli-process.ts'));`;
   const { stdout } = await finished(spawn(process.execPath, ['--input-type=module', '--eval', script]));
-  assert.equal(stdout.trim(), import.meta.resolve('./cli-process.js'));
+  assert.equal(stdout.trim(), import.meta.resolve('./cli-process.ts'));
 });
 
 test('a file without a header and with the day first is stored, and local times are named once', async (t) => {

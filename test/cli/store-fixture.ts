@@ -7,7 +7,7 @@ import { type TemporaryDirectory, temporaryDirectory } from '../support/temporar
 import { SAME_WORKERS } from '../support/child-options.ts';
 
 export const SMALL_WAL: { readonly slots: number; readonly slotBytes: number } = { slots: 2, slotBytes: 1024 * 1024 };
-const WRITER: string = join(import.meta.dirname, 'writer-process.js');
+const WRITER: string = join(import.meta.dirname, 'writer-process.ts');
 
 export interface StoreFixture extends TemporaryDirectory {
   /** The store's directory. */

@@ -62,7 +62,7 @@ suite('output', () => {
   });
 
   test('on a terminal separates the remaining time from the text before it', { skip: noTerminal }, async () => {
-    const { href } = new URL('../../src/products/cli/progress.js', import.meta.url);
+    const { href } = new URL('../../src/products/cli/progress.ts', import.meta.url);
     const PROGRAM = `const { loadProgress, startProgress } = await import('${href}');
       await loadProgress();
       const progress = startProgress('work', 2);

@@ -25,7 +25,7 @@ const COMMANDS = [
   'load',
   'serve',
 ] as const;
-const MANIFEST = join(import.meta.dirname, '..', '..', '..', 'package.json');
+const MANIFEST = join(import.meta.dirname, '..', '..', 'package.json');
 
 suite('usage', () => {
   const host = new CliHost();

@@ -13,8 +13,7 @@ import { KERNEL_SLACK_BYTES, startChunkKernel } from '../../wasm/kernel.ts';
 import { compressLz4Block, decompressLz4Block } from '../../wasm/lz4.ts';
 import { compressWithPackage, decompressWithPackage } from '../../wasm/lz4-package.ts';
 
-// Tests run from `dist/test/codec`.
-const SOURCES = fileURLToPath(new URL('../../../wasm/kernel', import.meta.url));
+const SOURCES = fileURLToPath(new URL('../../wasm/kernel', import.meta.url));
 /** The committed bytes are those of this compiler; another one may choose other instructions. */
 const COMPILER = 'clang version 14.';
 

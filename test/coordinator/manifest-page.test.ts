@@ -18,8 +18,7 @@ import { EVERYTHING, sampleRun } from '../../src/testing/coordinator/samples.ts'
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, openOver, STORE_ID } from './fixture.ts';
 
-// Tests run from `dist/test/coordinator`.
-const PAGE = readFileSync(new URL('../../../docs/internals/formats/manifest.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/internals/formats/manifest.md', import.meta.url), 'utf8');
 const START = 1_700_000_000_000;
 const STEADY: Random = { uint32: () => 0, below: () => 0, bytes: (length) => new Uint8Array(length).fill(0xab) };
 

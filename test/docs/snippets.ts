@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-export const ROOT: string = join(import.meta.dirname, '..', '..', '..');
+export const ROOT: string = join(import.meta.dirname, '..', '..');
 
 export type Language = 'js' | 'sh' | 'ts';
 

@@ -7,7 +7,7 @@ import { suite, test } from 'node:test';
 import { ERROR_CODES, type ErrorCode } from '../../src/errors/codes.ts';
 import { expectedCodes } from './expected-codes.ts';
 
-const ROOT = join(import.meta.dirname, '..', '..', '..');
+const ROOT = join(import.meta.dirname, '..', '..');
 
 const codes = Object.keys(ERROR_CODES) as ErrorCode[];
 

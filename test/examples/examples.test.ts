@@ -76,7 +76,7 @@ for (const [ending, code] of [
   test(`the pino transport loses no line of a program that ends by ${ending}`, async (t) => {
     const folder = new StoreFolder(t);
     const transport = join(ROOT, 'examples/pino/transport.js');
-    const ended = node('dist/test/examples/logging-program.js', transport, folder.dir, ending);
+    const ended = node('test/examples/logging-program.ts', transport, folder.dir, ending);
     await (code === 0 ? ended : assert.rejects(ended, { code }));
     const lines = await loggedIn(folder);
     assertRequests(lines.slice(0, -3), 20_000);

@@ -24,7 +24,7 @@ console.log(`seed ${seed}: ${fuzzers.map(({ target }) => target.name).join(', ')
 
 /** Target and case that are running: all that can be told of a decoder that never returns. */
 const place = new Int32Array(new SharedArrayBuffer(8));
-const watchdog = new Worker(new URL('./watchdog.worker.js', import.meta.url), {
+const watchdog = new Worker(new URL('./watchdog.worker.ts', import.meta.url), {
   workerData: { place, names: fuzzers.map(({ target }) => target.name), seed },
 });
 watchdog.unref();

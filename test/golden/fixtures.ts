@@ -2,8 +2,7 @@
 import { cpSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The checkout: two folders above `dist/test/golden`. */
-const FIXTURES: string = join(import.meta.dirname, '..', '..', '..', 'test', 'fixtures');
+const FIXTURES: string = join(import.meta.dirname, '..', 'fixtures');
 
 /** A target, not a store. Its points have heads of version 2. */
 export const GOLDEN_REPLICA: string = join(FIXTURES, 'replica-2');

@@ -21,7 +21,7 @@ import { isIntention, monotonicNow, REPORT_DESCRIPTOR, ReportReader, type TimedR
 import { openOptions, workloadNamed } from './workloads.ts';
 
 /** `child.ts` in one file: to load it takes half of the time that a process has. */
-const CHILD: string = join(import.meta.dirname, '..', '..', 'programs', 'kill', 'child.js');
+const CHILD: string = join(import.meta.dirname, '..', '..', 'dist', 'programs', 'kill', 'child.js');
 const GEOMETRIES: readonly WalOptions[] = [
   { slots: 2, slotBytes: 64 * 1024 },
   { slots: 3, slotBytes: 64 * 1024 },

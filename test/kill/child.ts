@@ -17,7 +17,7 @@ import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { Actors, type Cast } from './actors.ts';
 import { useFeeds } from './feeds.ts';
 import { own } from './owner.ts';
-import type { ProducerTask } from './producer.worker.ts';
+import type { ProducerTask } from './producer.worker.js';
 import { report } from './reports.ts';
 import { openOptions, ownedNames, producedNames, streamOptions, workloadNamed } from './workloads.ts';
 

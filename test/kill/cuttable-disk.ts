@@ -4,7 +4,7 @@ import { runSync } from '../support/child-processes.ts';
 import { ImageDisk } from './image-disk.ts';
 import type { FileSystemName } from './image-mounts.ts';
 
-const SOURCE: string = join(import.meta.dirname, '..', '..', '..', 'test', 'kill', 'power-cut.c');
+const SOURCE: string = join(import.meta.dirname, 'power-cut.c');
 const IMAGE_MIB = 2_048;
 
 export class CuttableDisk extends ImageDisk {

@@ -10,7 +10,7 @@ import type { Sample } from './sampler.ts';
 import type { Survival, Trial } from './survivor.ts';
 import { SAME_WORKERS } from '../support/child-options.ts';
 
-const CHILD: string = join(import.meta.dirname, 'survivor.js');
+const CHILD: string = join(import.meta.dirname, 'survivor.ts');
 /** Far above what any of it needs: whoever is still there has hung. */
 const TIMEOUT = 240_000;
 

@@ -127,14 +127,14 @@ function replaceWorker(): void {
   const told = process.env[MORTALITY];
   if (told === undefined) return;
   const files: Record<keyof WorkerFiles, URL> = workerFiles;
-  files[(JSON.parse(told) as Mortality).worker] = new URL('../support/mortal.worker.js', import.meta.url);
+  files[(JSON.parse(told) as Mortality).worker] = new URL('../support/mortal.worker.ts', import.meta.url);
 }
 
 /** Without modules: a thread that is ended while it loads them leaves them open, which is Node's doing. */
 function descriptors(): number {
   return readdirSync('/proc/self/fd').filter((name) => {
     try {
-      return !readlinkSync(`/proc/self/fd/${name}`).endsWith('.js');
+      return !/\.[jt]s$/.test(readlinkSync(`/proc/self/fd/${name}`));
     } catch {
       // It was that of the listing, or was closed since.
       return false;

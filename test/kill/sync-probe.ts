@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CuttableDisk } from './cuttable-disk.ts';
 import type { FileSystemName } from './image-mounts.ts';
 
-const SOURCE: string = join(import.meta.dirname, '..', '..', '..', 'test', 'kill', 'sync-probe.c');
+const SOURCE: string = join(import.meta.dirname, 'sync-probe.c');
 const RECORD_BYTES = 4096;
 const WORK_MAX = 20;
 

@@ -24,7 +24,7 @@ test('V8 then collects the old generation, unless the heap is small, and the tri
   const program = `
     import { mock } from 'node:test';
     import { setImmediate as nextTurn } from 'node:timers/promises';
-    import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/limits/early-collection.js'))};
+    import { EarlyCollection } from ${JSON.stringify(import.meta.resolve('../../src/limits/early-collection.ts'))};
     const collection = new EarlyCollection();
     collection.look(1);
     let isCollected = false;

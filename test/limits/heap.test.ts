@@ -6,7 +6,7 @@ import type { WorkerOptions } from 'node:worker_threads';
 import { oldSpaceBytes } from '../../src/limits/heap.ts';
 import { MIB } from '../../src/limits/limits.ts';
 
-const MODULE = JSON.stringify(new URL('../../../dist/src/limits/heap.js', import.meta.url));
+const MODULE = JSON.stringify(new URL('../../src/limits/heap.ts', import.meta.url));
 const PRINT = `import(${MODULE}).then(({ oldSpaceBytes }) => console.log(oldSpaceBytes() / ${MIB}))`;
 
 /** In a process with these flags, on its main thread or in a worker. */

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { openStore } from '../support/test-store.ts';
 import { leaveWaiting } from '../support/waiting-records.ts';
 
-const ROOT: string = join(import.meta.dirname, '..', '..', '..');
+const ROOT: string = join(import.meta.dirname, '..', '..');
 
 test('the dashboard asks for metrics that exist', async (t) => {
   const store = await openStore(t);

@@ -41,14 +41,14 @@ const FILES = {
 
 suite('an address-space limit', { skip }, () => {
   test('that fails the flush of an ingest leaves the report of what was kept', (t) => {
-    const cli = join(import.meta.dirname, '..', '..', 'bundle', 'cli.js');
+    const cli = join(import.meta.dirname, '..', '..', 'dist', 'bundle', 'cli.js');
     const ingest = limited(64, cli, 'ingest', 'store', 's');
     const output = project(t, {})(['sh', '-c', 'seq 3000000 | "$@" 2>&1; true', 'sh', ...ingest]);
     assert.match(output, /records .* offsets 0 to/);
   });
 
   test('leaves the text kernel off unless a store can spare its memory', (t) => {
-    const module = JSON.stringify(new URL('../../src/codec/text-memory.js', import.meta.url));
+    const module = JSON.stringify(new URL('../../src/codec/text-memory.ts', import.meta.url));
     const run = project(t, { 'app.mjs': `console.log((await import(${module})).textMemory() !== undefined);` });
     const commands = [
       limited(100, 'app.mjs'),

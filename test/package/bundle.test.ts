@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { transform } from 'esbuild';
 
-const BUNDLE = new URL('../../bundle/', import.meta.url);
+const BUNDLE = new URL('../../dist/bundle/', import.meta.url);
 
 function textOf(file: string): string {
   return readFileSync(new URL(file, BUNDLE), 'utf8');

@@ -10,8 +10,8 @@ import { ProducerHandle } from '../../src/store/producers/handle.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 import { NODE_20, RUNTIMES } from './runtimes.ts';
 
-const ROOT: string = join(import.meta.dirname, '..', '..', '..');
-const PROGRAM: string = join(import.meta.dirname, 'installs-program.js');
+const ROOT: string = join(import.meta.dirname, '..', '..');
+const PROGRAM: string = join(import.meta.dirname, 'installs-program.ts');
 const PROGRAMS = {
   everything: 'without node_modules, appends go on, and merges and backups work again afterwards',
   piscina: 'the same without piscina',

@@ -12,8 +12,8 @@ import { temporaryDirectory, type TemporaryDirectory } from '../support/temporar
 
 const RUN_MS_MAX = 300_000;
 const FAST_CHECK_5 = '5.0.1';
-const PROGRAM = JSON.stringify(new URL('peers-program.js', import.meta.url));
-const TRACED = JSON.stringify(new URL('traced-program.js', import.meta.url));
+const PROGRAM = JSON.stringify(new URL('peers-program.ts', import.meta.url));
+const TRACED = JSON.stringify(new URL('traced-program.ts', import.meta.url));
 
 type Manifest = Readonly<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
 

@@ -8,7 +8,7 @@ import { after, before, suite, test } from 'node:test';
 import { build } from 'esbuild';
 import { shortOrLong } from '../support/length.ts';
 
-const ROOT: string = join(import.meta.dirname, '..', '..', '..');
+const ROOT: string = join(import.meta.dirname, '..', '..');
 const RUN_MS_MAX = 300_000;
 
 interface Manifest {

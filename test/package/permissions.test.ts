@@ -15,7 +15,7 @@ const NODES = [
 const READS = ['--allow-fs-read=*'];
 const WRITES = [...READS, '--allow-fs-write=*'];
 const ALL = [...WRITES, '--allow-worker', '--allow-child-process'];
-const CODE_ONLY = [`--allow-fs-read=${resolve(import.meta.dirname, '../../..')}/*`];
+const CODE_ONLY = [`--allow-fs-read=${resolve(import.meta.dirname, '../..')}/*`];
 const REFUSED = /^ERR_MILLRACE_(UNSUPPORTED|READ_FAILED|WRITE_FAILED) .*permission model/;
 const WRONG_ADVICE = /check the disk|check its directory|--allow-child-process \w/;
 const READER = "open('killed', { readOnly: true })";

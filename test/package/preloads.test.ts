@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CLI, LIBRARY, project, TOUR } from './project.ts';
 
-const OBJECTS = JSON.stringify(new URL('../../src/object/directory-object-store.js', import.meta.url));
+const OBJECTS = JSON.stringify(new URL('../../src/object/directory-object-store.ts', import.meta.url));
 const LOG = `process.getBuiltinModule('fs').writeSync(1, 'preloaded\\n');`;
 const FILES = {
   'a "b" -c.cjs': LOG,

@@ -8,9 +8,9 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 /** Quoted, for the text of a program. */
-export const LIBRARY: string = JSON.stringify(new URL('../../bundle/index.js', import.meta.url));
-export const TOUR: string = JSON.stringify(new URL('store-tour.js', import.meta.url));
-export const CLI: string = fileURLToPath(new URL('../../bundle/cli.js', import.meta.url));
+export const LIBRARY: string = JSON.stringify(new URL('../../dist/bundle/index.js', import.meta.url));
+export const TOUR: string = JSON.stringify(new URL('store-tour.ts', import.meta.url));
+export const CLI: string = fileURLToPath(new URL('../../dist/bundle/cli.js', import.meta.url));
 
 /** Runs a command in the project, expects success, and returns its output. */
 type Run = (command: readonly [string, ...string[]], env?: NodeJS.ProcessEnv) => string;

@@ -10,7 +10,7 @@ import { ScriptedServer } from '../support/scripted-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { LIBRARY } from './project.ts';
 
-const S3 = JSON.stringify(new URL('../../bundle/s3.js', import.meta.url));
+const S3 = JSON.stringify(new URL('../../dist/bundle/s3.js', import.meta.url));
 const PRELUDE = `
   import { open } from ${LIBRARY};
   import { s3 } from ${S3};

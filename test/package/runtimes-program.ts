@@ -7,7 +7,7 @@ import type * as Millrace from '../../src/index.ts';
 import type * as Server from '../../src/server.ts';
 import { tour } from './store-tour.ts';
 
-const BUNDLE = new URL('../../bundle/', import.meta.url).href;
+const BUNDLE = new URL('../../dist/bundle/', import.meta.url).href;
 const millrace = (await import(`${BUNDLE}index.js`)) as typeof Millrace;
 const wal = { slots: 2, slotBytes: 65_536, compression: 'always' } as const;
 

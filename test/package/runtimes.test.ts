@@ -9,8 +9,8 @@ import { open } from '../../src/index.ts';
 import { CLI } from './project.ts';
 import { NODE_20, OFFLINE, RUNTIMES } from './runtimes.ts';
 
-const PROGRAM: string = join(import.meta.dirname, 'runtimes-program.js');
-const GARBAGE_LIMIT: string = new URL('../../../dist/src/base/garbage-limit.js', import.meta.url).href;
+const PROGRAM: string = join(import.meta.dirname, 'runtimes-program.ts');
+const GARBAGE_LIMIT: string = new URL('../../src/base/garbage-limit.ts', import.meta.url).href;
 
 function assertPrints({ status, stdout, stderr }: SpawnSyncReturns<string>, expected: string): void {
   assert.deepEqual({ status, stdout, stderr }, { status: 0, stdout: expected, stderr: '' });

@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { context, trace } from '@opentelemetry/api';
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { PgInstrumentation, type PgInstrumentationConfig } from '@opentelemetry/instrumentation-pg';
-import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import type pg from 'pg';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type * as Millrace from '../../src/index.ts';
@@ -68,7 +70,8 @@ export async function useTraced(
   const warnings = new Set<unknown>();
   process.on('warning', (warning) => warnings.add(Reflect.get(warning, 'code')));
   const spans = new InMemorySpanExporter();
-  new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] }).register();
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spans })] }));
   const instrumentation = new PgInstrumentation();
   const trips = countRoundTrips(createRequire(join(process.cwd(), 'app.js'))('pg') as typeof pg);
   let stores = 0;

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import type { Suite } from './bug.ts';
 import type { ScratchTree } from './tree.ts';
 
-const { preloadsOf } = (await import(import.meta.resolve('../../../scripts/shared-processes.mjs'))) as {
+const { preloadsOf } = (await import(import.meta.resolve('../../scripts/shared-processes.mjs'))) as {
   preloadsOf: (file: string, text: string) => string[];
 };
 
@@ -43,11 +43,8 @@ export async function runSuite(tree: ScratchTree, suite: Suite, patience: number
 
 function argumentsOf({ root }: ScratchTree, { file, only }: Suite): string[] {
   const pattern = only.replace(/[^\w ]/g, '\\$&');
-  const path = `dist/test/${file}.test.js`;
-  const preloads = [
-    'dist/test/support/property-settings.js',
-    ...preloadsOf(path, readFileSync(join(root, path), 'utf8')),
-  ];
+  const path = `test/${file}.test.ts`;
+  const preloads = ['test/support/property-settings.ts', ...preloadsOf(path, readFileSync(join(root, path), 'utf8'))];
   const imports = preloads.map((preload) => `--import=${pathToFileURL(join(root, preload)).href}`);
   return [...imports, '--test-reporter=tap', `--test-name-pattern=${pattern}`, join(root, path)];
 }

@@ -1,4 +1,4 @@
-/** A copy of the compiled tree in which one file at a time is wrong. The working tree is never touched. */
+/** A copy of the sources in which one file at a time is wrong. The working tree is never touched. */
 import {
   chmodSync,
   cpSync,
@@ -12,28 +12,17 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import ts from 'typescript';
 import { plant, type PlantedBug } from './bug.ts';
 
-/** The repository; this file is compiled to `dist/test/planted`. */
-export const ROOT: string = resolve(import.meta.dirname, '../../..');
-/** What no compiled file loads; and the bundle, in which no bug is planted: a test that runs it is red without one. */
-const LEFT_OUT = /(\.d\.ts|\.map|\.tsbuildinfo)$|[\\/]dist[\\/]bundle$/;
+export const ROOT: string = resolve(import.meta.dirname, '../..');
+/** Modules are found by their real paths, so whatever imports the engine is copied. */
+const COPIED = new Set(['src', 'workers', 'wasm', 'bench', 'test', 'package.json']);
+const LINKED = /[\\/](node_modules|fixtures)$/;
 
-/** As `npm run build` compiles it, file by file and without types. */
-const COMPILATION: ts.CompilerOptions = {
-  target: ts.ScriptTarget.ES2023,
-  module: ts.ModuleKind.ESNext,
-  isolatedModules: true,
-  verbatimModuleSyntax: true,
-  rewriteRelativeImportExtensions: true,
-};
-
-function compile(path: string, text: string): string {
-  const output = ts.transpileModule(text, { fileName: path, reportDiagnostics: true, compilerOptions: COMPILATION });
-  const [problem] = output.diagnostics ?? [];
-  if (problem !== undefined) throw new Error(`${path}: ${ts.flattenDiagnosticMessageText(problem.messageText, ' ')}`);
-  return output.outputText;
+function copiedOrLinked(source: string, target: string): boolean {
+  if (!LINKED.test(source)) return true;
+  symlinkSync(source, target);
+  return false;
 }
 
 export class ScratchTree {
@@ -47,22 +36,22 @@ export class ScratchTree {
     chmodSync(this.root, 0o711);
     this.temporary = join(this.root, 'tmp');
     mkdirSync(this.temporary);
-    cpSync(join(ROOT, 'dist'), join(this.root, 'dist'), { recursive: true, filter: (path) => !LEFT_OUT.test(path) });
-    // Tests read pages, fixtures and sources through the root of the repository.
-    for (const name of readdirSync(ROOT)) {
-      if (name !== 'dist' && !name.startsWith('.')) symlinkSync(join(ROOT, name), join(this.root, name));
+    // `dist` is left out, because no bug is planted in the bundle: a test that runs it is red without one.
+    for (const name of readdirSync(ROOT).filter((each) => each !== 'dist' && !each.startsWith('.'))) {
+      if (COPIED.has(name))
+        cpSync(join(ROOT, name), join(this.root, name), { recursive: true, filter: copiedOrLinked });
+      else symlinkSync(join(ROOT, name), join(this.root, name));
     }
   }
 
   /** Plants a bug around `work`. */
   async with<T>(bug: PlantedBug, work: () => Promise<T>): Promise<T> {
-    const compiled = join('dist', bug.file.replace(/\.ts$/, '.js'));
-    const wrong = compile(bug.file, plant(readFileSync(join(ROOT, bug.file), 'utf8'), bug));
-    writeFileSync(join(this.root, compiled), wrong);
+    const right = readFileSync(join(ROOT, bug.file), 'utf8');
+    writeFileSync(join(this.root, bug.file), plant(right, bug));
     try {
       return await work();
     } finally {
-      cpSync(join(ROOT, compiled), join(this.root, compiled));
+      writeFileSync(join(this.root, bug.file), right);
     }
   }
 

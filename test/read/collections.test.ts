@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { NODE_20, RUNTIMES } from '../package/runtimes.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
-const PROGRAM = join(import.meta.dirname, 'collections-program.js');
+const PROGRAM = join(import.meta.dirname, 'collections-program.ts');
 
 for (const { name, command, missing } of [NODE_20, ...RUNTIMES.filter((each) => each.name.startsWith('Node'))]) {
   test(`on ${name}, no reader causes two full collections, or changes a flag`, { skip: missing }, async (t) => {

@@ -59,8 +59,8 @@ test('without the kernel, the packages hash and decompress the chunk', () => {
       refused += 1;
       throw new WebAssembly.CompileError('no SIMD');
     };
-    await (await import(${url('../../src/codec/checksum.js')})).loadChecksum();
-    const { segments, run } = await (await import(${url('./stored-run.js')})).storedRun(0, true, 5_000);
+    await (await import(${url('../../src/codec/checksum.ts')})).loadChecksum();
+    const { segments, run } = await (await import(${url('./stored-run.ts')})).storedRun(0, true, 5_000);
     console.log(refused > 0, String((await segments.find(run, 1)).value) === 'b'.repeat(5_000));`;
   const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', program], { encoding: 'utf8' });
   assert.equal(printed.trim(), 'true true');

@@ -18,8 +18,7 @@ import { RecordBatch } from '../../src/record/record-batch.ts';
 import { encodeFrame, type FrameRecord } from '../support/frames.ts';
 import { FormatPage } from '../support/format-page.ts';
 
-// Tests run from `dist/test/record`.
-const PAGE = new FormatPage(readFileSync(new URL('../../../docs/internals/formats/frame.md', import.meta.url), 'utf8'));
+const PAGE = new FormatPage(readFileSync(new URL('../../docs/internals/formats/frame.md', import.meta.url), 'utf8'));
 
 const TIME = 1_700_000_000_000;
 const RECORDS: readonly FrameRecord[] = [

@@ -19,8 +19,7 @@ import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
 import { TRACKING_SETTINGS_DEFAULT } from '../../src/tracking/tracking-policy.ts';
 import { FormatPage } from '../support/format-page.ts';
 
-// Tests run from `dist/test/record`.
-const docs = new URL('../../../docs/', import.meta.url);
+const docs = new URL('../../docs/', import.meta.url);
 const page = new FormatPage(readFileSync(new URL('internals/formats/tracking.md', docs), 'utf8'));
 /** Without the breaks between lines. */
 const prose = page.text.replaceAll(/\s+/g, ' ');

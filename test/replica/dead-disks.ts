@@ -26,7 +26,7 @@ export async function loseDisks(
     // The step under way may have become durable, and the first trim changes nothing.
     assert.ok(steps >= replicated && steps <= acknowledged + 2, `${replicated} <= ${steps} <= ${acknowledged}`);
   for (let round = 1; round <= rounds; round += 1) {
-    const args = [join(import.meta.dirname, 'writer-process.js'), JSON.stringify({ dir: folder.dir, target })];
+    const args = [join(import.meta.dirname, 'writer-process.ts'), JSON.stringify({ dir: folder.dir, target })];
     const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const [ended, errors] = [once(child, 'close'), child.stderr.toArray()];
     const [pause = 0, lines = 0] = random.bytes(2);

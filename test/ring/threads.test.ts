@@ -35,7 +35,7 @@ async function run({ geometry, count, largest, pauseEvery, seed }: Stress): Prom
   });
   producer.words.reset(start.blockSequence);
   const data: ConsumerData = { ring, geometry, start, doorbell, seed, count };
-  const worker = new Worker(new URL('../support/ring-consumer.worker.js', import.meta.url), { workerData: data });
+  const worker = new Worker(new URL('../support/ring-consumer.worker.ts', import.meta.url), { workerData: data });
   const answer = once(worker, 'message');
   const random = new SeededRandom(seed);
   let durable = start.blockSequence;

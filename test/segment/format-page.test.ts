@@ -25,8 +25,7 @@ import { SegmentReader } from '../../src/segment/reader.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
 import { MemorySource, recordsChunk, text, writeSegment } from './fixture.ts';
 
-// Tests run from `dist/test/segment`.
-const PAGE = readFileSync(new URL('../../../docs/internals/formats/segment.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/internals/formats/segment.md', import.meta.url), 'utf8');
 
 const EXAMPLE: SegmentFacts = {
   storeId: Uint8Array.from({ length: 16 }, (_, index) => index),

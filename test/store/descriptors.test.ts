@@ -20,7 +20,7 @@ import { settle } from '../faults/worker.ts';
 import { run } from '../support/child-processes.ts';
 import { coded, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
-const CHILD: string = join(import.meta.dirname, 'descriptors-process.js');
+const CHILD: string = join(import.meta.dirname, 'descriptors-process.ts');
 /** Node opens many of the unbundled modules at once: loaded in parts, they fit the limit. */
 const PRELOAD: readonly string[] = [
   'append/lane',
@@ -30,7 +30,7 @@ const PRELOAD: readonly string[] = [
   'stream/stream',
   'store/open/open-writer',
   'store/store',
-].flatMap((module) => ['--import', new URL(`../../src/${module}.js`, import.meta.url).href]);
+].flatMap((module) => ['--import', new URL(`../../src/${module}.ts`, import.meta.url).href]);
 const NO_PAUSES: Timers = { ...systemTimers, sleep: () => Promise.resolve() };
 const OPENING: readonly string[] = ['open', 'create', 'list', 'syncDirectory'];
 const skip = process.platform === 'win32' ? 'Windows has no ulimit' : false;

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { StoreFolder } from '../support/test-store.ts';
 
 test('a store at its stream limit flushes, recovers, backs up and verifies within the heap', (t) => {
-  const program = fileURLToPath(new URL('full-heap-process.js', import.meta.url));
+  const program = fileURLToPath(new URL('full-heap-process.ts', import.meta.url));
   // Without its marking threads, V8 falls behind as it does on a busy machine.
   const flags = ['--expose-gc', '--max-old-space-size=64', '--no-concurrent-marking'];
   const command = [...flags, program, new StoreFolder(t).dir, new StoreFolder(t).dir];

@@ -10,7 +10,7 @@ import { SeededRandom } from '../../src/base/random.ts';
 import { SEED } from '../support/seed.ts';
 
 const SMALL_DISK = 'mount -t tmpfs -o size=8m none "$0" && exec "$@"';
-const CHILD = join(import.meta.dirname, '..', 'support', 'store-child.js');
+const CHILD = join(import.meta.dirname, '..', 'support', 'store-child.ts');
 const NOBODY = 65_534;
 
 function whyNoSmallDisk(): string | false {

@@ -18,14 +18,14 @@ test('a stream is refused only where open streams take much of a heap that is ne
 });
 
 test('a program that drops its handles is not refused for their unflushed tracking', async (t) => {
-  const program = fileURLToPath(new URL('dropped-handles-process.js', import.meta.url));
+  const program = fileURLToPath(new URL('dropped-handles-process.ts', import.meta.url));
   const flags = ['--max-old-space-size=64'];
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, program, new StoreFolder(t).dir]);
   assert.equal(stdout, '25000 true\n');
 });
 
 test('a program that holds ever more streams is refused, and goes on with those that it has', async (t) => {
-  const program = fileURLToPath(new URL('open-limit-process.js', import.meta.url));
+  const program = fileURLToPath(new URL('open-limit-process.ts', import.meta.url));
   const flags = ['--max-old-space-size=64'];
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, program, new StoreFolder(t).dir]);
   const expected = { code: 'ERR_MILLRACE_TOO_MANY_STREAMS', isOpening: true, isCreated: false, offset: 0 };

@@ -17,8 +17,8 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { SAME_WORKERS } from '../support/child-options.ts';
 
 const programs = findPostgres();
-const WRITER = fileURLToPath(new URL('../support/shared-feed-writer.js', import.meta.url));
-const GOLDEN = new URL('../../../test/golden/schema-5.sql', import.meta.url);
+const WRITER = fileURLToPath(new URL('../support/shared-feed-writer.ts', import.meta.url));
+const GOLDEN = new URL('../golden/schema-5.sql', import.meta.url);
 
 type Row = [position: number, stream: string, offset: number, value: string];
 

@@ -17,7 +17,7 @@ import { texts } from '../support/test-store.ts';
 
 const found = findPostgres();
 const HOUR = 3_600_000;
-const GOLDEN = new URL('../../../test/golden/schema-4.sql', import.meta.url);
+const GOLDEN = new URL('../golden/schema-4.sql', import.meta.url);
 const numbers = (length: number): string[] => Array.from({ length }, (_, index) => String(index));
 
 describe('inline objects', { skip: 'missing' in found && found.missing }, () => {

@@ -54,7 +54,7 @@ async function checkHolds(folder: StoreFolder, store: Store, records: number): P
 }
 
 function moduleUrl(path: string): string {
-  return JSON.stringify(new URL(`../../${path}.js`, import.meta.url));
+  return JSON.stringify(new URL(`../../${path}.ts`, import.meta.url));
 }
 
 /** Until the test ends, the WAL worker and the compressor run `source` first. */

@@ -99,9 +99,8 @@ test('the JSON view writes tombstones in every kind of append, and null stays JS
     .append(orders, [{ key: 'd', value: TOMBSTONE }])
     .commit();
   await orders.publisher('p').appendMany([{ publishingId: 0, key: 'e', value: TOMBSTONE }]);
-  // By its path in `dist`: in the linked tree, a copy of the module would only hand on the same value.
-  const compiled = import.meta.resolve('../../../dist/src/stream/json-input.js');
-  const copy = (await import(`${compiled}?copy`)) as { TOMBSTONE: never };
+  const module = import.meta.resolve('../../src/stream/json-input.ts');
+  const copy = (await import(`${module}?copy`)) as { TOMBSTONE: never };
   await orders.publisher('p').append(1, copy.TOMBSTONE, { key: 'f' });
   await assert.rejects(orders.append(TOMBSTONE), INVALID);
   await assert.rejects(orders.appendMany([{ value: TOMBSTONE }]), INVALID);

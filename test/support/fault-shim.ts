@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { hasProgram } from './child-processes.ts';
 
 /** From the compiled file back to the sources. */
-const SOURCE: string = join(import.meta.dirname, '..', '..', '..', 'test', 'support', 'fault-shim.c');
+const SOURCE: string = join(import.meta.dirname, 'fault-shim.c');
 
 type SystemCode = 'EIO' | 'ENOSPC' | 'EDQUOT' | 'EACCES' | 'EMFILE' | 'EINVAL';
 

@@ -6,8 +6,8 @@ import { test } from 'node:test';
 import { PLANTED_BUGS } from '../planted/catalogue.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
 
-const ROOT = join(import.meta.dirname, '../../..');
-const script = (name: string): Promise<unknown> => import(import.meta.resolve(`../../../scripts/${name}.mjs`));
+const ROOT = join(import.meta.dirname, '../..');
+const script = (name: string): Promise<unknown> => import(import.meta.resolve(`../../scripts/${name}.mjs`));
 const { changedPaths } = (await script('changed-paths')) as { changedPaths: (root: string) => string[] | undefined };
 const { suiteOf } = (await script('suites')) as { suiteOf: (file: string) => string };
 const { gateFiles, needsEverything } = (await script('gate-tests')) as {
@@ -15,10 +15,10 @@ const { gateFiles, needsEverything } = (await script('gate-tests')) as {
   gateFiles: (files: string[], changed: string[] | undefined, bugs: typeof PLANTED_BUGS) => string[];
 };
 
-const compiled = (name: string): string => `dist/test/${name}.test.js`;
-const FILES = readdirSync(join(ROOT, 'dist/test'), { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.test.js'))
-  .map((file) => `dist/test/${file}`);
+const pathOf = (name: string): string => `test/${name}.test.ts`;
+const FILES = readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => `test/${file}`);
 const SOURCE_FOLDERS = readdirSync(join(ROOT, 'src')).filter((name) => !name.endsWith('.ts'));
 const CORE = gateFiles(FILES, [], PLANTED_BUGS);
 const addedBy = (...changed: string[]): string[] =>
@@ -26,7 +26,7 @@ const addedBy = (...changed: string[]): string[] =>
 
 test('the gate always runs the test of every planted bug', () => {
   for (const { name, caughtBy } of PLANTED_BUGS) {
-    const file = compiled(caughtBy.file);
+    const file = pathOf(caughtBy.file);
     assert.ok(['quick', 'engine'].includes(suiteOf(file)) || CORE.includes(file), name);
   }
 });
@@ -39,10 +39,10 @@ test('a folder of the engine selects its own tests', () => {
   const selected = (path: string): string[] => gateFiles(FILES, [path], PLANTED_BUGS);
   const system = FILES.filter((file) => suiteOf(file) === 'system');
   for (const folder of SOURCE_FOLDERS) {
-    const own = system.filter((file) => file.startsWith(`dist/test/${folder}/`));
+    const own = system.filter((file) => file.startsWith(`test/${folder}/`));
     assert.deepEqual(new Set(own.filter((file) => selected(`src/${folder}/a.ts`).includes(file))), new Set(own));
   }
-  assert.ok(addedBy('src/append/lane.ts').every((file) => file.startsWith('dist/test/append/')));
+  assert.ok(addedBy('src/append/lane.ts').every((file) => file.startsWith('test/append/')));
   assert.deepEqual(addedBy('wasm/kernel/text/json.h'), addedBy('src/text/a.ts'));
   assert.deepEqual(addedBy('src/store/consumer-moves.ts'), addedBy('src/store/a.ts', 'src/products/consume/a.ts'));
 });
@@ -71,11 +71,11 @@ test('a change adds the tests of its product, its backend or backups, and no oth
   for (const [path, own] of Object.entries(tests)) {
     const added = addedBy(path);
     assert.deepEqual(
-      Object.values(tests).filter((name) => added.includes(compiled(name))),
+      Object.values(tests).filter((name) => added.includes(pathOf(name))),
       [own],
     );
   }
-  assert.ok(addedBy('src/backends/postgres/tables.ts').includes(compiled('transfers/transfers')));
+  assert.ok(addedBy('src/backends/postgres/tables.ts').includes(pathOf('transfers/transfers')));
 });
 
 test('everything runs for a path without a row, and when the changes are unknown', () => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { temporaryDirectory } from './temporary-directory.ts';
 
-const REPORTER = import.meta.resolve('../../../scripts/test-reporter.mjs');
+const REPORTER = import.meta.resolve('../../scripts/test-reporter.mjs');
 
 /** Without a `PATH`, the reporter leaves the processes of other tests alone. */
 function reportOf(folder: string, events: readonly object[]): string {

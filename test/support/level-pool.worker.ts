@@ -9,6 +9,6 @@ import type * as PoolWorker from '../../workers/pool.worker.ts';
 os.setPriority = (): undefined => undefined;
 syncBuiltinESMExports();
 
-const PUBLISHED = new URL('../../bundle/pool.worker.js', import.meta.url);
+const PUBLISHED = new URL('../../dist/bundle/pool.worker.js', import.meta.url);
 
 export const { run } = (await import(PUBLISHED.href)) as typeof PoolWorker;

@@ -5,7 +5,7 @@
 import { setWorkerFiles } from '../../src/thread/worker-files.ts';
 import { POOL_WORKER } from './pool-worker-file.ts';
 
-const BUNDLE = new URL('../../bundle/', import.meta.url);
+const BUNDLE = new URL('../../dist/bundle/', import.meta.url);
 
 setWorkerFiles({
   wal: new URL('wal.worker.js', BUNDLE),

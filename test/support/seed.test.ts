@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { parseSeed, SEED } from './seed.ts';
 
 function casesOfNewProcess(seed: string) {
-  const preload = `--import=${new URL('property-settings.js', import.meta.url).href}`;
+  const preload = `--import=${new URL('property-settings.ts', import.meta.url).href}`;
   const program = 'import fc from "fast-check"; console.log(fc.sample(fc.nat(), 20).join())';
   return execFileSync(process.execPath, [preload, '--input-type=module', '-e', program], {
     cwd: import.meta.dirname,

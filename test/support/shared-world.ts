@@ -9,7 +9,7 @@ import type { SharedWriterTask } from './shared-writer.ts';
 import { collect } from './test-store.ts';
 import { SAME_WORKERS } from './child-options.ts';
 
-const PROGRAM = fileURLToPath(new URL('shared-writer.js', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('shared-writer.ts', import.meta.url));
 
 /** An acknowledged record. */
 export interface Acknowledged {

@@ -40,5 +40,5 @@ export function openInThread(t: TestContext, options: Partial<OpenOptions> = {})
 /** Node's options for a child process whose stores run as those of this process do. */
 export function inheritedPreloads(): string[] {
   const isSingle = systemEnvironment.makeWal === SINGLE_THREAD.makeWal;
-  return [...SAME_WORKERS, ...(isSingle ? [`--import=${import.meta.resolve('./single-thread-default.js')}`] : [])];
+  return [...SAME_WORKERS, ...(isSingle ? [`--import=${import.meta.resolve('./single-thread-default.ts')}`] : [])];
 }

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
 
-const STAGES = join(import.meta.dirname, '../../../scripts/stages.sh');
+const STAGES = join(import.meta.dirname, '../../scripts/stages.sh');
 
 /** Returns only when every process of the stages has ended, because each keeps their output open. */
 function runStages(script: string, seconds: number): { status: number | null; stdout: string } {

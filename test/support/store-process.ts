@@ -9,8 +9,7 @@ import { SAME_WORKERS } from './child-options.ts';
 /** Bundled, unless this process runs without the bundle. */
 const CHILD: string = join(
   import.meta.dirname,
-  SAME_WORKERS.length > 0 ? '../../programs/support' : '.',
-  'store-child.js',
+  SAME_WORKERS.length > 0 ? '../../dist/programs/support/store-child.js' : 'store-child.ts',
 );
 
 interface Answer {

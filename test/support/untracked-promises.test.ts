@@ -4,10 +4,10 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 
 const PROGRAM = `
-  import '${import.meta.resolve('./untracked-promises.js')}';
+  import '${import.meta.resolve('./untracked-promises.ts')}';
   import { executionAsyncResource } from 'async_hooks';
   import { suite, test } from 'node:test';
-  import { SeededRandom } from '${import.meta.resolve('../../src/base/random.js')}';
+  import { SeededRandom } from '${import.meta.resolve('../../src/base/random.ts')}';
   const waitsAfter = (action) => async () => {
     await null;
     action();
@@ -24,7 +24,7 @@ const PROGRAM = `
 
 test('an uncaught error fails the running test alone, and is reported with its position in the source', () => {
   const { NODE_TEST_CONTEXT: _, FORCE_COLOR: __, ...env } = process.env;
-  const reporter = `--test-reporter=${import.meta.resolve('../../../scripts/test-reporter.mjs')}`;
+  const reporter = `--test-reporter=${import.meta.resolve('../../scripts/test-reporter.mjs')}`;
   const args = [reporter, '--input-type=module', '--eval', PROGRAM];
   const { status, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
   assert.equal(status, 1);
@@ -34,7 +34,7 @@ test('an uncaught error fails the running test alone, and is reported with its p
 
 test('the summary shows the failures and the totals, but no test that passed', () => {
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const reporter = `--test-reporter=${import.meta.resolve('../../../scripts/test-summary.mjs')}`;
+  const reporter = `--test-reporter=${import.meta.resolve('../../scripts/test-summary.mjs')}`;
   const args = [reporter, '--input-type=module', '--eval', PROGRAM];
   const { status, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
   assert.equal(status, 1);

@@ -1,12 +1,11 @@
-/** The files of the repository as they are in the checkout; tests run from `dist`, the sources lie beside it. */
+/** The files of the repository as they are in the checkout. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import ts from 'typescript';
 
-/** The checkout: two folders above `dist/test/tidy`. */
-const ROOT: string = join(import.meta.dirname, '..', '..', '..');
+const ROOT: string = join(import.meta.dirname, '..', '..');
 
-const IGNORED_FOLDERS = new Set(['node_modules', 'dist', 'dist-linked', '.git', '.data']);
+const IGNORED_FOLDERS = new Set(['node_modules', 'dist', '.git', '.data']);
 const TEXT_EXTENSIONS = /\.(ts|js|mjs|json|md|sql|ya?ml|sh|c|h|txt)$/;
 
 /** A text file with its path from the repository's root, always with `/`. */

@@ -8,7 +8,7 @@ const urlOf = (path: string) => JSON.stringify(new URL(path, import.meta.url));
 
 /** Returns the error output. */
 function runProgram(program: string): string {
-  const args = ['--input-type=module', '-e', `import { open } from ${urlOf('../../src/index.js')}; ${program}`];
+  const args = ['--input-type=module', '-e', `import { open } from ${urlOf('../../src/index.ts')}; ${program}`];
   const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 120_000 });
   assert.equal(status, 0, stderr);
   return stderr;
@@ -34,7 +34,7 @@ for (const wal of [SMALL_WAL, false] as const) {
 
 test('a program whose offsets cannot be written ends with a warning', (t) => {
   const warnings = runProgram(`
-    import { sharedStores } from ${urlOf('../support/shared-stores.js')};
+    import { sharedStores } from ${urlOf('../support/shared-stores.ts')};
     const { options, service } = await sharedStores();
     const stream = await (await open({ ...options, dir: ${JSON.stringify(new StoreFolder(t).dir)} })).stream('s');
     await stream.storeOffset('billing', await stream.append('a'));

@@ -193,7 +193,7 @@ async function publishUntilKilled(
   highest: number,
   answers: number,
 ): Promise<Map<string, number>> {
-  const script = fileURLToPath(new URL('publisher-process.js', import.meta.url));
+  const script = fileURLToPath(new URL('publisher-process.ts', import.meta.url));
   const child = spawn(process.execPath, [...SAME_WORKERS, script, dir, `${seed}`, `${highest}`], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -9,7 +9,7 @@ import type { Fate } from '../support/ledger.ts';
 import type { TellerTask } from './teller-child.ts';
 import { SAME_WORKERS } from '../support/child-options.ts';
 
-const CHILD = join(import.meta.dirname, 'teller-child.js');
+const CHILD = join(import.meta.dirname, 'teller-child.ts');
 
 export class TellerProcess {
   acknowledged = 0;

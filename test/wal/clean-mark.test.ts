@@ -102,9 +102,7 @@ test('the page of the WAL format names every field of a mark, where it is writte
   withTemporaryDirectory(async (directory) => {
     await writeCleanMark({ ...placeIn(directory), lane: 3 }, { start, flushed });
     const bytes = readFileSync(join(directory, cleanMarkName(3)));
-    const page = new FormatPage(
-      readFileSync(new URL('../../../docs/internals/formats/wal.md', import.meta.url), 'utf8'),
-    );
+    const page = new FormatPage(readFileSync(new URL('../../docs/internals/formats/wal.md', import.meta.url), 'utf8'));
     const rows = page.rows('Clean mark');
     const valueAt = (at: number, length: number): unknown => {
       if (length === 16) return bytes.subarray(at, at + length);

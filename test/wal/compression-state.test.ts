@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 
-const MODULE = new URL('../../src/wal/compression-state.js', import.meta.url).href;
+const MODULE = new URL('../../src/wal/compression-state.ts', import.meta.url).href;
 const PROGRAM = `import(${JSON.stringify(MODULE)}).then(({ WAL_COMPRESSION_MODES, mayCompress }) =>
   console.log(WAL_COMPRESSION_MODES.filter(mayCompress).join()))`;
 const skip = process.platform !== 'linux' && 'only Linux reports the limit';

@@ -14,8 +14,7 @@ import { readSlotHeader, writeSlotHeader } from '../../src/wal/slot-format.ts';
 import { FormatPage } from '../support/format-page.ts';
 import { exampleSlot, EXAMPLE } from '../support/slot-example.ts';
 
-// Tests run from `dist/test/wal`.
-const PAGE = new FormatPage(readFileSync(new URL('../../../docs/internals/formats/wal.md', import.meta.url), 'utf8'));
+const PAGE = new FormatPage(readFileSync(new URL('../../docs/internals/formats/wal.md', import.meta.url), 'utf8'));
 
 /** What the code reads, by the name that the page gives the field. */
 function namedFields(header: object): Map<string, unknown> {

@@ -226,7 +226,7 @@ describe('the place where a block is due', () => {
 
 describe('the page of recovery', () => {
   it('explains every row of both tables, in their order and with their decisions', () => {
-    const page = readFileSync(new URL('../../../docs/internals/recovery-rules.md', import.meta.url), 'utf8');
+    const page = readFileSync(new URL('../../docs/internals/recovery-rules.md', import.meta.url), 'utf8');
     const rows = [...page.matchAll(/^\| ([FB]\d) \| [^|]+ \| ([^|]+) \|/gm)].map(([, label, decision]) => [
       label,
       decision,

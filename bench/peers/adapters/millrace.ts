@@ -1,4 +1,7 @@
-/** millrace itself: with a promise for each record, and with a promise for each group. */
+/**
+ * millrace itself: with a promise for each record, and with a promise for each group. A build is loaded on demand, so
+ * that no process pays in memory for one that it does not run.
+ */
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -8,9 +11,8 @@ import { diskBytes } from '../disk.ts';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { AGAINST, type Peer, type PeerLog, type PeerOptions, type PeerWriter } from '../peer.ts';
 import { millraceService } from '../services/millrace.ts';
+import { CHECKOUT } from '../../paths.ts';
 
-/** Of this build. The code is loaded on demand, so that no process pays in memory for a build that it does not run. */
-export const CHECKOUT: string = join(import.meta.dirname, '..', '..', '..', '..');
 const GUARANTEE = 'on disk: the WAL is synced';
 
 export const millrace: Peer = {

@@ -21,6 +21,7 @@ import type { ServiceStore } from '../services/service.ts';
 import type { FootprintJob } from './child.ts';
 import type { Engine } from './engines.ts';
 import { peakOf } from './peak.ts';
+import { programAt } from '../../paths.ts';
 
 const STREAMS = 16;
 const SMALL_BYTES = 100;
@@ -130,7 +131,7 @@ export async function besideWriter({ step, engine, dir, count }: FootprintJob): 
   const store = await openMillrace(engine, dir);
   await (await store.stream('settings')).append('rarely changes');
   await store.flush();
-  const args = [join(import.meta.dirname, 'memory-reader.js'), engine.entry, dir, 'settings'];
+  const args = [programAt('peers/footprint/memory-reader.js'), engine.entry, dir, 'settings'];
   const reader = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const ended = once(reader, 'exit');
   const lines = createInterface(reader.stdout)[Symbol.asyncIterator]();

@@ -2,12 +2,13 @@
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { parseCount, parseSize, workingDirectory } from '../../options.ts';
-import { CHECKOUT, entryIn } from '../adapters/millrace.ts';
+import { entryIn } from '../adapters/millrace.ts';
 import { chosen, parseCheckout, split } from '../options.ts';
 import { MANIFEST } from '../packages.ts';
 import type { Conditions, Step } from './child.ts';
 import type { Engine } from './engines.ts';
 import { MEMORY_FULL, MEMORY_QUICK, memoryWorkloads } from './memory-plan.ts';
+import { CHECKOUT } from '../../paths.ts';
 
 export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
 

@@ -7,8 +7,9 @@ import type { PeerValues } from '../child.ts';
 import { rotated } from '../../statistics.ts';
 import type { FootprintJob, Step } from './child.ts';
 import type { Phase } from './plan.ts';
+import { programAt } from '../../paths.ts';
 
-const ENTRY: string = join(import.meta.dirname, 'child.js');
+const ENTRY: string = programAt('peers/footprint/child.js');
 const TIMEOUT = 3 * 60_000;
 
 /** The samples of one engine in one phase. */

@@ -3,7 +3,6 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import { CHECKOUT } from '../../../bench/peers/adapters/millrace.ts';
 import type { Step } from '../../../bench/peers/footprint/child.ts';
 import { footprintText } from '../../../bench/peers/footprint/output.ts';
 import { parsePlan, STREAMS_DEFAULT } from '../../../bench/peers/footprint/plan.ts';
@@ -12,6 +11,7 @@ import { WRK } from '../../../bench/peers/http/wrk.ts';
 import { absenceOf } from '../../../bench/peers/servers/program.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { ONLY_IF_LONG } from '../../support/length.ts';
+import { CHECKOUT } from '../../../bench/paths.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'millrace-bench-footprint-'));
 after(() => {

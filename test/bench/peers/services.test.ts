@@ -49,8 +49,8 @@ suite('services', () => {
 
   test("the trickle's clock fires the engine's timers when they are due", () => {
     const program = `
-      const clock = new (await import('${import.meta.resolve('../../../bench/fast-clock.js')}')).FastClock();
-      const { systemTimers } = await import('${import.meta.resolve('../../../src/base/timers.js')}');
+      const clock = new (await import('${import.meta.resolve('../../../bench/fast-clock.ts')}')).FastClock();
+      const { systemTimers } = await import('${import.meta.resolve('../../../src/base/timers.ts')}');
       const [hour, begun] = [3_600_000, Date.now()];
       const note = (name) => () => console.log(name, Math.round((Date.now() - begun) / hour));
       systemTimers.after(2.5 * hour, note('after'));

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { deflateSync } from 'node:zlib';
 import { allPeers } from '../../../bench/peers/adapters.ts';
@@ -19,8 +18,8 @@ import {
   takesPart,
   workloadsFor,
 } from '../../../bench/peers/workloads.ts';
+import { CHECKOUT } from '../../../bench/paths.ts';
 
-const CHECKOUT = join(import.meta.dirname, '..', '..', '..', '..');
 const PEERS = allPeers(CHECKOUT);
 
 function workloadOf(name: string): PeerWorkload {

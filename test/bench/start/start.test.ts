@@ -8,8 +8,9 @@ import type { Figures } from '../../../bench/start/report.ts';
 import { open } from '../../../src/index.ts';
 import { ONLY_IF_LONG } from '../../support/length.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+import { programAt } from '../../../bench/paths.ts';
 
-const START = join(import.meta.dirname, '..', '..', '..', 'bench', 'start.js');
+const START = programAt('start.js');
 
 interface Result {
   readonly code: number;

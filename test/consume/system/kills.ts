@@ -15,7 +15,7 @@ import type { Plan } from '../workload.ts';
 import type { Task } from './child.ts';
 import { openAt, type Place } from './place.ts';
 
-const PROGRAM = fileURLToPath(new URL('child.js', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('child.ts', import.meta.url));
 
 /** Adds what the process told to `told`, and resolves with whether it was killed. */
 export async function runChild(t: TestContext, task: Omit<Task, 'log'>, told: unknown[]): Promise<boolean> {

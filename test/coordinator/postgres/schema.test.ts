@@ -140,7 +140,7 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
       `SELECT table_name AS table, column_name AS column FROM information_schema.columns WHERE table_schema = $1`,
       [schema],
     );
-    const page = await readFile(new URL('../../../../docs/internals/formats/postgres.md', import.meta.url), 'utf8');
+    const page = await readFile(new URL('../../../docs/internals/formats/postgres.md', import.meta.url), 'utf8');
     const tables = page.slice(page.indexOf('## Tables'), page.indexOf('## What always holds'));
     const cells = tables.split('\n').flatMap((line) => (line.startsWith('| `') ? [line.split('|')[1] ?? ''] : []));
     const documented = new Set(cells.flatMap((cell) => cell.match(/[a-z_]+/g) ?? []));

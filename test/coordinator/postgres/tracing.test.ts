@@ -22,8 +22,8 @@ for (const isPooled of [false, true]) {
     atEnd(t, () => directory.remove());
     const place = { ...server.options, ...(pooler && { port: pooler.port, database: 'pooled' }) };
     const options = JSON.stringify({ ...place, objects: directory.path, triesEach: !isPooled });
-    const entries = `${imported('../../../src/index.js')}, ${imported('../../../src/postgres.js')}`;
-    const call = `(${imported('../../package/traced-program.js')}).useTraced(${entries}, ${options})`;
+    const entries = `${imported('../../../src/index.ts')}, ${imported('../../../src/postgres.ts')}`;
+    const call = `(${imported('../../package/traced-program.ts')}).useTraced(${entries}, ${options})`;
     const printed = await run(process.execPath, ['-e', `(async () => ${call})()`], 240_000);
     assert.deepEqual(JSON.parse(printed), { plain: [1, 1], propagated: [1, 1], warnings: [] });
     assert.doesNotMatch(server.log, /ERROR|WARNING/);

@@ -15,7 +15,7 @@ export const RSYSLOG = '/usr/local/lib/millrace-rsyslog';
 /** Debian's modules are for Debian's interpreter, which may not be the first on the path. */
 const PYTHON = '/usr/bin/python3';
 const MODULES = '/usr/lib/python3/dist-packages';
-const SCRIPTS: string = join(import.meta.dirname, '../../../../test/kafka/clients');
+const SCRIPTS: string = import.meta.dirname;
 
 export function whyNoKafkaClients(): string | undefined {
   const paths = [RSYSLOG, join(MODULES, 'kafka'), join(MODULES, 'confluent_kafka')];

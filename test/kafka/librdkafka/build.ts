@@ -14,7 +14,7 @@ const STEP_TIMEOUT = 30 * 60_000;
 
 /** Returns the root of librdkafka's tree. Only the first call downloads and compiles. */
 export async function buildLibrdkafka(jobs: number): Promise<string> {
-  const root = fileURLToPath(new URL(`../../../../.data/kafka-javascript-${VERSION}`, import.meta.url));
+  const root = fileURLToPath(new URL(`../../../.data/kafka-javascript-${VERSION}`, import.meta.url));
   const finished = join(root, 'built');
   if (existsSync(finished)) return root;
   process.stdout.write(`building ${PACKAGE} in ${root}\n`);

@@ -8,7 +8,7 @@ import { type Case, CASES, KNOWN_FAILURES } from './cases.ts';
 import { runCase } from './run-case.ts';
 import { problemOf, skippedParts } from './verdict.ts';
 
-const USAGE = `usage: [TEST_DEBUG=protocol] node dist/test/kafka/librdkafka/main.js [--only <regexp>] [--parallel <n>]
+const USAGE = `usage: [TEST_DEBUG=protocol] node test/kafka/librdkafka/main.ts [--only <regexp>] [--parallel <n>]
 
 Downloads and builds librdkafka once, then runs its tests whose names match, 12 at a time by default.`;
 

@@ -20,7 +20,7 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts';
 const moduleAt = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
 
 const CLIENT = `
-  import { s3 } from ${moduleAt('../../../src/s3.js')};
+  import { s3 } from ${moduleAt('../../../src/s3.ts')};
   const outcomes = [];
   for (const endpoint of process.argv.slice(1)) {
     const credentials = { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' };

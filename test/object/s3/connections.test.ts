@@ -97,7 +97,7 @@ test('all threads take the proxy of the option or the environment, unless it is 
 });
 
 const CLIENT = `
-  import { s3 } from ${JSON.stringify(new URL('../../../src/s3.js', import.meta.url))};
+  import { s3 } from ${JSON.stringify(new URL('../../../src/s3.ts', import.meta.url))};
   const credentials = { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' };
   for (const [endpoint, proxy] of JSON.parse(process.argv[1])) {
     const store = await s3({ bucket: 'bucket', endpoint, proxy, credentials }).open();

@@ -161,7 +161,7 @@ function keyTests(server: () => S3Server): void {
   });
 }
 
-const OPENER: string = new URL('../../../src/object/open-descriptor.js', import.meta.url).href;
+const OPENER: string = new URL('../../../src/object/open-descriptor.ts', import.meta.url).href;
 /** What a pool worker does with a descriptor. */
 const WORKER = `
   const { parentPort, workerData } = require('node:worker_threads');

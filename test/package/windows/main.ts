@@ -21,7 +21,7 @@ import { makePipesExclusive } from './exclusive-pipes.ts';
 assert.equal(process.platform, 'win32');
 makePipesExclusive();
 const millrace = (await import(JSON.parse(LIBRARY) as string)) as typeof Millrace;
-const WRITER: string = join(import.meta.dirname, 'writer.js');
+const WRITER: string = join(import.meta.dirname, 'writer.ts');
 
 interface Running {
   readonly lines: readonly string[];
@@ -67,7 +67,7 @@ async function valuesIn(store: Millrace.Store): Promise<(string | undefined)[]> 
 
 test("the README's example resumes in its second run", (t) => {
   const folder = folderFor(t);
-  const readme = readFileSync(new URL('../../../../README.md', import.meta.url), 'utf8');
+  const readme = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8');
   const [, example = ''] = /## Example.*?```ts(.*?)```/s.exec(readme) ?? [];
   writeFileSync(join(folder, 'example.mjs'), example.replace("'millrace'", LIBRARY));
   for (const offset of [0, 1]) assert.equal(run(folder, ['example.mjs']), `${offset} order-1 a sack of flour\n`);

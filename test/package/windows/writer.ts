@@ -3,7 +3,7 @@ import type * as Millrace from '../../../src/index.ts';
 import { makePipesExclusive } from './exclusive-pipes.ts';
 
 makePipesExclusive();
-const { open } = (await import(new URL('../../../bundle/index.js', import.meta.url).href)) as typeof Millrace;
+const { open } = (await import(new URL('../../../dist/bundle/index.js', import.meta.url).href)) as typeof Millrace;
 const store = await open({ dir: String(process.argv[2]), wal: { slots: 2, slotBytes: 65_536 } });
 const stream = await store.stream('s');
 for (let { nextOffset } = await stream.info(); ; nextOffset += 1) {

@@ -82,7 +82,7 @@ class Model {
       lockstep,
       failAt: scenario.failAt ?? -1,
     };
-    this.#worker = new Worker(new URL('./consumer.worker.js', import.meta.url), { workerData: data });
+    this.#worker = new Worker(new URL('./consumer.worker.ts', import.meta.url), { workerData: data });
   }
 
   async explore(): Promise<number> {

@@ -9,9 +9,7 @@ import { RESTORE_MARK, STORE_NAMES } from '../../../src/store/directory/paths.ts
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { FormatPage } from '../../support/format-page.ts';
 
-const PAGE = new FormatPage(
-  readFileSync(new URL('../../../../docs/internals/formats/store.md', import.meta.url), 'utf8'),
-);
+const PAGE = new FormatPage(readFileSync(new URL('../../../docs/internals/formats/store.md', import.meta.url), 'utf8'));
 const STORE_ID = Uint8Array.from({ length: 16 }, (_, index) => index + 1);
 
 describe('the page of the store directory', () => {

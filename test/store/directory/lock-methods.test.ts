@@ -108,7 +108,7 @@ for (const lock of [lockByFlock, lockBySocket]) {
 for (const name of ['linux', 'win32']) {
   test(`${name}: cluster workers do not share a lock`, (t) => {
     const { parent } = new StoreFolder(t);
-    const args = [join(import.meta.dirname, 'lock-cluster.js'), name];
+    const args = [join(import.meta.dirname, 'lock-cluster.ts'), name];
     assert.equal(execFileSync(process.execPath, args, { encoding: 'utf8', cwd: parent }), '1');
   });
 }
@@ -152,7 +152,7 @@ test('win32: the lock is a pipe named after the real path, and fences a holder t
 function withFewDescriptors(dir: string, program: string): string {
   const script = `
     import fs from 'node:fs';
-    import { lockStore } from ${JSON.stringify(new URL('../../../src/store/directory/lock.js', import.meta.url))};
+    import { lockStore } from ${JSON.stringify(new URL('../../../src/store/directory/lock.ts', import.meta.url))};
     const dir = ${JSON.stringify(dir)};
     const leave = (count) => {
       const taken = [];

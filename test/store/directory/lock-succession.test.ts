@@ -138,7 +138,7 @@ test('a lock file that another user replaces keeps its group', { skip }, (t) => 
   writeFileSync(file, '');
   chownSync(file, 1001, 2000);
   chmodSync(parent, 0o777);
-  const module = new URL('../../../src/store/directory/lock-succession.js', import.meta.url);
+  const module = new URL('../../../src/store/directory/lock-succession.ts', import.meta.url);
   const program = `import { replaceLockFile } from ${JSON.stringify(module)};
     process.setgroups([2000]); process.setgid(1002); process.setuid(1002); replaceLockFile('LOCK');`;
   execFileSync(process.execPath, ['--input-type=module', '--eval', program], { cwd: parent });

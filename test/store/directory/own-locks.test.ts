@@ -11,7 +11,7 @@ import { hasProgram } from '../../support/child-processes.ts';
 import { StoreProcess } from '../../support/store-process.ts';
 import { SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
 
-const OTHER_COPY = new URL('../../../bundle/index.js', import.meta.url).href;
+const OTHER_COPY = new URL('../../../dist/bundle/index.js', import.meta.url).href;
 const OWN = { code: 'ERR_MILLRACE_LOCKED', message: /in this process/ };
 const skip = process.platform === 'linux' && hasProgram('flock') ? false : 'needs Linux and flock';
 

@@ -24,7 +24,7 @@ function withOwnTemp(t: TestContext): { folder: StoreFolder; temp: string } {
 }
 
 function nodeArguments(program: string): string[] {
-  const head = `import { open } from '${import.meta.resolve('../../../src/index.js')}';`;
+  const head = `import { open } from '${import.meta.resolve('../../../src/index.ts')}';`;
   return [...SAME_WORKERS, '--input-type=module', '--eval', head + program];
 }
 

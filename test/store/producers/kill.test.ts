@@ -10,7 +10,7 @@ import { STREAMS } from './kill-report.ts';
 import { SEED } from '../../support/seed.ts';
 import { SAME_WORKERS } from '../../support/child-options.ts';
 
-const CHILD = join(import.meta.dirname, 'kill-process.js');
+const CHILD = join(import.meta.dirname, 'kill-process.ts');
 const ROUNDS = shortOrLong(2, 4);
 const APPENDS_MAX = 60;
 

@@ -38,7 +38,7 @@ export class ProducerWorker {
 
   static async start(store: Store, options: ProducerOptions = {}): Promise<ProducerWorker> {
     const handle = await store.producer(options);
-    const worker = new Worker(new URL('./producer-thread.js', import.meta.url), {
+    const worker = new Worker(new URL('./producer-thread.ts', import.meta.url), {
       workerData: { handle },
       transferList: handle.transferList,
     });

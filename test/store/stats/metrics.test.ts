@@ -6,7 +6,7 @@ import type { Store } from '../../../src/index.ts';
 import { METRICS } from '../../../src/store/stats/metric-table.ts';
 import { StoreFolder } from '../../support/test-store.ts';
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../../../docs/reference/metrics.md'), 'utf8');
+const PAGE = readFileSync(join(import.meta.dirname, '../../../docs/reference/metrics.md'), 'utf8');
 
 /** Lines by metric and labels. */
 function samplesOf(store: Store): Map<string, number> {

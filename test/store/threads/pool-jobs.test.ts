@@ -5,7 +5,7 @@ import { describeDirectory } from '../../../src/object/directory-component.ts';
 import { until } from '../../support/child-processes.ts';
 import { StoreFolder, texts } from '../../support/test-store.ts';
 
-const sourceOf = (path: string): string => JSON.stringify(new URL(`../../../src/${path}.js`, import.meta.url).href);
+const sourceOf = (path: string): string => JSON.stringify(new URL(`../../../src/${path}.ts`, import.meta.url).href);
 /** In each thread, the first attempt to open it fails. */
 const DOWN_AT_FIRST = `
   import { MillraceError } from ${sourceOf('errors/millrace-error')};

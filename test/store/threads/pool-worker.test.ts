@@ -13,8 +13,7 @@ import { WorkerGroup } from '../../../src/store/threads/worker-group.ts';
 import { workerFiles } from '../../../src/thread/worker-files.ts';
 import { StoreFolder } from '../../support/test-store.ts';
 
-// Tests run from `dist/test/store`.
-const ENTRY = new URL('../../../workers/pool.worker.js', import.meta.url);
+const ENTRY = new URL('../../../workers/pool.worker.ts', import.meta.url);
 
 const TELLING = `
   const { parentPort } = require('node:worker_threads');
@@ -42,7 +41,7 @@ test('a pool worker steps back behind the thread that started it, as far as ther
 test('a pool worker loads nothing before it steps back', () => {
   const source = readFileSync(fileURLToPath(ENTRY), 'utf8');
   const loaded = [...source.matchAll(/^(?:import|export)\b[^;]*?["']([^"']+)["'];/gm)].map(([, name]) => name);
-  assert.deepEqual(loaded, ['node:worker_threads', '../src/base/thread-priority.js']);
+  assert.deepEqual(loaded, ['node:worker_threads', '../src/base/thread-priority.ts']);
 });
 
 test('the library of the pool is loaded for the first job, and not to import, open, append and read', async (t) => {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { StoreFolder, texts } from '../../support/test-store.ts';
 
-const CHILD: string = join(import.meta.dirname, 'thread-limit-process.js');
+const CHILD: string = join(import.meta.dirname, 'thread-limit-process.ts');
 const LIMITED: readonly string[] = ['--nproc=1', process.execPath];
 
 function whyNoLimit(): string | false {

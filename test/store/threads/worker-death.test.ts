@@ -8,7 +8,7 @@ import { setWorkerFiles, type Store } from '../../../src/index.ts';
 import { type WorkerFiles, workerFiles } from '../../../src/thread/worker-files.ts';
 import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 
-const DYING = new URL('../../support/dying.worker.js', import.meta.url);
+const DYING = new URL('../../support/dying.worker.ts', import.meta.url);
 
 /** Lets stores that are opened until the test ends use another worker: by default one that dies. */
 function replaceWorker(t: TestContext, which: keyof WorkerFiles, file: URL = DYING): () => void {
