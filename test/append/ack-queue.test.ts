@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AckQueue } from '../../src/append/ack-queue.ts';
 
 /** Adds an append in one of the two ways. */
@@ -100,7 +100,7 @@ describe('the queue of acknowledgements', () => {
       fc.record({ do: fc.constant('settle' as const), count: fc.nat(4) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { minLength: 5, maxLength: 40, size: 'max' }), async (actions) => {
+      fc.property(fc.array(action, { minLength: 5, maxLength: 40, size: 'max' }), async (actions) => {
         const queue = new AckQueue(0, 0);
         const settled: number[] = [];
         const entriesThrough = [0];

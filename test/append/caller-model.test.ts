@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { attachProducer, isMillraceError, type RecordInput, type Stream } from '../../src/index.ts';
 import { shortOrLong } from '../support/length.ts';
 import { sharedStores } from '../support/shared-stores.ts';
@@ -237,7 +237,7 @@ for (const [mode, codes] of [
 ] as const) {
   test(`a ${mode} keeps what it acknowledged to callers that re-enter, reuse and retry`, async (t) => {
     const met = new Set<string>();
-    const property = fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 30 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 20, maxLength: 30 }), async (steps) => {
       for (const code of await runHistory(t, mode, steps)) met.add(code);
     });
     await fc.assert(property, { numRuns: shortOrLong(3, 5), examples: [[OVERLOAD]], endOnFailure: true });

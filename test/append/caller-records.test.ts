@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { shortOrLong } from '../support/length.ts';
 import { coded, collect, openStore, texts } from '../support/test-store.ts';
 
@@ -16,7 +16,7 @@ test('lists of any size come back with their keys and timestamps, also after wai
   });
   const list = fc.tuple(fc.array(shape, { minLength: 1, maxLength: 5 }), fc.constantFrom(1, 7, 120));
   let runs = 0;
-  const property = fc.asyncProperty(fc.array(list, { minLength: 2, maxLength: 4 }), async (lists) => {
+  const property = fc.property(fc.array(list, { minLength: 2, maxLength: 4 }), async (lists) => {
     const stream = await store.stream(`s${runs++}`);
     const groups = lists.map(([cycle, count]) =>
       Array.from({ length: count }, (_, index) => {

@@ -1,7 +1,7 @@
 /** Streams and publishers that take turns, so that most records have a frame of their own. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Store } from '../../src/index.ts';
 import { collect, flushesSettled, openStore, StoreFolder } from '../support/test-store.ts';
 
@@ -32,7 +32,7 @@ async function assertHolds(store: Store, calls: readonly Call[]): Promise<void> 
 }
 
 test('interleaved publishers are answered in call order, across slots and a full ring, and survive a kill', async (t) => {
-  const property = fc.asyncProperty(fc.array(anyCall, { minLength: 600, maxLength: 900 }), async (calls) => {
+  const property = fc.property(fc.array(anyCall, { minLength: 600, maxLength: 900 }), async (calls) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
     const streams = await Promise.all(NAMES.map((name) => store.stream(name)));

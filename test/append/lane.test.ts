@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../../src/errors/millrace-error.ts';
 import { KEY_BYTES_MAX, MIB } from '../../src/limits/limits.ts';
@@ -284,7 +284,7 @@ describe('a group of records', () => {
       { minLength: 1, maxLength: 60 },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(group, { minLength: 1, maxLength: 12 }), fc.boolean(), async (groups, apart) => {
+      fc.property(fc.array(group, { minLength: 1, maxLength: 12 }), fc.boolean(), async (groups, apart) => {
         const fileSystem = new SimulatedDisk({ directories: [DIRECTORY] });
         const wal = await SteppedWal.open({ fileSystem, geometry, maxRecordBytes: MIB });
         const context = { maxRecordBytes: MIB, now: wal.clock.now(), extensionBytes: 0 };
@@ -301,7 +301,7 @@ describe('a group of records', () => {
         }
         await wal.write();
       }),
-      { numRuns: 60, includeErrorInReport: true },
+      { numRuns: 60 },
     );
   });
 

@@ -1,7 +1,7 @@
 /** Values that lie together, against the same ones appended one by one. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { LineMemory } from '../../src/codec/line-memory.ts';
 import { MIB } from '../../src/limits/limits.ts';
@@ -67,13 +67,18 @@ for (const [name, memory] of lineMemories(1, MIB)) {
     it('leave the same bytes in the ring as the same values one by one', async () => {
       const groups = fc.array(group, { minLength: 1, maxLength: 6 });
       await fc.assert(
-        fc.asyncProperty(groups, fc.nat(17), fc.infiniteStream(fc.boolean()), async (values, shift, choices) => {
-          const chosen = values.map(() => choices.next().value === true);
-          const ring = { geometry: { slots: 2, slotBytes: 4 * MIB }, flushes: 0 };
-          const one = await ringAfter(ring, values, shift, () => undefined);
-          const other = await ringAfter(ring, values, shift, (index) => (chosen[index] ? memory : undefined));
-          assert.ok(one.equals(other));
-        }),
+        fc.property(
+          groups,
+          fc.nat(17),
+          fc.iterator(fc.boolean(), { minLength: Infinity }),
+          async (values, shift, choices) => {
+            const chosen = values.map(() => choices.next().value === true);
+            const ring = { geometry: { slots: 2, slotBytes: 4 * MIB }, flushes: 0 };
+            const one = await ringAfter(ring, values, shift, () => undefined);
+            const other = await ringAfter(ring, values, shift, (index) => (chosen[index] ? memory : undefined));
+            assert.ok(one.equals(other));
+          },
+        ),
         { numRuns: shortOrLong(10, 25) },
       );
     });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { withCallerRecords } from '../../src/append/caller-records.ts';
 import type { GroupInput } from '../../src/append/record-group.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
@@ -70,7 +70,7 @@ test('a group of up to 1 MiB shares one block, whatever its sizes, keys and time
     timestamp: fc.constantFrom(undefined, 0, 12 * DAY, 24 * DAY, 25 * DAY, 9_000 * DAY),
   });
   const shapes = fc.array(shape, { minLength: 1, maxLength: 6 });
-  const property = fc.asyncProperty(shapes, fc.constantFrom(400_000, MIB), async (cycle, userBytes) => {
+  const property = fc.property(shapes, fc.constantFrom(400_000, MIB), async (cycle, userBytes) => {
     const records: RecordInput[] = [];
     for (let left = userBytes; ;) {
       const { bytes, isText, key, timestamp } = cycle[records.length % cycle.length]!;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Stream, StreamRecord } from '../../src/index.ts';
 import { StagedRecords } from '../../src/append/staged-records.ts';
 import { RecordRanges } from '../../src/record/record-ranges.ts';
@@ -55,7 +55,7 @@ test('packed records are read as they were given', async (t) => {
     timestamp: fc.integer({ min: 4e12, max: 4e12 + 5e9 }),
   });
   let streams = 0;
-  const property = fc.asyncProperty(fc.array(record, { maxLength: 60, size: 'max' }), async (records) => {
+  const property = fc.property(fc.array(record, { maxLength: 60, size: 'max' }), async (records) => {
     const [stream, plain] = [await store.stream(`s${streams++}`), await store.stream(`s${streams++}`)];
     await Promise.all([withPacked(records, (packed) => stream.appendOrThrow(packed)), plain.appendMany(records)]);
     assert.deepEqual(await stored(stream), records.map(fieldsOf));

@@ -1,7 +1,7 @@
 /** The rule for sealing, applied to a ring whose flushes the test commits, in simulated time. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ackDelay, type LaneState, type SealPolicy, sealReason } from '../../src/append/seal-rule.ts';
 import { Sealer } from '../../src/append/sealer.ts';
 import type { FlushReason } from '../../src/index.ts';
@@ -76,9 +76,9 @@ const steps = fc.array(
   { maxLength: 40, size: 'max' },
 );
 
-test('under any load and budget, an outage finds one short slot at most, and nothing that is due is forgotten', () => {
+test('under any load and budget, an outage finds one short slot at most, and nothing that is due is forgotten', async () => {
   const reasons = new Set<FlushReason>();
-  fc.assert(
+  await fc.assert(
     fc.property(policies, budgets, steps, (policy, budget, history) => {
       const rig = new Rig(policy, budget);
       let due = -1;
@@ -134,14 +134,14 @@ test('however many streams it has, a slot is sealed at four times its share of t
   assert.deepEqual([3.9, 4].map(reason), [undefined, 'budget']);
 });
 
-test('a burst finds the whole ring, whatever the budget', () => {
-  fc.assert(
+test('a burst finds the whole ring, whatever the budget', async () => {
+  await fc.assert(
     fc.property(policies, budgets, (policy, budget) => new Rig(policy, budget).tick(3_000) * RECORD_BYTES > 127 * MIB),
   );
 });
 
-test('while flushes keep pace, no slot outgrows its size or its budget by more than a tick', () => {
-  fc.assert(
+test('while flushes keep pace, no slot outgrows its size or its budget by more than a tick', async () => {
+  await fc.assert(
     fc.property(
       budgets,
       fc.integer({ min: 5, max: 50 }),

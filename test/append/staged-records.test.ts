@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { conditionsJudge } from '../../src/append/expected-offset.ts';
 import { exactGroup } from '../../src/append/record-group.ts';
 import type { StagedRecords } from '../../src/append/staged-records.ts';
@@ -37,7 +37,7 @@ async function framesOf(parts: readonly (RecordInput[] | StagedRecords)[]): Prom
 before(loadChecksum);
 
 test('staged records that share an arena give the frames of their lists, within the room that they ask for', async () => {
-  const property = fc.asyncProperty(fc.tuple(list, list), async (lists) => {
+  const property = fc.property(fc.tuple(list, list), async (lists) => {
     const arena = new StagingArena(0);
     const spools = lists.map((records) => stagedOf(records, arena));
     const frames = await framesOf(lists);
@@ -50,13 +50,13 @@ test('staged records that share an arena give the frames of their lists, within 
   await fc.assert(property, { numRuns: 30 });
 });
 
-test('staged records ask for no more room than they would in any division into lists', () => {
+test('staged records ask for no more room than they would in any division into lists', async () => {
   const property = fc.property(fc.array(list, { maxLength: 4 }), fc.nat(200), (lists, count) => {
     const parts = [...lists, new Array<string>(count).fill('a')];
     const apart = parts.reduce((sum, records) => sum + exactGroup(records, CONTEXT).bytes, 0);
     assert.ok(exactGroup(stagedOf(parts.flat()), CONTEXT).bytes <= apart);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('staged records count key, headers and value against the limit of a record', () => {
@@ -73,7 +73,7 @@ test('the memory of staged records follows their size', () => {
   }
 });
 
-test('a copy from any record on has the totals of those records, and outlives the memory of the original', () => {
+test('a copy from any record on has the totals of those records, and outlives the memory of the original', async () => {
   const property = fc.property(list, fc.nat(3), (records, skipped) => {
     const from = Math.min(skipped, records.length);
     const original = stagedOf(records, new StagingArena());
@@ -85,5 +85,5 @@ test('a copy from any record on has the totals of those records, and outlives th
       assert.equal(kept[name], expected[name], name);
     }
   });
-  fc.assert(property, { numRuns: 30 });
+  await fc.assert(property, { numRuns: 30 });
 });

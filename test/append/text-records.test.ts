@@ -1,7 +1,7 @@
 /** Single appends with keys and headers of text, which are encoded together. */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { AppendOptions, RecordValue, Stream } from '../../src/index.ts';
 import { appendKey } from '../../src/record/record-snapshot.ts';
@@ -59,7 +59,7 @@ test('records of any text are read as they were given, also after a kill', async
     },
     { requiredKeys: ['value'] },
   );
-  const property = fc.asyncProperty(fc.array(record, { maxLength: 300, size: 'max' }), async (records) => {
+  const property = fc.property(fc.array(record, { maxLength: 300, size: 'max' }), async (records) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
     assert.deepEqual(await appendEach(await store.stream('s'), records), [...records.keys()]);

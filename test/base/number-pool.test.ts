@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NO_BLOCK, NumberPool } from '../../src/base/number-pool.ts';
 
-test('blocks keep their numbers while others grow, shrink and go', () => {
+test('blocks keep their numbers while others grow, shrink and go', async () => {
   const length = fc.oneof(fc.nat(9), fc.constantFrom(0, 1024, 2048, 2049));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(3), length), { size: 'medium' }), (moves) => {
       const pool = new NumberPool();
       const lists = Array.from({ length: 4 }, () => ({ block: NO_BLOCK, model: [] as number[] }));

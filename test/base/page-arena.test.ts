@@ -1,7 +1,7 @@
 /** Pieces of page-aligned memory: none overlaps another, and all of it can be taken again. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { PageArena } from '../../src/base/page-arena.ts';
 import { isInPages } from '../../src/base/page-memory.ts';
@@ -9,9 +9,9 @@ import { isInPages } from '../../src/base/page-memory.ts';
 const BYTES: number = 16 * PAGE_BYTES;
 
 suite('an arena of pages', () => {
-  test('gives pieces that keep what was written to them until they are given back', () => {
+  test('gives pieces that keep what was written to them until they are given back', async () => {
     const step = fc.record({ take: fc.boolean(), bytes: fc.integer({ min: 1, max: 6 * PAGE_BYTES }), which: fc.nat() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const arena = new PageArena(BYTES);
         const held: { readonly piece: Uint8Array; readonly mark: number }[] = [];

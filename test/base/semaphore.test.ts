@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Semaphore } from '../../src/base/semaphore.ts';
 
 /** `after` returns the calls of `take` that a step has settled. */
@@ -59,7 +59,7 @@ test('an abort rejects those that wait, and not one that was just admitted', asy
 
 test('under any aborts, a semaphore keeps its bound and leaks neither weight nor listeners', async () => {
   const call = fc.record({ weight: fc.integer({ min: 1, max: 12 }), own: fc.nat(3), aborts: fc.nat(12) });
-  const property = fc.asyncProperty(fc.array(call, { maxLength: 30, size: 'max' }), async (calls) => {
+  const property = fc.property(fc.array(call, { maxLength: 30, size: 'max' }), async (calls) => {
     const semaphore = new Semaphore(10);
     const controllers = Array.from({ length: 4 }, () => new AbortController());
     let held = 0;

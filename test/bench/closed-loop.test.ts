@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as turn } from 'node:timers/promises';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { runClosedLoop } from '../../bench/closed-loop.ts';
 import { Producer } from '../../bench/peers/ingest.ts';
 import { type PeerLog, unreadable } from '../../bench/peers/peer.ts';
@@ -9,7 +9,7 @@ import { type PeerLog, unreadable } from '../../bench/peers/peer.ts';
 suite('closed loop', () => {
   test('appends each index once, in order, with never more than the window in flight', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 60 }), async (window, count) => {
+      fc.property(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 60 }), async (window, count) => {
         const appended: number[] = [];
         let inFlight = 0;
         const { latencies } = await runClosedLoop({

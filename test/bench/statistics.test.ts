@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { percentile, spreadOf } from '../../bench/statistics.ts';
 import { anyShare } from '../support/any-share.ts';
 
@@ -12,8 +12,8 @@ suite('spread', () => {
     assert.deepEqual(spreadOf([9, 1, 5]), { min: 1, median: 5, max: 9 });
   });
 
-  test('half of the samples lie on each side of the median, and all in the range', () => {
-    fc.assert(
+  test('half of the samples lie on each side of the median, and all in the range', async () => {
+    await fc.assert(
       fc.property(samples, (values) => {
         const { min, median, max } = spreadOf(values);
         assert.ok(values.every((value) => value >= min && value <= max));
@@ -30,8 +30,8 @@ suite('spread', () => {
 });
 
 suite('percentile', () => {
-  test('is the smallest sample that enough samples do not exceed', () => {
-    fc.assert(
+  test('is the smallest sample that enough samples do not exceed', async () => {
+    await fc.assert(
       fc.property(samples, anyShare(), (values, share) => {
         const found = percentile(Float64Array.from(values), share);
         const below = (limit: number): number => values.filter((value) => value <= limit).length;

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordInput, Store } from '../../src/index.ts';
 import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
 import { jsonLinesOf } from '../../src/products/lines/record-lines.ts';
@@ -67,7 +67,7 @@ for (const [flags, query] of MODES) {
     const lines = fc.array(fc.oneof({ arbitrary: good, weight: 8 }, fc.constantFrom('', ' ', '[', '{"key":1}\r')));
     let runs = 0;
     await fc.assert(
-      fc.asyncProperty(lines.chain(fileOf), places, async (file, cuts) => {
+      fc.property(lines.chain(fileOf), places, async (file, cuts) => {
         const name = `s${(runs += 1)}`;
         const request = client.start('POST', `/v1/streams/${name}/records?create=true&${query}`);
         const answered = answerOf(request);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum, xxh64, xxh64Parts } from '../../src/codec/checksum.ts';
 import { MIB } from '../../src/limits/limits.ts';
 
@@ -55,9 +55,9 @@ describe('xxh64', () => {
     assert.notEqual(xxh64(bytes, 7n), whole);
   });
 
-  it('agrees between one piece and many at every size', () => {
+  it('agrees between one piece and many at every size', async () => {
     const bytes = pattern(300 * 1024);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(bytes.length), fc.nat(bytes.length), fc.bigInt(0n, (1n << 64n) - 1n), (length, cut, seed) => {
         const whole = bytes.subarray(0, length);
         assert.equal(xxh64Parts([whole.subarray(0, cut), whole.subarray(cut)], seed), xxh64(whole, seed));

@@ -1,7 +1,7 @@
 /** The memory of a chunk, with the kernel and without it, against the codec that takes bytes from anywhere. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ChunkMemory, giveBackChunkMemory, takeChunkMemory } from '../../src/codec/chunk-memory.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { CODEC, compress, decompress } from '../../src/codec/compression.ts';
@@ -24,9 +24,9 @@ for (const [name, make] of [
   describe(`the memory of a chunk, ${name}`, () => {
     before(loadChecksum);
 
-    it('gathers, compresses, copies and hashes chunk after chunk, whatever their sizes', () => {
+    it('gathers, compresses, copies and hashes chunk after chunk, whatever their sizes', async () => {
       const memory = make();
-      fc.assert(
+      await fc.assert(
         fc.property(pieces, fc.nat(200), (parts, headerBytes) => {
           const body = Buffer.concat(parts.map(piece));
           for (const part of parts) {

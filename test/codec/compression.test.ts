@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CODEC, compress, decompress, isCodec } from '../../src/codec/compression.ts';
 import { isMillraceError, type MillraceError } from '../../src/errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_MAX, MIB } from '../../src/limits/limits.ts';
@@ -19,8 +19,8 @@ function corruption(operation: () => unknown): MillraceError {
 }
 
 describe('compression', () => {
-  it('restores what it compressed, from private and from shared memory', () => {
-    fc.assert(
+  it('restores what it compressed, from private and from shared memory', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 5000 }), fc.nat(2000), fc.boolean(), (bytes, repeat, shared) => {
         const Memory = shared ? SharedArrayBuffer : ArrayBuffer;
         const raw = new Uint8Array(new Memory(bytes.length + repeat));
@@ -110,14 +110,14 @@ describe('decompression of hostile input', () => {
     }
   });
 
-  it('answers any bytes with an error or with exactly the claimed length, and keeps working', () => {
+  it('answers any bytes with an error or with exactly the claimed length, and keeps working', async () => {
     const sample = compress(CODEC.lz4, text('a sample a sample a sample that has matches')).slice();
     const mutated = fc.tuple(fc.nat(sample.length - 1), fc.nat(255)).map(([at, value]) => {
       const copy = sample.slice();
       copy[at] = value;
       return copy;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, fc.uint8Array({ maxLength: 300 })), fc.nat(3000), (block, claim) => {
         try {
           assert.equal(decompress(CODEC.lz4, block, claim).length, claim);

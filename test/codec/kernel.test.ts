@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { allocateSharedPages, memoryBehind } from '../../src/base/page-memory.ts';
 import { checksumOfRanges, loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { KERNEL_SLACK_BYTES, startChunkKernel } from '../../wasm/kernel.ts';
@@ -83,8 +83,8 @@ describe('the LZ4 kernel', () => {
     assert.ok(startChunkKernel().memory.buffer.byteLength > 0);
   });
 
-  it('writes blocks that the package reads, and reads blocks that the package writes', () => {
-    fc.assert(
+  it('writes blocks that the package reads, and reads blocks that the package writes', async () => {
+    await fc.assert(
       fc.property(pieces, (parts) => {
         const raw = joined(parts);
         const ours = compressLz4Block(raw).slice();
@@ -136,7 +136,7 @@ describe('the LZ4 kernel', () => {
     assert.ok(addedBy(text) < 1.15 * compressLz4Block(text).length);
   });
 
-  it('keeps to the format where records, repeats and noise follow each other', () => {
+  it('keeps to the format where records, repeats and noise follow each other', async () => {
     const parts = fc.array(
       fc.oneof(
         fc.tuple(fc.nat(30_000), fc.nat()).map(([length, seed]) => records(length, seed)),
@@ -148,7 +148,7 @@ describe('the LZ4 kernel', () => {
       ),
       { maxLength: 6 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(parts, (chosen) => {
         const raw = Buffer.concat(chosen);
         const block = compressLz4Block(raw);
@@ -159,7 +159,7 @@ describe('the LZ4 kernel', () => {
     );
   });
 
-  it('compresses mixed input to a block that holds to the format, and writes nothing behind its room', () => {
+  it('compresses mixed input to a block that holds to the format, and writes nothing behind its room', async () => {
     const kernel = startChunkKernel();
     const input = Math.ceil(kernel.__heap_base.value / 64) * 64;
     const large = [noise(250_000, 1), records(250_000, 2), records(250_001, 3)];
@@ -169,7 +169,7 @@ describe('the LZ4 kernel', () => {
       fc.integer({ min: 1, max: 20_000 }).map((length) => Buffer.alloc(length)),
       pieces.map(joined),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(content, { maxLength: 6 }), (chosen) => {
         const raw = Buffer.concat(chosen);
         // Holds incompressible input as blocks, plus the kernel's slack and the guard bytes.
@@ -201,11 +201,11 @@ describe('the LZ4 kernel', () => {
     assert.ok(compressLz4Block(raw.subarray(0, 3_072)).length < 3_072 / 2);
   });
 
-  it('refuses or restores any damaged block, and writes nothing behind what it was given', () => {
+  it('refuses or restores any damaged block, and writes nothing behind what it was given', async () => {
     const kernel = startChunkKernel();
     kernel.memory.grow(4);
     const input = kernel.__heap_base.value;
-    fc.assert(
+    await fc.assert(
       fc.property(
         pieces,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),
@@ -236,12 +236,12 @@ describe('the LZ4 kernel', () => {
 describe('checksums in place', () => {
   before(loadChecksum);
 
-  it('are those of the package, for every range, length and seed', () => {
+  it('are those of the package, for every range, length and seed', async () => {
     const memory = allocateSharedPages(4_096);
     const bytes = new Uint8Array(memory);
     for (let at = 0; at < bytes.length; at += 1) bytes[at] = Math.imul(at, 0x9e3779b1) >>> 13;
     const inPlace = checksumOfRanges(bytes, memoryBehind(memory));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(200), fc.nat(400), fc.bigInt(0n, 2n ** 64n - 1n), (from, length, seed) => {
         assert.equal(inPlace(from, from + length, seed), xxh64(bytes.subarray(from, from + length), seed));
       }),

@@ -1,7 +1,7 @@
 /** Decompression that stops early, against decompression of the whole. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { CODEC, decompressLazily } from '../../src/codec/compression.ts';
 import { memoryInPlace, xxh64InPlace } from '../../src/codec/in-place.ts';
@@ -32,8 +32,8 @@ function lines(count: number): Buffer {
 describe('lazy decompression', () => {
   before(loadChecksum);
 
-  it('gives the bytes that were reached, in any steps, from blocks of both compressors, in place or not', () => {
-    fc.assert(
+  it('gives the bytes that were reached, in any steps, from blocks of both compressors, in place or not', async () => {
+    await fc.assert(
       fc.property(contents, steps, fc.boolean(), fc.boolean(), (raw, strides, own, inPlace) => {
         const block = (own ? compressLz4Block(raw) : compressWithPackage(raw)).slice();
         const stored = inPlace ? memoryInPlace(block.length + 88).subarray(88) : new Uint8Array(block.length);
@@ -82,8 +82,8 @@ describe('lazy decompression', () => {
     assert.ok(raw.equals(bytes));
   });
 
-  it('hashes in place as the package does', () => {
-    fc.assert(
+  it('hashes in place as the package does', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300, size: 'max' }), fc.nat(40), (bytes, at) => {
         const placed = memoryInPlace(at + bytes.length).subarray(at);
         placed.set(bytes);
@@ -95,7 +95,7 @@ describe('lazy decompression', () => {
 });
 
 describe('the kernel, in steps', () => {
-  it('judges a damaged block as it does at once, agrees with the package, and writes nothing outside', () => {
+  it('judges a damaged block as it does at once, agrees with the package, and writes nothing outside', async () => {
     const kernel = startChunkKernel();
     kernel.memory.grow(8);
     const memory = new Uint8Array(kernel.memory.buffer);
@@ -103,7 +103,7 @@ describe('the kernel, in steps', () => {
     const [input, output] = [progress + 8, progress + 200_000];
     const damages = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 15, 255))), { maxLength: 3 });
     const shortage = fc.oneof(fc.constant(0), fc.nat(100));
-    fc.assert(
+    await fc.assert(
       fc.property(contents, damages, shortage, shortage, steps, (raw, damage, cut, less, strides) => {
         const whole = compressLz4Block(raw);
         const block = whole.slice(0, Math.max(1, whole.length - cut));

@@ -1,7 +1,7 @@
 /** Which streams share outputs, and how inputs are spread over them. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PlacedParent, StreamParents } from '../../src/compaction/rewrite/layout.ts';
 import { CLASSES_MAX, combineClasses, OutputAssigner } from '../../src/compaction/job/output-assigner.ts';
 import { bucketOf, classOf } from '../../src/compaction/common/stream-class.ts';
@@ -64,9 +64,9 @@ suite('classes', () => {
   });
 });
 
-test('outputs hold one class each and about the target, and a large run stays whole', () => {
+test('outputs hold one class each and about the target, and a large run stays whole', async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 500 }), { minLength: 1, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 50, max: 400 }), (lengths, targetBytes) => {
       const maxBytes = targetBytes * 4;
       const parents = lengths.map((byteLength, index): PlacedParent => ({

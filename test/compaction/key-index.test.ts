@@ -1,7 +1,7 @@
 /** The index of keys against a map: whatever its size and its hashes, the latest record of each key is found. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HASHES_END, KeyIndex } from '../../src/compaction/rewrite/key-index.ts';
 import { type KeyedRecord, selectLatest } from '../../src/compaction/rewrite/key-selection.ts';
 import { anyShare } from '../support/any-share.ts';
@@ -67,7 +67,7 @@ suite('the latest record of each key', () => {
   for (const [name, hash] of Object.entries(hashes)) {
     test(`is kept with ${name}`, async () => {
       await fc.assert(
-        fc.asyncProperty(rows, anyShare(), async (all, complete) => {
+        fc.property(rows, anyShare(), async (all, complete) => {
           const completeUpTo = Math.floor(all.length * complete);
           const index = new KeyIndex(hash, { keys: 256, bytes: 20_000 });
           assert.deepEqual((await select(all, index, completeUpTo)).kept, expected(all, completeUpTo));
@@ -82,7 +82,7 @@ suite('the latest record of each key', () => {
   test('is kept with an index far too small, in more passes', async () => {
     let most = 0;
     await fc.assert(
-      fc.asyncProperty(rows, async (all) => {
+      fc.property(rows, async (all) => {
         const index = new KeyIndex(spread, { keys: 8, bytes: 400 });
         const { kept, passes } = await select(all, index, 0);
         assert.deepEqual(kept, expected(all, 0));
@@ -94,7 +94,7 @@ suite('the latest record of each key', () => {
 
   test('is kept, and more, when keys that share a hash do not fit at all', async () => {
     await fc.assert(
-      fc.asyncProperty(rows, async (all) => {
+      fc.property(rows, async (all) => {
         const index = new KeyIndex(() => 5, { keys: 4, bytes: 100 });
         const { kept } = await select(all, index, all.length);
         const set = new Set(kept);

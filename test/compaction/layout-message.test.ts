@@ -1,7 +1,7 @@
 /** What crosses threads as numbers, the layout of a job and the runs that it wrote, is the same on the other side. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LayoutOutput, LayoutParent, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
 import { jobOutput, packLayout, unpackLayout } from '../../src/compaction/rewrite/layout-message.ts';
 import { packRun, RUN_COLUMNS } from '../../src/record/run-columns.ts';
@@ -44,8 +44,8 @@ const outputs: fc.Arbitrary<LayoutOutput[]> = fc.array(
 );
 
 suite('a job that crosses threads', () => {
-  test('has its layout on the other side as it was planned', () => {
-    fc.assert(
+  test('has its layout on the other side as it was planned', async () => {
+    await fc.assert(
       fc.property(outputs, (planned) => {
         const sent = structuredClone(packLayout({ outputs: planned }));
         // Parents are made when they are asked for.
@@ -57,8 +57,8 @@ suite('a job that crosses threads', () => {
     );
   });
 
-  test('comes back as runs alone, which get their parents from the layout', () => {
-    fc.assert(
+  test('comes back as runs alone, which get their parents from the layout', async () => {
+    await fc.assert(
       fc.property(outputs, natural, (planned, records) => {
         const packed = packLayout({ outputs: planned });
         for (const [number, output] of planned.entries()) {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BufferAccount, InputSource, WindowMemory } from '../../src/compaction/rewrite/input-source.ts';
 import { isInPages } from '../../src/base/page-memory.ts';
 import { type ByteRange, planWindows } from '../../src/compaction/rewrite/input-windows.ts';
@@ -105,7 +105,7 @@ async function readAll({ sources, read }: Counted, runs: readonly ByteRange[], a
 suite('the inputs of a job', () => {
   test('are read exactly, forward and again, within the memory for windows', async () => {
     await fc.assert(
-      fc.asyncProperty(ranges, fc.integer({ min: 1, max: 9 }), fc.nat(2_000_000), fc.nat(2), async (...drawn) => {
+      fc.property(ranges, fc.integer({ min: 1, max: 9 }), fc.nat(2_000_000), fc.nat(2), async (...drawn) => {
         const [runs, inputs, budget, again] = drawn;
         const counted = inputsOf(runs, inputs, budget);
         await readAll(counted, runs, again);
@@ -299,8 +299,8 @@ const jobs: fc.Arbitrary<JobShape> = fc
 suite('a job on a store where requests cost something', () => {
   const store = { writerMemory: writerMemoryOf({}), stream: true };
 
-  test('stays within its memory whatever it is, and writes each output once', () => {
-    fc.assert(
+  test('stays within its memory whatever it is, and writes each output once', async () => {
+    await fc.assert(
       fc.property(jobs, (shape) => {
         const { layout, inputs } = jobOf(shape);
         const waves = planJob(layout, inputs, JOB_BYTES, store);

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
 import { readExpiries } from '../../src/coordinator/complete/expiry-markers.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
@@ -207,7 +207,7 @@ suite('random stores', () => {
     test(`hold the same records after every compaction${limits === undefined ? '' : ' in small steps'}`, async () => {
       let jobs = 0;
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(step, { minLength: 3, maxLength: 25, size: limits && 'max' }),
           fc.boolean(),
           async (steps, costs) => {
@@ -267,7 +267,7 @@ suite('replays beside compaction end with the true table, and tombstones go in t
   for (const mode of ['in steps', 'in small steps', 'without steps']) {
     test(mode, async () => {
       const limits = mode === 'in small steps' ? SMALL_JOB_LIMITS : undefined;
-      const property = fc.asyncProperty(fc.array(turn, { minLength: 8, maxLength: 16 }), async (turns) => {
+      const property = fc.property(fc.array(turn, { minLength: 8, maxLength: 16 }), async (turns) => {
         const world = await World.open({ takesStreamRanges: mode !== 'without steps' });
         const streams = new Map<number, Replays>();
         for (const config of [{}, {}, { deletionDeadline: HOUR }]) {

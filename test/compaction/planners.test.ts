@@ -1,7 +1,7 @@
 /** What is due, and when: each default by example, and what holds for every plan by property. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { deadlineStart } from '../../src/compaction/view/deadlines.ts';
 import { JOB_LIMITS, type JobLimits, jobLimitsOf, WHOLE_JOBS } from '../../src/compaction/common/job-limits.ts';
@@ -318,9 +318,9 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
     });
   });
 
-test('no plan takes an object twice, a claimed one, or more than a job may have', () => {
+test('no plan takes an object twice, a claimed one, or more than a job may have', async () => {
   let planned = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), fc.boolean(), (objects, force, hasSteps) => {
       const byKey = new Map(objects.map((facts) => [facts.key, facts]));
       const jobs = plan(objects, { force, limits: hasSteps ? JOB_LIMITS : jobLimitsOf(WHOLE_JOBS) });
@@ -346,8 +346,8 @@ test('no plan takes an object twice, a claimed one, or more than a job may have'
   assert.ok(planned > 100, `${planned} jobs were planned`);
 });
 
-test('what is due without force is due with it', () => {
-  fc.assert(
+test('what is due without force is due with it', async () => {
+  await fc.assert(
     fc.property(fc.array(anyObject, { maxLength: 40 }), (objects) => {
       const forced = new Set(plan(objects, { force: true }).flatMap(({ inputKeys }) => inputKeys));
       const reasons = new Set(['dead bytes', 'superseded tracking', 'deletion deadline', 'lifetime']);

@@ -1,7 +1,7 @@
 /** Jobs that are too large for one claim and one commit. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
@@ -13,10 +13,10 @@ import { DAY, HOUR, keyed, latestOf, plain } from './world.ts';
 
 const limits = { stepRuns: 8 };
 
-test('steps take every run once, and stay within their limits', () => {
+test('steps take every run once, and stay within their limits', async () => {
   const streams = fc.uniqueArray(fc.integer({ min: 1, max: 30 }), { maxLength: 20 });
   const kind = fc.constantFrom('merge' as const, 'keyCompaction' as const);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(streams, { maxLength: 20, size: 'max' }), kind, (objects, kind) => {
       const inputs = objects.map((ids, key) => {
         ids.sort((left, right) => left - right);

@@ -1,7 +1,7 @@
 /** The view of many streams: it loads in slices, costs what has changed, and dates objects as a fresh one does. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { ViewLoader } from '../../src/compaction/view/view-loader.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
@@ -148,7 +148,7 @@ test('after any history, a view has the deadlines and the superseded tracking of
     fc.nat(99),
     fc.boolean(),
   );
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 20, size: 'max' }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 20, size: 'max' }), async (steps) => {
     const { world, load, configure, newLoader } = await wideStore(70);
     for (const [kind, streamId, size, looks] of steps) {
       const { nextOffset } = await world.coordinator.streamTotals(streamId);

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
 import { decodeSpans, encodeSpans, extend, outside, type Span, within } from '../../src/products/consume/finished.ts';
 import { Schedule } from '../../src/products/consume/schedule.ts';
 import { countEntries, pushEntry, splitTree } from '../../src/products/consume/trees.ts';
 
-test('trees are a queue in logarithmic memory', () => {
+test('trees are a queue in logarithmic memory', async () => {
   const moves = fc.array(fc.tuple(fc.constantFrom('push', 'push', 'shift', 'pop'), fc.nat(300)), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(moves, (list) => {
       const [trees, model, stored] = [[] as number[], [] as number[], [] as ReturnType<typeof pushEntry>[]];
       for (const [move, times] of list) {
@@ -27,8 +27,8 @@ test('trees are a queue in logarithmic memory', () => {
   );
 });
 
-test('a schedule gives its waiters by time, and those of one time in their order', () => {
-  fc.assert(
+test('a schedule gives its waiters by time, and those of one time in their order', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(5), { size: 'medium' }), (delays) => {
       const schedule = new Schedule(new ManualClock(0));
       const waiters = delays.map((delay) => ({ delay, turn: 0 }));
@@ -42,10 +42,10 @@ test('a schedule gives its waiters by time, and those of one time in their order
   );
 });
 
-test('spans are a set of places', () => {
+test('spans are a set of places', async () => {
   const placesOf = (spans: Span[]) =>
     spans.flatMap(([from, to]) => Array.from({ length: to - from }, (_, n) => from + n));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.nat(30), { minLength: 1 }), fc.nat(30), fc.nat(30), (places, from, to) => {
       const [spans, all] = [[] as Span[], placesOf([[from, to]])];
       for (const place of places.sort((left, right) => left - right)) extend(spans, place, place + 1);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { atOnce } from '../../src/base/slices.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dropPendingTrims } from '../../src/coordinator/commands/stream-commands.ts';
 import { listOffsets, listStreams, pendingTrims, streamTotals } from '../../src/coordinator/queries/stream-queries.ts';
 import { selectStreams } from '../../src/coordinator/select-streams.ts';
@@ -28,9 +28,9 @@ function commit(state: State, streamId: number, count: number): void {
 }
 
 suite('the catalogue', () => {
-  test('a name index is what a sorted array would be', () => {
+  test('a name index is what a sorted array would be', async () => {
     const stretch = fc.record({ adds: fc.boolean(), from: fc.nat(2_000), count: fc.nat(1_500) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(700), fc.array(stretch, { maxLength: 8 }), fc.nat(4_000), (initial, stretches, first) => {
         const model = new Set(Array.from({ length: initial }, (_, number) => String(number * 3)));
         const index = new NameIndex([...model].sort());
@@ -52,8 +52,8 @@ suite('the catalogue', () => {
     );
   });
 
-  test('a stream table is what a map would be', () => {
-    fc.assert(
+  test('a stream table is what a map would be', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(1, 2 ** 32 - 20),
         fc.array(fc.nat(60), { maxLength: 300, size: 'max' }),

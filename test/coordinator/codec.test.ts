@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { ByteReader, PayloadError } from '../../src/coordinator/manifest/byte-reader.ts';
 import { ByteWriter } from '../../src/coordinator/manifest/byte-writer.ts';
@@ -32,8 +32,8 @@ function decode<Value>(codec: Codec<Value>, bytes: Uint8Array): Value {
 }
 
 /** Every value comes back, and nothing shorter is taken for one. */
-function comesBack<Value>(codec: Codec<Value>, values: fc.Arbitrary<Value>): void {
-  fc.assert(
+async function comesBack<Value>(codec: Codec<Value>, values: fc.Arbitrary<Value>): Promise<void> {
+  await fc.assert(
     fc.property(values, (value) => {
       const bytes = encode(codec, value);
       assert.deepEqual(decode(codec, bytes), value);
@@ -55,8 +55,8 @@ const hexadecimal = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map((value) => v
 
 suite('manifest codecs', () => {
   test('varints come back, up to the largest safe integer', () => comesBack(unsigned, offset));
-  test('signed varints come back, also where doubling would not fit', () => {
-    comesBack(
+  test('signed varints come back, also where doubling would not fit', async () => {
+    await comesBack(
       signed,
       timestamp.map((value) => (value === 0 ? 0 : value)),
     );
@@ -72,9 +72,9 @@ suite('manifest codecs', () => {
       ),
     ));
 
-  test('configs come back without what is absent', () => {
+  test('configs come back without what is absent', async () => {
     const optional = fc.option(offset, { nil: undefined });
-    comesBack(
+    await comesBack(
       streamConfig,
       fc
         .tuple(fc.constantFrom('lz4', 'none'), fc.constantFrom('delete', 'compact'), optional, optional, optional)
@@ -87,9 +87,12 @@ suite('manifest codecs', () => {
     );
   });
 
-  test('runs come back with every field', () => {
+  test('runs come back with every field', async () => {
     const run = { ...sampleRun(3, 2 ** 40, 1000, { records: 7, epoch: 9, byteOffset: 2 ** 33, trackingBytes: 5 }) };
-    comesBack(commitRun, fc.constantFrom({ ...run, trackingSnapshot: true }, { ...run, trackingSnapshot: false }));
+    await comesBack(
+      commitRun,
+      fc.constantFrom({ ...run, trackingSnapshot: true }, { ...run, trackingSnapshot: false }),
+    );
   });
 
   for (const [what, bytes] of [
@@ -115,12 +118,12 @@ suite('manifest codecs', () => {
     assert.throws(() => decode(text(2), encode(text(9), 'abc')), PayloadError);
   });
 
-  test('the commit of a range comes back, is the same in slices, and needs version 7', () => {
+  test('the commit of a range comes back, is the same in slices, and needs version 7', async () => {
     const parents = [{ objectNumber: 1, byteOffset: 64 }];
     const runs = [{ ...sampleRun(3, 0, 5), trackingSnapshot: false, parents }];
     const outputs = [{ objectNumber: 2, bytes: 4096, checksum: '0123456789abcdef', generation: 1, runs }];
     const event = { type: 'rangeCommitted', jobId: 1, range: { from: 3, to: 900 }, outputs, dropped: parents } as const;
-    comesBack(stateEvent, fc.constant(event));
+    await comesBack(stateEvent, fc.constant(event));
     const writer = new ByteWriter();
     atOnce(writeSliced(stateEvent, writer, event));
     assert.deepEqual(writer.take(0), encode(stateEvent, event));
@@ -132,8 +135,8 @@ suite('manifest codecs', () => {
     assert.throws(() => decode(stateEvent, Uint8Array.of(99)), PayloadError);
   });
 
-  test('random bytes are an event or a PayloadError, and nothing else', () => {
-    fc.assert(
+  test('random bytes are an event or a PayloadError, and nothing else', async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: 23 }), fc.uint8Array({ maxLength: 80 }), (tag, bytes) => {
         try {
           stateEvent.read(new ByteReader(Uint8Array.of(tag, ...bytes)));

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
 import { Slicer } from '../../src/base/slices.ts';
 import { type CompleteCoordinator, completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
@@ -125,7 +125,7 @@ async function answersOf(coordinator: CompleteCoordinator): Promise<unknown> {
 
 test('the fallbacks give the answers of the optional methods, after any history', async () => {
   const clock = new ManualClock(START);
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 25, size: 'max' }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 25, size: 'max' }), async (steps) => {
     const inner = await embedded(clock);
     const [native, minimal] = [completeCoordinator(inner), completeCoordinator(plainObject(inner))];
     for (const streamId of STREAMS) await makeStream(inner, `s${streamId}`, CONFIGS[streamId - 1]);

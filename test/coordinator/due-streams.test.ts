@@ -1,7 +1,7 @@
 /** The indexes of what is due follow every change: they answer as those of a freshly loaded state do. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
@@ -85,7 +85,7 @@ async function assertAsFresh(coordinator: EmbeddedCoordinator, fresh: EmbeddedCo
 
 test('what is due stays current in a writer and its follower, whatever changes', async () => {
   const steps = fc.array(fc.tuple(fc.nat(STEPS.length - 1), fc.nat(1), fc.nat(7)), { minLength: 30, maxLength: 40 });
-  const property = fc.asyncProperty(steps, async (history) => {
+  const property = fc.property(steps, async (history) => {
     const disk = new SimulatedDisk({ directories: ['/store'] });
     const clock = new ManualClock(1_000 * MINUTE);
     const coordinator = await openOver(disk, { clock, logBytesMin: 1_000 });

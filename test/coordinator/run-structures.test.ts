@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RunList } from '../../src/coordinator/state/run-list.ts';
 import { RUN, RunTable } from '../../src/coordinator/state/run-table.ts';
 
@@ -19,8 +19,8 @@ const listStep: fc.Arbitrary<ListStep> = fc.oneof(
 );
 
 suite('run structures', () => {
-  test('a run list is what an array would be', () => {
-    fc.assert(
+  test('a run list is what an array would be', async () => {
+    await fc.assert(
       fc.property(fc.array(listStep, { maxLength: 200 }), (history) => {
         const list = new RunList();
         const model: number[] = [];
@@ -65,8 +65,8 @@ suite('run structures', () => {
     assert.throws(() => list.replace(0, 2, []), /inside/);
   });
 
-  test('rows of a run table keep their values, and freed ones come back as zeros', () => {
-    fc.assert(
+  test('rows of a run table keep their values, and freed ones come back as zeros', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: 99 }), { maxLength: 3000 }), (history) => {
         const table = new RunTable();
         const model = new Map<number, number>();

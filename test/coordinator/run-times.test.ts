@@ -1,7 +1,7 @@
 /** What is known of the timestamps of a stream's runs without looking at each of them. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RunList } from '../../src/coordinator/state/run-list.ts';
 import { RUN, RunTable, type RunColumn } from '../../src/coordinator/state/run-table.ts';
 import { RunTimes } from '../../src/coordinator/state/run-times.ts';
@@ -35,8 +35,8 @@ const step = fc.oneof(
 );
 
 suite('timestamps of runs', () => {
-  test('are what looking at every run says, whatever comes, goes and is replaced', () => {
-    fc.assert(
+  test('are what looking at every run says, whatever comes, goes and is replaced', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 20 }), count, timestamp, (steps, skip, time) => {
         const table = new RunTable();
         const list = new RunList();

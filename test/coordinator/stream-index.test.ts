@@ -2,16 +2,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { atOnce } from '../../src/base/slices.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { apply } from '../../src/coordinator/state/apply.ts';
 import { State } from '../../src/coordinator/state/state.ts';
 import { buildIndex, StreamIndex, type StreamKey } from '../../src/coordinator/state/stream-index.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 
-test('an index answers as a map of the same keys does', () => {
+test('an index answers as a map of the same keys does', async () => {
   const key = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.constant(Infinity));
   const streamId = fc.constantFrom(1, 2, 255, 256, 257, 600, 2 ** 31);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(streamId, key, key), { minLength: 30 }), (steps) => {
       const [index, model] = [new StreamIndex(), new Map<number, number>()];
       for (const [id, value, bound] of steps) {

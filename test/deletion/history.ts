@@ -1,5 +1,5 @@
 /** Random histories of a store, as plain data that can be printed, shrunk and pasted into a test. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StreamOptions, WalCompression } from '../../src/index.ts';
 
 export const MINUTE = 60_000;

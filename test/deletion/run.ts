@@ -1,6 +1,6 @@
 /** Plays a history, and calls the oracle whenever the store owes what it has promised. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CompactRequest } from '../../src/compaction/agent.ts';
 import { SEED } from '../support/seed.ts';
 import { coded } from '../support/test-store.ts';
@@ -34,7 +34,7 @@ export async function checkHistories(
 ): Promise<void> {
   // Shrinking has a budget, or a failure would end in the runner's timeout instead of a report.
   let attemptsLeft = Infinity;
-  const property = fc.asyncProperty(histories, async (history) => {
+  const property = fc.property(histories, async (history) => {
     if ((attemptsLeft -= 1) < 0) return;
     try {
       await play(history);
@@ -45,7 +45,6 @@ export async function checkHistories(
   });
   await fc.assert(property, {
     numRuns: SEED === 1 ? count : 5 * count,
-    includeErrorInReport: true,
   });
 }
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { printable, quote } from '../../src/errors/quote.ts';
 
 test('control characters, ANSI sequences, separators and bidi marks are escaped, and other text stays', () => {
@@ -10,8 +10,8 @@ test('control characters, ANSI sequences, separators and bidi marks are escaped,
   );
 });
 
-test('a quotation is a JSON string of the input, and a long one is shortened', () => {
-  fc.assert(
+test('a quotation is a JSON string of the input, and a long one is shortened', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 40 }), (text) => {
       assert.equal(JSON.parse(quote(text)), text);
       assert.doesNotMatch(quote(text), /\p{Cc}/u);

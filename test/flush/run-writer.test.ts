@@ -1,7 +1,7 @@
 /** Where a flush puts tracking: rules that loading a stream relies on. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeTracking, TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
@@ -92,7 +92,7 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
     fc.record({ do: fc.constant('flush' as const), snapshot: fc.boolean() }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       const stream = await FlushedStream.open();
       const { log, coordinator } = stream;
       const truth = new TrackingState();

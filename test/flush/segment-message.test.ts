@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { atOnce } from '../../src/base/slices.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FlushedSegment } from '../../src/flush/flush-job.ts';
 import { packSegment, unpackSegment } from '../../src/flush/segment-message.ts';
 
@@ -26,8 +26,8 @@ const run = fc.record(
   { noNullPrototype: true },
 );
 
-test('a flushed segment comes out of its message as it went in', () => {
-  fc.assert(
+test('a flushed segment comes out of its message as it went in', async () => {
+  await fc.assert(
     fc.property(fc.array(run), (runs) => {
       const truncations = [{ streamId: 3, nextOffset: 7, epoch: 1 }];
       const segment: FlushedSegment = { objectKey: 'key', bytes: 4096, checksum: '0'.repeat(16), runs, truncations };

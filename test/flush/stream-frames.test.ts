@@ -1,7 +1,7 @@
 /** What the frames of a filling come to, held against a plain array that is appended to and cut. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { type SettledFrames, settleFrames } from '../../src/flush/stream-frames.ts';
 import { cutFrame } from '../../src/record/frame-cut.ts';
@@ -76,8 +76,8 @@ function run(log: FrameLog, move: Step, ids: Map<string, number>): void {
   }
 }
 
-test('fillings settle to the records, the end and the epoch of a plain array, however often it is cut', () => {
-  fc.assert(
+test('fillings settle to the records, the end and the epoch of a plain array, however often it is cut', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const log = new FrameLog();
       const ids = new Map<string, number>();
@@ -118,8 +118,8 @@ test('fillings settle to the records, the end and the epoch of a plain array, ho
   );
 });
 
-test('no tracking outlives its record: not in a filling, not behind a snapshot at any seal, not after a replay', () => {
-  fc.assert(
+test('no tracking outlives its record: not in a filling, not behind a snapshot at any seal, not after a replay', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.array(fc.boolean(), { maxLength: 10 }), (steps, snapshots) => {
       const log = new FrameLog();
       const ids = new Map<string, number>();

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { BoundedAppender, listOf } from '../../src/products/lines/bounded-appender.ts';
 import { type CsvOptions, CsvTable } from '../../src/products/lines/csv-table.ts';
@@ -70,7 +70,7 @@ test('a file gives the same records however it was saved', async () => {
 test('any cells survive any chunks', async () => {
   const cell = fc.string({ unit: fc.constantFrom('x', '"', ',', ';', '\n', '\r', '\\', '🙂', ' ') });
   await fc.assert(
-    fc.asyncProperty(fc.array(cell), fc.integer({ min: 1, max: 60 }), async (cells, size) => {
+    fc.property(fc.array(cell), fc.integer({ min: 1, max: 60 }), async (cells, size) => {
       const rows = cells.map((text) => `1,"${text.replaceAll('"', '""')}"\r\n`);
       const { values } = await read(`a,b\r\n${rows.join('')}`, { separator: ',' }, size);
       assert.deepEqual(
@@ -210,7 +210,7 @@ test('a suggested header line does not fail again', async () => {
       assert.equal(rejects.length > 0, withRejects !== undefined, said);
     }
   };
-  await fc.assert(fc.asyncProperty(files, check), {
+  await fc.assert(fc.property(files, check), {
     numRuns: shortOrLong(200, 500),
     examples: [['c\nc,\n,,c\n1,\n'], ['Report\na,a\n1,2\n'], ['a,,b\n1,2,2\n']],
   });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TimestampUnit } from '../../src/text/event-time.ts';
 import { fieldRecordReader } from '../../src/text/field-record.ts';
 import { readDate } from '../../src/units/dates.ts';
@@ -17,7 +17,7 @@ function timesOf(
   return values.map((value, index) => read(Buffer.from(`{"t":${value}}`), index + 1).timestamp);
 }
 
-test('ISO dates are read as programs write them', () => {
+test('ISO dates are read as programs write them', async () => {
   for (const text of [
     '2026-01-31t12:00z',
     '2026-01-31 13:00:00+01',
@@ -31,7 +31,7 @@ test('ISO dates are read as programs write them', () => {
     assert.deepEqual(timesOf([`"${text}"`]), [NOON], text);
   assert.deepEqual(timesOf(['"2024-02-29"']), [Date.UTC(2024, 1, 29)]);
   const dates = fc.date({ min: new Date('0000-01-01'), max: new Date('9999-12-31'), noInvalidDate: true });
-  fc.assert(fc.property(dates, (date) => timesOf([JSON.stringify(date)])[0] === date.getTime()));
+  await fc.assert(fc.property(dates, (date) => timesOf([JSON.stringify(date)])[0] === date.getTime()));
 });
 
 test('times of nginx, Go and RFC 2822 mean the same in a field and in an option', () => {

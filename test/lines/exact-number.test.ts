@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isExactNumber } from '../../src/text/exact-number.ts';
 
 /** As JSON may write it. */
@@ -16,8 +16,8 @@ const numbers = fc
     return exponent === undefined ? mantissa : `${mantissa}e${exponent}`;
   });
 
-test('two numbers that are taken for exact and read as one say the same', () => {
-  fc.assert(
+test('two numbers that are taken for exact and read as one say the same', async () => {
+  await fc.assert(
     fc.property(numbers, fc.integer({ min: 1, max: 9 }), (text, digit) => {
       // One that differs in its last digit.
       const [mantissa = '', exponent] = text.split('e');
@@ -30,8 +30,8 @@ test('two numbers that are taken for exact and read as one say the same', () => 
   );
 });
 
-test('what is written out of a number is exact', () => {
-  fc.assert(
+test('what is written out of a number is exact', async () => {
+  await fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
       assert.ok(isExactNumber(JSON.stringify(value)), String(value));
     }),

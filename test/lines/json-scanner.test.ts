@@ -1,7 +1,7 @@
 /** The scanner and `JSON.parse` agree on what is JSON, and on what it says. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../../src/limits/limits.ts';
 import { elementsOf, JsonProblem, scanJson } from '../../src/text/json-scanner.ts';
 import { stringBytes } from '../../src/text/json-values.ts';
@@ -40,8 +40,8 @@ function parsed(text: string): { value: unknown } | undefined {
   }
 }
 
-test('takes what JSON.parse takes, and finds the members that it finds', () => {
-  fc.assert(
+test('takes what JSON.parse takes, and finds the members that it finds', async () => {
+  await fc.assert(
     fc.property(texts, (text) => {
       const json = Buffer.from(text);
       const at = (start: number, end: number): unknown => JSON.parse(json.toString('utf8', start, end));
@@ -56,8 +56,8 @@ test('takes what JSON.parse takes, and finds the members that it finds', () => {
   );
 });
 
-test('finds the elements of an array, or the first of them', () => {
-  fc.assert(
+test('finds the elements of an array, or the first of them', async () => {
+  await fc.assert(
     fc.property(fc.array(valid), fc.constantFrom(',', ' ,\n '), fc.nat(12), (elements, comma, countMax) => {
       const array = Buffer.from(`[ ${elements.join(comma)}]`);
       assert.deepEqual([...elementsOf(array, countMax)].map(String), elements.slice(0, countMax));
@@ -78,7 +78,7 @@ test('a long string is checked at every byte', () => {
   }
 });
 
-test('strings become the UTF-8 of what they say, unless a surrogate is unpaired', () => {
+test('strings become the UTF-8 of what they say, unless a surrogate is unpaired', async () => {
   const unit = fc.oneof(fc.nat(0xff), fc.nat(0xffff), fc.integer({ min: 0xd7ff, max: 0xe000 }));
   const escaped = unit.map((code) => `\\u${code.toString(16).padStart(4, '0')}`);
   const plain = fc.constantFrom(
@@ -89,7 +89,7 @@ test('strings become the UTF-8 of what they say, unless a surrogate is unpaired'
     '\\uD83D\\uDE00',
     ...'"\\/bfnrt'.split('').map((one) => `\\${one}`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(escaped, plain), { maxLength: 5 }), (parts) => {
       const json = Buffer.from(`"${parts.join('')}"`);
       const text = JSON.parse(json.toString()) as string;

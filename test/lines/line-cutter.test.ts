@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { LineMemory } from '../../src/codec/line-memory.ts';
 import { LineCutter } from '../../src/products/lines/line-cutter.ts';
 import { lineMemories } from '../support/packed-lines.ts';
@@ -61,8 +61,8 @@ const chunk = fc
 
 for (const [name, memory] of lineMemories(2, AREA_BYTES)) {
   describe(`a line cutter in ${name}`, () => {
-    it('finds the same lines wherever the chunks are cut, and wherever they lie', () => {
-      fc.assert(
+    it('finds the same lines wherever the chunks are cut, and wherever they lie', async () => {
+      await fc.assert(
         fc.property(fc.array(chunk, { maxLength: 8 }), fc.boolean(), fc.boolean(), (chunks, trim, inPlace) => {
           const expected = Buffer.concat(chunks).toString('latin1').split('\n');
           if (expected.at(-1) === '') expected.pop();

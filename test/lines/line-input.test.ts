@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender, listOf } from '../../src/products/lines/bounded-appender.ts';
@@ -86,7 +86,7 @@ suite('decoding', () => {
     const line = fc.string({ unit: fc.constantFrom('a', ' ', 'ä', '€', '😀', '\u0a0d', '\u2028') });
     const files = fc.array(line).chain((lines) => fc.tuple(fc.constant(lines), fileOf(lines)));
     await fc.assert(
-      fc.asyncProperty(files, places, async ([lines, file], cuts) => {
+      fc.property(files, places, async ([lines, file], cuts) => {
         const values = lines.map((text) => Buffer.from(text).toString('latin1'));
         assert.deepEqual(await outcomeOf(cutAt(file, cuts)), { values, warnings: [] });
       }),
@@ -99,7 +99,7 @@ suite('decoding', () => {
       unit: fc.constantFrom('\r', '\n', '\r\n', 'a', 'abc', '\0', '\xff\xfe', '\xd8', '\xef\xbb\xbf'),
     });
     await fc.assert(
-      fc.asyncProperty(bytes, fc.integer({ min: 1, max: 12 }), fc.boolean(), async (text, maxLineBytes, crlf) => {
+      fc.property(bytes, fc.integer({ min: 1, max: 12 }), fc.boolean(), async (text, maxLineBytes, crlf) => {
         await read(text, { maxLineBytes, crlf });
         const values = text === '' ? [] : text.replace(/\n$/, '').split('\n');
         assert.deepEqual(await read(text, { raw: true }), { values, warnings: [] });

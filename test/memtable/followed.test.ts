@@ -1,7 +1,7 @@
 /** Which followed streams the memtable tells to have more, held against lists of frames. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Memtable } from '../../src/memtable/memtable.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
 import { LogPositions } from '../../src/ring/log-positions.ts';
@@ -69,8 +69,8 @@ function end(frames: number): number {
   return 4_096 + frames * FRAME_BYTES;
 }
 
-test('a followed stream is told once of each time that more of it is durable, and of nothing else', () => {
-  fc.assert(
+test('a followed stream is told once of each time that more of it is durable, and of nothing else', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
       const model = new Model();
       for (const move of steps) model.run(move);

@@ -1,7 +1,7 @@
 /** The memtable of a lane, held against plain arrays of records. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
@@ -138,14 +138,14 @@ describe('a memtable', () => {
 
   it('answers as arrays of records would, while blocks become durable and fillings are flushed', async () => {
     await fc.assert(
-      fc.asyncProperty(steps, async (history) => {
+      fc.property(steps, async (history) => {
         const model = new Model(await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] })));
         for (const step of history) {
           model.run(step);
           model.check();
         }
       }),
-      { numRuns: shortOrLong(40, 100), includeErrorInReport: true },
+      { numRuns: shortOrLong(40, 100) },
     );
   });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
 import { anyShare } from '../support/any-share.ts';
 
@@ -64,7 +64,7 @@ describe('the index of a stream', () => {
     assert.equal(index.floor(30_000), 0);
   });
 
-  it('answers as an array of frames would, whatever is added, dropped and cut', () => {
+  it('answers as an array of frames would, whatever is added, dropped and cut', async () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({ add: fc.integer({ min: 1, max: 60 }) }),
@@ -73,7 +73,7 @@ describe('the index of a stream', () => {
       ),
       { maxLength: 40 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (chosen) => {
         const index = new StreamIndex(1);
         let frames: Frame[] = [];
@@ -119,8 +119,8 @@ describe('the index of a stream', () => {
     assert.throws(() => index.firstOffset(-1), { name: 'AssertionError' });
   });
 
-  it('forgets frames behind a truncation, and cuts the one across it', () => {
-    fc.assert(
+  it('forgets frames behind a truncation, and cuts the one across it', async () => {
+    await fc.assert(
       fc.property(fc.nat(70), fc.nat(70), (first, second) => {
         const { index, frames } = indexOf(20, 6);
         index.truncate(first);

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { exposition } from '../../src/metrics/exposition.ts';
 import { histogramSamples, LATENCY_BOUNDS, LatencyHistogram, quantileOf } from '../../src/metrics/latency-histogram.ts';
 import { anyShare } from '../support/any-share.ts';
 
 suite('latency histogram', () => {
-  test('a quantile is the bound above the value it stands for, and less than a fifth larger', () => {
+  test('a quantile is the bound above the value it stands for, and less than a fifth larger', async () => {
     const latencies = fc.array(fc.double({ min: 0.04, max: 60_000, noNaN: true }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(latencies, anyShare(0.01, 1), (values, share) => {
         const histogram = new LatencyHistogram();
         for (const value of values) histogram.record(value);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BlockCache } from '../../src/object/block-cache.ts';
 
 const MAX_BYTES = 100;
@@ -46,8 +46,8 @@ const action = fc.record({
   bytes: fc.integer({ min: 1, max: 120 }),
 });
 
-test('any history leaves the blocks that a plain list in order of use would keep', () => {
-  fc.assert(
+test('any history leaves the blocks that a plain list in order of use would keep', async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 200 }), (actions) => {
       const cache = new BlockCache(MAX_BYTES, MAX_OBJECTS);
       const model = new Model();

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SeededRandom } from '../../src/base/random.ts';
 import { CachingObjectStore } from '../../src/object/caching-object-store.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
@@ -147,7 +147,7 @@ test('a caller who gives up does not take the block from the others', async () =
 test('any mix of concurrent reads returns exactly the bytes of the object', async () => {
   const range = fc.tuple(fc.integer({ min: 0, max: OBJECT_BYTES }), fc.integer({ min: 0, max: 4000 }));
   const reads = fc.array(fc.array(range, { maxLength: 8 }), { maxLength: 8 });
-  const property = fc.asyncProperty(reads, fc.integer({ min: 0, max: 20_000 }), async (ticks, maxBytes) => {
+  const property = fc.property(reads, fc.integer({ min: 0, max: 20_000 }), async (ticks, maxBytes) => {
     const { store } = await fixture({ maxBytes });
     for (const ranges of ticks) {
       await Promise.all(

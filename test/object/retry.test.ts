@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
@@ -114,8 +114,8 @@ test('a signal ends the waiting', async () => {
   await assert.rejects(waiting, withCode('ERR_MILLRACE_ABORTED'));
 });
 
-test('delays double up to their bound, at least half of each is kept, and jitter spreads them', () => {
-  fc.assert(
+test('delays double up to their bound, at least half of each is kept, and jitter spreads them', async () => {
+  await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 1, max: 30 }), (seed, attempt) => {
       const ceiling = Math.min(POLICY.maxDelay, POLICY.firstDelay * 2 ** (attempt - 1));
       const delay = backoffDelay(POLICY, attempt, new SeededRandom(seed));

@@ -1,7 +1,7 @@
 /** The block cache, reading objects whose size it has not asked for. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CachingObjectStore } from '../../src/object/caching-object-store.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { coded } from '../support/test-store.ts';
@@ -18,7 +18,7 @@ async function start(blockBytes: number, maxBytes: number): Promise<CachingObjec
 
 test('however reads overlap, each gets its bytes, and only those beyond the end fail', async () => {
   const reads = fc.array(fc.tuple(fc.nat(199), fc.nat(40), fc.nat(30)), { maxLength: 20, size: 'max' });
-  const property = fc.asyncProperty(fc.constantFrom(16, 64, 256), fc.nat(400), reads, async (block, max, ranges) => {
+  const property = fc.property(fc.constantFrom(16, 64, 256), fc.nat(400), reads, async (block, max, ranges) => {
     const cache = await start(block, max);
     const checks = ranges.map(async ([position, length, ticks]) => {
       for (let tick = 0; tick < ticks; tick += 1) await Promise.resolve();

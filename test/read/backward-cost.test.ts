@@ -1,7 +1,7 @@
 /** A backward read costs what it returns. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import type { ReadOptions, Stream } from '../../src/index.ts';
@@ -140,7 +140,7 @@ test('lookups do not grow with the stream or its gaps, and with findRuns alone o
 
 test('findRuns alone finds the same runs, whatever their sizes', async () => {
   const shape = fc.array(fc.tuple(fc.constantFrom(1, 2, 50, 1e9), fc.constantFrom(0, 0, 1)), { maxLength: 150 });
-  const property = fc.asyncProperty(shape, fc.nat(), fc.nat(), async (runs, trimmed, before) => {
+  const property = fc.property(shape, fc.nat(), fc.nat(), async (runs, trimmed, before) => {
     const coordinator = await coordinatorWith([[1, 1], ...runs]);
     const end = 1 + sum(runs.map(([span]) => span));
     await coordinator.trim(1, trimmed % 2 === 0 ? 0 : trimmed % end);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { BatchCache } from '../../src/read/batch-cache.ts';
 
@@ -54,9 +54,9 @@ test('a chunk larger than the cache is never kept', () => {
   for (let index = 0; index < 5; index += 1) assert.equal(ask(cache, 'a', MAX_BYTES + 1), false);
 });
 
-test('the cache holds no more bytes than it may, and of those it may hold the latest used', () => {
+test('the cache holds no more bytes than it may, and of those it may hold the latest used', async () => {
   const asked = fc.array(fc.tuple(fc.nat(12), fc.integer({ min: 1, max: 40 })), { maxLength: 200 });
-  fc.assert(
+  await fc.assert(
     fc.property(asked, (calls) => {
       const cache = new BatchCache<string>(MAX_BYTES);
       const sizes = new Map<string, number>();

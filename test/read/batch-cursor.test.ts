@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordBatch, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { anyShare } from '../support/any-share.ts';
 import { coded, collect, numbered, openStore, SMALL_WAL, texts } from '../support/test-store.ts';
@@ -258,7 +258,7 @@ test('any mix of appends, flushes and trims reads as a list would', async (t) =>
   );
   const store = await openStore(t, { wal: { ...SMALL_WAL, slots: 3 } });
   let name = 0;
-  const property = fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 12 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 3, maxLength: 12 }), async (steps) => {
     const stream = await store.stream(`stream ${(name += 1)}`);
     const model: string[] = [];
     let first = 0;

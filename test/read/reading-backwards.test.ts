@@ -1,7 +1,7 @@
 /** A backward read returns what a forward one does, in the opposite order. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ReadFrom, ReadOptions, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { until } from '../support/child-processes.ts';
@@ -76,7 +76,7 @@ async function offsetsBack(stream: Stream, options: ReadOptions = {}): Promise<n
 for (const [name, openWorld] of Object.entries(WORLDS)) {
   test(`${name}: from any place, it is the forward read reversed`, async (t) => {
     const world = await openWorld(t);
-    const property = fc.asyncProperty(fc.array(change, { maxLength: 12 }), fc.nat(), async (changes, pick) => {
+    const property = fc.property(fc.array(change, { maxLength: 12 }), fc.nat(), async (changes, pick) => {
       const [, stream] = await streamAfter(world, changes);
       const all = await collect(stream.read());
       const { firstOffset, nextOffset } = await stream.info();
@@ -105,7 +105,7 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
 
   test(`${name}: in both directions, to ends a read where the same from starts one`, async (t) => {
     const world = await openWorld(t);
-    const property = fc.asyncProperty(fc.array(change, { maxLength: 12 }), fc.nat(), async (changes, pick) => {
+    const property = fc.property(fc.array(change, { maxLength: 12 }), fc.nat(), async (changes, pick) => {
       const [, stream] = await streamAfter(world, changes);
       const { nextOffset } = await stream.info();
       const read = async (options: ReadOptions): Promise<string[]> =>
@@ -130,7 +130,7 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
   test(`${name}: whatever happens between its batches, it misses only records that were removed`, async (t) => {
     const world = await openWorld(t);
     const changes = fc.array(change, { minLength: 4, maxLength: 10 });
-    const property = fc.asyncProperty(changes, changes, async (before, meanwhile) => {
+    const property = fc.property(changes, changes, async (before, meanwhile) => {
       const [written, stream] = await streamAfter(world, before);
       const all = await collect(stream.read());
       const found: StreamRecord[] = [];

@@ -1,7 +1,7 @@
 /** Key compaction leaves offsets without records, also at the end of a chunk: a read may begin at each of them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Stream } from '../../src/index.ts';
 import { shortOrLong } from '../support/length.ts';
 import { SINGLE_THREAD } from '../support/single-thread.ts';
@@ -27,7 +27,7 @@ test('a read that begins where no record is left goes on at the next one', async
   const store = await new StoreFolder(t, SINGLE_THREAD).open({ wal: WAL, compaction: false });
   let number = 0;
   await fc.assert(
-    fc.asyncProperty(records, async (values) => {
+    fc.property(records, async (values) => {
       number += 1;
       const stream = await store.stream(`s${number}`, { cleanup: 'compact' });
       for (const { key, bytes } of values) await stream.append(Buffer.alloc(bytes, key), { key });
@@ -54,7 +54,7 @@ test('a read from the last record finds it where compaction has taken away what 
   const store = await new StoreFolder(t, SINGLE_THREAD).open({ wal: WAL, compaction: false });
   let number = 0;
   await fc.assert(
-    fc.asyncProperty(records, fc.nat(), async (values, cut) => {
+    fc.property(records, fc.nat(), async (values, cut) => {
       number += 1;
       const stream = await store.stream(`s${number}`, { cleanup: 'compact' });
       for (const { key, bytes } of values) await stream.append(Buffer.alloc(bytes, key), { key });

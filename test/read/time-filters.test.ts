@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { BatchReadOptions, ReadOptions, Store, Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
@@ -58,7 +58,7 @@ async function checkAgainstPlainFilter(stream: Stream): Promise<void> {
   const some = { requiredKeys: [] };
   const ranges = fc.record({ from: place, to: place, reverse: fc.boolean(), reuse: fc.boolean() }, some);
   const filters = fc.record({ since: time, until: time, limit: fc.nat(60) }, some);
-  const property = fc.asyncProperty(ranges, filters, async ({ from, to, ...way }, filter) => {
+  const property = fc.property(ranges, filters, async ({ from, to, ...way }, filter) => {
     const { since = -Infinity, until: end = Infinity, limit } = filter;
     for (const range of [{}, { from }, { to }, { from, to }]) {
       const options = { ...range, ...way, onTrimmed: 'skip' } as BatchReadOptions;

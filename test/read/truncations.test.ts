@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Truncations } from '../../src/read/truncations.ts';
 
-test('the lowest cut behind a number of truncations, or an epoch, is the least offset that those went on at', () => {
-  fc.assert(
+test('the lowest cut behind a number of truncations, or an epoch, is the least offset that those went on at', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 30 }), (offsets) => {
       const truncations = new Truncations();
       offsets.forEach((nextOffset, index) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ENTRY_COUNT_MAX, FeedEntries, GAP, QUIET_GAP } from '../../src/record/feed-entries.ts';
 import { ENTRY_BYTES_MAX, PAGE_ENTRIES_MAX, PAGE_FRAMING_BYTES } from '../../src/record/feed-page.ts';
 import { pageAt, positionsIn, readEntries, writeEntries, writePageFrame } from '../../src/record/feed-page.ts';
@@ -25,7 +25,7 @@ function rowsOf(of: FeedEntries) {
   ]);
 }
 
-test('a page fits its bound, is the record at its last position, and reads back', () => {
+test('a page fits its bound, is the record at its last position, and reads back', async () => {
   const upTo = (min: number, max: number) => fc.oneof(fc.integer({ min, max }), fc.constant(max));
   const count = upTo(1, ENTRY_COUNT_MAX);
   const row = fc.oneof(
@@ -39,7 +39,7 @@ test('a page fits its bound, is the record at its last position, and reads back'
     ENTRY_COUNT_MAX,
     2 ** 32 - 1,
   ]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row, { minLength: 1, maxLength: PAGE_ENTRIES_MAX }), (rows) => {
       const page = pageAt(entriesOf(rows), 0);
       const memory = new FrameMemory(new ArrayBuffer(PAGE_FRAMING_BYTES + page.to * ENTRY_BYTES_MAX));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { cutFrame } from '../../src/record/frame-cut.ts';
 import { frameProblem, readFrameHeader } from '../../src/record/frame-reader.ts';
@@ -21,8 +21,8 @@ function decode(frame: Uint8Array): StreamRecord[] {
   return [...RecordBatch.decode(frame, { name: 'the frame', baseOffset: 0 }, 0, Infinity)];
 }
 
-test('a cut frame holds exactly the records below the cut, dense or sparse, wherever the cut lies', () => {
-  fc.assert(
+test('a cut frame holds exactly the records below the cut, dense or sparse, wherever the cut lies', async () => {
+  await fc.assert(
     fc.property(
       fc.array(record, { minLength: 1, maxLength: 20 }),
       fc.nat({ max: 50 }),

@@ -1,7 +1,7 @@
 /** Frames with records left out, decoded by the reader that everyone uses. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { FRAME_ALIGNMENT, FRAME_FIELD, FRAME_FLAG } from '../../src/record/frame-format.ts';
@@ -26,9 +26,9 @@ function decode(bytes: Uint8Array, baseOffset = 0): StreamRecord[] {
 }
 
 suite('a filtered frame', () => {
-  test('holds what was kept, at its own offsets, and nothing else', () => {
+  test('holds what was kept, at its own offsets, and nothing else', async () => {
     const filter = new FrameFilter();
-    fc.assert(
+    await fc.assert(
       fc.property(
         written,
         fc.array(fc.boolean(), { minLength: 30, maxLength: 30 }),
@@ -59,10 +59,10 @@ suite('a filtered frame', () => {
     );
   });
 
-  test('can be filtered again', () => {
+  test('can be filtered again', async () => {
     const first = new FrameFilter();
     const second = new FrameFilter();
-    fc.assert(
+    await fc.assert(
       fc.property(written, fc.integer({ min: 2, max: 5 }), fc.integer({ min: 2, max: 5 }), (records, left, right) => {
         const { bytes, view } = frameOf(7, 0, records, 0);
         const once = first.filter(

@@ -1,7 +1,7 @@
 /** Headers in frames: what is written is read, kept by cuts and filters, and never believed unchecked. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { cutFrame } from '../../src/record/frame-cut.ts';
 import { FrameFilter } from '../../src/record/frame-filter.ts';
@@ -41,8 +41,8 @@ function checkHolds(frame: Uint8Array, expected: readonly StreamRecord[]): void 
 }
 
 suite('a frame with headers', () => {
-  test('gives back what was written', () => {
-    fc.assert(
+  test('gives back what was written', async () => {
+    await fc.assert(
       fc.property(records, (written) => {
         const frame = encodeFrame(written);
         const read = decode(frame);
@@ -58,8 +58,8 @@ suite('a frame with headers', () => {
     );
   });
 
-  test('is read by a point read only as far as it was decompressed, into copies', () => {
-    fc.assert(
+  test('is read by a point read only as far as it was decompressed, into copies', async () => {
+    await fc.assert(
       fc.property(records, (written) => {
         const frame = encodeFrame(written);
         for (const record of decode(frame)) {
@@ -72,9 +72,9 @@ suite('a frame with headers', () => {
     );
   });
 
-  test('keeps them when it is cut or filtered, and loses its flag with the last of them', () => {
+  test('keeps them when it is cut or filtered, and loses its flag with the last of them', async () => {
     const filter = new FrameFilter();
-    fc.assert(
+    await fc.assert(
       fc.property(records, fc.nat(255), (written, bits) => {
         const frame = encodeFrame(written);
         const all = decode(frame);

@@ -1,7 +1,7 @@
 /** Frames that nobody wrote: whatever the bytes are, a reader gives records out of those bytes, or a coded error. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { isMillraceError, MillraceError } from '../../src/errors/millrace-error.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../src/record/frame-format.ts';
@@ -97,9 +97,9 @@ describe('a frame that was changed', () => {
     });
   }
 
-  it('is read inside its bounds or refused after any number of random changes', () => {
+  it('is read inside its bounds or refused after any number of random changes', async () => {
     const change = fc.tuple(fc.nat(1000), fc.oneof(fc.nat(255), fc.constantFrom(0, 0x7f, 0x80, 0xff)));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(change, { minLength: 1, maxLength: 12 }),
         fc.boolean(),
@@ -115,8 +115,8 @@ describe('a frame that was changed', () => {
     );
   });
 
-  it('is read inside its bounds or refused when it is made of noise', () => {
-    fc.assert(
+  it('is read inside its bounds or refused when it is made of noise', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 48, maxLength: 400 }), (noise) => {
         readUnordered(guarded(noise));
       }),

@@ -1,7 +1,7 @@
 /** Key fields and publishers' marks, held against plain concatenations of buffers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { copyShort, viewOf } from '../../src/base/bytes.ts';
 import { EncodedKey } from '../../src/record/header-format.ts';
 import { keyField, releaseKey } from '../../src/record/header-input.ts';
@@ -19,7 +19,7 @@ function plainField(key: string, headers: readonly HeaderInput[]): Buffer {
   return Buffer.concat([Buffer.from(Uint32Array.of(Buffer.byteLength(key)).buffer), Buffer.from(key), ...parts]);
 }
 
-test('key fields have their plain encoding, whichever others are released', () => {
+test('key fields have their plain encoding, whichever others are released', async () => {
   const unit = fc.constantFrom('a', '\0', '\x7f', '\x80', '\u0100', '€', '🌾', '\ud83c', '\udf3e');
   const repeated = fc.tuple(unit, fc.constantFrom(40, 41, 127, 128, 255, 256, 600)).map(([one, n]) => one.repeat(n));
   const text = fc.oneof(fc.string(), fc.string({ unit }), repeated);
@@ -36,7 +36,7 @@ test('key fields have their plain encoding, whichever others are released', () =
       for (const [unused] of kept.splice(released, 1)) releaseKey(unused);
     }
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
 test('a repeated name may end at any byte around the end of a page', () => {
@@ -64,12 +64,12 @@ test('a mark of any length is padded with zeros, and told from that of another p
   }
 });
 
-test('a short copy keeps every bit, also of bytes that read as NaN', () => {
+test('a short copy keeps every bit, also of bytes that read as NaN', async () => {
   const content = fc.array(fc.constantFrom(0, 1, 0x7f, 0xf0, 0xff), { maxLength: 80, size: 'max' });
   const property = fc.property(content, (bytes) => {
     const target = Buffer.alloc(bytes.length + 3, 9);
     copyShort(viewOf(Buffer.of(8, ...bytes, 8)), 1, bytes.length, viewOf(target), 2);
     assert.deepEqual([...target], [9, 9, ...bytes, 9]);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

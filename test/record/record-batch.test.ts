@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, FRAME_KIND, recordBytes } from '../../src/record/frame-format.ts';
 import { frameProblem, frameTimestamps, readFrameHeader } from '../../src/record/frame-reader.ts';
@@ -63,8 +63,8 @@ function attempt<T>(read: () => T): T | 'corrupt' {
 }
 
 describe('a batch of records', () => {
-  it('holds what was written: keys, values, tombstones, timestamps, offsets with and without gaps', () => {
-    fc.assert(
+  it('holds what was written: keys, values, tombstones, timestamps, offsets with and without gaps', async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(2 ** 50), (groups, base) => {
         const { frames: encoded, expected, end } = encodeAll(groups, base);
         const batch = RecordBatch.decode(encoded, ORIGIN, 0, Infinity);
@@ -76,8 +76,8 @@ describe('a batch of records', () => {
     );
   });
 
-  it('has the records that a search of the frames finds one by one, as copies', () => {
-    fc.assert(
+  it('has the records that a search of the frames finds one by one, as copies', async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(1_000), (groups, base) => {
         const { frames: encoded, expected, end } = encodeAll(groups, base);
         const origin = { name: 'test', baseOffset: 7 };
@@ -94,8 +94,8 @@ describe('a batch of records', () => {
     );
   });
 
-  it('is searched for one record without a look at bytes that were not reached, or far behind the record', () => {
-    fc.assert(
+  it('is searched for one record without a look at bytes that were not reached, or far behind the record', async () => {
+    await fc.assert(
       fc.property(frames, (groups) => {
         const { frames: encoded, expected } = encodeAll(groups, 0);
         for (const [index, record] of expected.entries()) {
@@ -135,8 +135,8 @@ describe('a batch of records', () => {
     }
   });
 
-  it('is refused or read alike by a search for one record, whatever byte of its frames is changed', () => {
-    fc.assert(
+  it('is refused or read alike by a search for one record, whatever byte of its frames is changed', async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(), fc.nat(255), (groups, place, value) => {
         const { frames: encoded, expected } = encodeAll(groups, 0);
         encoded[place % encoded.length] = value;
@@ -151,8 +151,8 @@ describe('a batch of records', () => {
     );
   });
 
-  it('holds exactly the records of the range that was asked for', () => {
-    fc.assert(
+  it('holds exactly the records of the range that was asked for', async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(60), fc.nat(60), (groups, from, length) => {
         const { frames: encoded, expected, end } = encodeAll(groups, 10);
         const to = from + length;
@@ -179,8 +179,8 @@ describe('a batch of records', () => {
     assert.deepEqual([batch.offset(0), batch.nextOffset], [2 ** 40 + 5, 2 ** 40 + 6]);
   });
 
-  it('gives single fields as it gives whole records', () => {
-    fc.assert(
+  it('gives single fields as it gives whole records', async () => {
+    await fc.assert(
       fc.property(frames, (groups) => {
         const batch = RecordBatch.decode(encodeAll(groups, 3).frames, ORIGIN, 0, Infinity);
         for (let index = 0; index < batch.length; index += 1) {
@@ -194,8 +194,8 @@ describe('a batch of records', () => {
     );
   });
 
-  it('finds a record by its offset, and the first one at or after a time', () => {
-    fc.assert(
+  it('finds a record by its offset, and the first one at or after a time', async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(200), fc.integer({ min: -(2 ** 30), max: 2 ** 30 }), (groups, offset, timestamp) => {
         const { frames: encoded, expected } = encodeAll(groups, 0);
         const batch = RecordBatch.decode(encoded, ORIGIN, 0, Infinity);
@@ -211,8 +211,8 @@ describe('a batch of records', () => {
     );
   });
 
-  it('splits into a first part and a rest that are batches themselves', () => {
-    fc.assert(
+  it('splits into a first part and a rest that are batches themselves', async () => {
+    await fc.assert(
       fc.property(frames, fc.nat(30), (groups, count) => {
         const { frames: encoded, expected, end } = encodeAll(groups, 7);
         const batch = RecordBatch.decode(encoded, ORIGIN, 0, Infinity);
@@ -255,8 +255,8 @@ describe('a batch of records', () => {
 });
 
 describe('a frame', () => {
-  it('takes the bytes that the formula says, padded with zeros', () => {
-    fc.assert(
+  it('takes the bytes that the formula says, padded with zeros', async () => {
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), (records) => {
         const dense = records.map((each) => ({ ...each, skipped: 0 }));
         const frame = encodeFrame(dense);
@@ -273,8 +273,8 @@ describe('a frame', () => {
     );
   });
 
-  it('knows its earliest and latest timestamp', () => {
-    fc.assert(
+  it('knows its earliest and latest timestamp', async () => {
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), (records) => {
         const frame = encodeFrame(records);
         const times = records.map(({ timestamp }) => timestamp);
@@ -297,12 +297,12 @@ describe('a frame', () => {
     }
   });
 
-  it('holds text as its UTF-8 bytes, whatever the text is made of', () => {
+  it('holds text as its UTF-8 bytes, whatever the text is made of', async () => {
     const text = fc.oneof(
       fc.string({ unit: 'binary', maxLength: 60 }),
       fc.constantFrom('', '\u{1f600}'.repeat(10), '\ud800', 'a\udc00b', '\uffff\u0000'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(text, bytes(9), (value, key) => {
         const room = recordBytes(key?.length ?? 0, valueRoom(value));
         const memory = new FrameMemory(new ArrayBuffer(Math.ceil((room + 8) / 8) * 8));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RecordBatch, Stream } from '../../src/index.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
@@ -54,7 +54,7 @@ test('a cursor finds what record() returns, in the memtable, in segments and bet
   const store = await new StoreFolder(t).open({ compaction: false });
   let streams = 0;
   let removed = 0;
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(record, { minLength: 1, maxLength: 40, size: 'max' }),
     fc.constantFrom('lz4', 'none'),
     async (records, compression) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { KEY_BYTES_MAX } from '../../src/limits/limits.ts';
 import { checkRecord, checkTimestamp, isBareValue, keyBytes, valueRoom } from '../../src/record/record-input.ts';
@@ -9,8 +9,8 @@ const INVALID = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
 const TOO_LARGE = { code: 'ERR_MILLRACE_RECORD_TOO_LARGE' };
 
 describe('the value of a record', () => {
-  it('needs no more room than was asked for, whatever the text', () => {
-    fc.assert(
+  it('needs no more room than was asked for, whatever the text', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 200 }), fc.integer({ min: 1, max: 100 }), (text, times) => {
         const value = text.repeat(times);
         assert.ok(Buffer.byteLength(value) <= valueRoom(value));

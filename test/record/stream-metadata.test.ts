@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { METADATA_BYTES_MAX, METADATA_DEPTH_MAX } from '../../src/limits/limits.ts';
 import { metadataText, type StreamMetadata } from '../../src/record/stream-metadata.ts';
 import { coded } from '../support/test-store.ts';
@@ -15,9 +15,9 @@ function nested(depth: number, wrap: (inner: unknown) => StreamMetadata = (a) =>
 }
 
 suite('metadata as text', () => {
-  test('is what JSON.stringify writes', () => {
+  test('is what JSON.stringify writes', async () => {
     const objects = fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue({ maxDepth: 3 }), { minKeys: 1 });
-    fc.assert(fc.property(objects, (metadata) => assert.equal(metadataText(metadata), JSON.stringify(metadata))));
+    await fc.assert(fc.property(objects, (metadata) => assert.equal(metadataText(metadata), JSON.stringify(metadata))));
     assert.equal(metadataText(runInNewContext('({ a: [{}] })') as StreamMetadata), '{"a":[{}]}');
   });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { OVERTAKEN_DAYS } from '../../src/limits/limits.ts';
 import { ageOvertaken, isEvictionMarker, surplusDateMarkers } from '../../src/record/tracking-eviction.ts';
 
@@ -11,9 +11,9 @@ function age(offsets: Map<string, number>, firstOffset: number, today: number): 
   }
 }
 
-test('a consumer goes on the eighth day after it was overtaken, and markers stay few', () => {
+test('a consumer goes on the eighth day after it was overtaken, and markers stay few', async () => {
   const steps = fc.array(fc.record({ days: fc.nat(3), trim: fc.nat(3) }), { minLength: 20, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (history) => {
       const offsets = new Map(Array.from({ length: 50 }, (_, offset) => [`at ${offset}`, offset]));
       const overtakenOn: number[] = [];

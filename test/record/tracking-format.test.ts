@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   decodeTracking,
   encodeTracking,
@@ -13,8 +13,8 @@ import {
 } from '../../src/record/tracking-format.ts';
 import { arbitraryEntry, arbitraryReference } from '../support/tracking.ts';
 
-test('entries come back as they were written, in their order', () => {
-  fc.assert(
+test('entries come back as they were written, in their order', async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryEntry, { maxLength: 50 }), (entries) => {
       const bytes = encodeTracking(entries);
       assert.equal(bytes.length, trackingBytes(entries));
@@ -29,8 +29,8 @@ test('a reference of 255 bytes fits, and one more is a bug that is caught', () =
   assert.throws(() => encodeTracking([{ ...longest, reference: 'x'.repeat(256) }]), { name: 'AssertionError' });
 });
 
-test('bytes cut off anywhere are refused or hold whole entries only', () => {
-  fc.assert(
+test('bytes cut off anywhere are refused or hold whole entries only', async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryEntry, { minLength: 1, maxLength: 8 }), fc.nat(), (entries, seed) => {
       const bytes = encodeTracking(entries);
       const cut = seed % bytes.length;
@@ -42,8 +42,8 @@ test('bytes cut off anywhere are refused or hold whole entries only', () => {
   );
 });
 
-test('any bytes are refused, or hold numbers that can be counted with', () => {
-  fc.assert(
+test('any bytes are refused, or hold numbers that can be counted with', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
       const decoded = decodeTracking(bytes);
       if (decoded === undefined) return;
@@ -71,8 +71,8 @@ test('an unknown type, an entry without its reference and a value above 2^53 are
   assert.deepEqual(decodeTracking(new Uint8Array(0)), []);
 });
 
-test("a publisher's mark comes back from its extension, whose length is a multiple of 4", () => {
-  fc.assert(
+test("a publisher's mark comes back from its extension, whose length is a multiple of 4", async () => {
+  await fc.assert(
     fc.property(arbitraryReference, fc.maxSafeNat(), (reference, publishingId) => {
       const referenceBytes = Buffer.from(reference);
       const length = publisherExtensionBytes(referenceBytes.length);

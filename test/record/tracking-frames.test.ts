@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../src/record/frame-format.ts';
 import { frameProblem, readFrameHeader } from '../../src/record/frame-reader.ts';
 import { TRACKING_ENTRY, trackingBytes, type TrackingEntry } from '../../src/record/tracking-format.ts';
@@ -15,8 +15,8 @@ function trackingAt(log: FrameLog, index: number): TrackingEntry[] {
   return trackingIn(log.view, at, header);
 }
 
-test('a tracking frame says what was put into it, in the bytes that were foreseen', () => {
-  fc.assert(
+test('a tracking frame says what was put into it, in the bytes that were foreseen', async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryEntry, { maxLength: 20 }), (entries) => {
       const log = new FrameLog(5);
       log.track(entries);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PUBLISHERS_MAX } from '../../src/limits/limits.ts';
 import { TRACKING_ENTRY, trackingBytes, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { coalesce, TrackingState } from '../../src/record/tracking-state.ts';
@@ -18,8 +18,8 @@ function contentOf(state: TrackingState): unknown {
   return [[...state.offsets].sort(), [...state.publishers]];
 }
 
-test('coalesced entries say the same on top of anything, and repeated they say it again', () => {
-  fc.assert(
+test('coalesced entries say the same on top of anything, and repeated they say it again', async () => {
+  await fc.assert(
     fc.property(entries, entries, (before, delta) => {
       const whole = contentOf(stateOf(before, delta));
       const short = coalesce(delta);
@@ -33,8 +33,8 @@ test('coalesced entries say the same on top of anything, and repeated they say i
   );
 });
 
-test('entries of a filling that are applied twice, as after a crash, change nothing the second time', () => {
-  fc.assert(
+test('entries of a filling that are applied twice, as after a crash, change nothing the second time', async () => {
+  await fc.assert(
     fc.property(entries, entries, (before, delta) => {
       const once = stateOf(before, coalesce(delta));
       const twice = stateOf(before, coalesce(delta), delta);
@@ -44,8 +44,8 @@ test('entries of a filling that are applied twice, as after a crash, change noth
   );
 });
 
-test('coalesced entries name each reference once, and cut once at most', () => {
-  fc.assert(
+test('coalesced entries name each reference once, and cut once at most', async () => {
+  await fc.assert(
     fc.property(entries, (delta) => {
       const short = coalesce(delta);
       const names = short.map((entry) => {
@@ -59,8 +59,8 @@ test('coalesced entries name each reference once, and cut once at most', () => {
   );
 });
 
-test('a snapshot holds the whole state and replaces whatever was there', () => {
-  fc.assert(
+test('a snapshot holds the whole state and replaces whatever was there', async () => {
+  await fc.assert(
     fc.property(entries, entries, (history, other) => {
       const state = stateOf(history);
       const loaded = stateOf(other);
@@ -72,8 +72,8 @@ test('a snapshot holds the whole state and replaces whatever was there', () => {
   );
 });
 
-test('a cut leaves no consumer and no publisher beyond the end, and all others alone', () => {
-  fc.assert(
+test('a cut leaves no consumer and no publisher beyond the end, and all others alone', async () => {
+  await fc.assert(
     fc.property(entries, fc.nat({ max: 100 }), (history, nextOffset) => {
       const before = stateOf(history);
       const state = stateOf(history);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { scaled, short, shortScaled } from '../../src/products/report/format.ts';
 import { linePlot } from '../../src/products/report/line-plot.ts';
 import { linearScale, logScale, percentileScale, type Scale } from '../../src/products/report/scale.ts';
@@ -12,8 +12,8 @@ function checkScale({ share, ticks }: Scale, from: number, to: number): void {
 }
 
 suite('scales', () => {
-  test('a linear scale has a few round marks, whatever it spans', () => {
-    fc.assert(
+  test('a linear scale has a few round marks, whatever it spans', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 1e-6, max: 1e12, noNaN: true }), (to) => {
         const scale = linearScale(0, to);
         checkScale(scale, 0, to);

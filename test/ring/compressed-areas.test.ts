@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { MIB, RING_BYTES_MAX, SLOTS_MAX } from '../../src/limits/limits.ts';
 import { CompressedAreas } from '../../src/ring/compressed-areas.ts';
@@ -10,8 +10,8 @@ import { LaneWords } from '../../src/ring/lane-words.ts';
 
 const GEOMETRY = { slots: 3, slotBytes: 64 * 1024 };
 
-test('a filling keeps its area until its flush is committed, and the next owner finds it empty', () => {
-  fc.assert(
+test('a filling keeps its area until its flush is committed, and the next owner finds it empty', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom('take', 'take', 'skip', 'release'), { maxLength: 40 }), (steps) => {
       const ring = new SharedArrayBuffer(ringBytes(GEOMETRY, true));
       const [areas, reader] = [new CompressedAreas(ring, GEOMETRY), new CompressedAreas(ring, GEOMETRY)];

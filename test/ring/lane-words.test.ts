@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { SLOT_BYTES_MAX, SLOTS_MAX } from '../../src/limits/limits.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
@@ -9,8 +9,8 @@ import { LaneWords, NOT_ENDED, RECYCLED, widen } from '../../src/ring/lane-words
 let words: LaneWords;
 
 describe('a counter of 32 bits', () => {
-  it('widens to the next number with those low bits', () => {
-    fc.assert(
+  it('widens to the next number with those low bits', async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 50), fc.nat(2 ** 32 - 1), (last, step) => {
         assert.equal(widen(last, ((last + step) % 2 ** 32) | 0), last + step);
       }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
@@ -15,8 +15,8 @@ describe('log positions', () => {
   const { slots, slotBytes } = SMALL_RING;
   const ends = fc.array(fc.integer({ min: 2, max: slotBytes / PAGE_BYTES }).map((pages) => pages * PAGE_BYTES));
 
-  it('count the bytes used, order the bytes of the ring and lead back to them, recovered ones too', () => {
-    fc.assert(
+  it('count the bytes used, order the bytes of the ring and lead back to them, recovered ones too', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: slots, max: 2 ** 45 }), ends, (first, lengths) => {
         const positions = new LogPositions(SMALL_RING, first);
         for (const length of lengths) positions.endFilling(length);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { BLOCK_BYTES_OFFERED, BLOCK_BYTES_TARGET, KIB, MIB } from '../../src/limits/limits.ts';
 import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, blockBytes } from '../../src/ring/block-format.ts';
@@ -333,8 +333,8 @@ describe('a ring as a queue of blocks', () => {
     { slotSequence: 2 ** 14 - 3, blockSequence: 2 ** 32 - 10 },
     { slotSequence: 2 ** 20, blockSequence: 2 ** 31 - 10 },
   ]) {
-    it(`gives back what was put in, from block ${start.blockSequence} on`, () => {
-      fc.assert(
+    it(`gives back what was put in, from block ${start.blockSequence} on`, async () => {
+      await fc.assert(
         fc.property(
           fc.integer({ min: 2, max: 4 }),
           fc.array(command, { minLength: 20, maxLength: 150 }),
@@ -345,7 +345,7 @@ describe('a ring as a queue of blocks', () => {
             model.run({ do: 'takeAll' });
           },
         ),
-        { numRuns: 100, includeErrorInReport: true },
+        { numRuns: 100 },
       );
     });
   }

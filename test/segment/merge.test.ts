@@ -1,7 +1,7 @@
 /** Chunks that move from one segment to another as they are, and runs whose offsets the coordinator assigns. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
@@ -101,7 +101,7 @@ describe('a relative run', () => {
 
   it('becomes absolute when it is merged, though its frames stay as they are', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(2 ** 45), fc.nat(5), fc.nat(5), async (base, left, right) => {
+      fc.property(fc.nat(2 ** 45), fc.nat(5), fc.nat(5), async (base, left, right) => {
         const values = (count: number): string[] => Array.from({ length: count + 1 }, (_, index) => `value ${index}`);
         const inputs = [
           { chunks: await chunksOf(await oneRun(0, values(left), true)), base },

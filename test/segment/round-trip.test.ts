@@ -1,7 +1,7 @@
 /** Random segments against a model: what goes in comes out, through the footer and without it. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { CHUNK_HEADER_BYTES, CHUNK_TYPE, chunkBytes } from '../../src/segment/chunk-format.ts';
@@ -147,7 +147,7 @@ describe('a segment', () => {
 
   it('gives back what was written, whatever the sizes of chunks and reads', async () => {
     await fc.assert(
-      fc.asyncProperty(runs, fc.constantFrom(8, 64, 96, 4096, 1 << 20), async (drafts, readBytes) => {
+      fc.property(runs, fc.constantFrom(8, 64, 96, 4096, 1 << 20), async (drafts, readBytes) => {
         const model = modelOf(drafts);
         const content = await write(model);
         assert.equal(content.length % PAGE_BYTES, 0);
@@ -159,7 +159,7 @@ describe('a segment', () => {
 
   it('finds chunks by offset and by timestamp as a search through all of them would', async () => {
     await fc.assert(
-      fc.asyncProperty(runs, fc.array(fc.nat(5000)), fc.array(fc.integer()), async (drafts, offsets, timestamps) => {
+      fc.property(runs, fc.array(fc.nat(5000)), fc.array(fc.integer()), async (drafts, offsets, timestamps) => {
         const model = modelOf(drafts);
         const { footer } = await SegmentReader.open(new MemorySource(await write(model)), EXPECTED);
         for (const [index, { chunks }] of model.entries()) {
@@ -184,7 +184,7 @@ describe('a segment', () => {
 
   it('finds runs by position as a search through all of them would', async () => {
     await fc.assert(
-      fc.asyncProperty(runs, async (drafts) => {
+      fc.property(runs, async (drafts) => {
         const model = modelOf(drafts);
         const { footer } = await SegmentReader.open(new MemorySource(await write(model)), EXPECTED);
         const all = [...footer.listRuns()];
@@ -199,7 +199,7 @@ describe('a segment', () => {
 
   it('passes verification', async () => {
     await fc.assert(
-      fc.asyncProperty(runs, async (drafts) => {
+      fc.property(runs, async (drafts) => {
         const model = modelOf(drafts);
         const report = await verifySegment(new MemorySource(await write(model)), EXPECTED);
         assert.deepEqual(report.problems, []);
@@ -215,7 +215,7 @@ describe('a segment', () => {
 
   it('is the same bytes again when it is written again', async () => {
     await fc.assert(
-      fc.asyncProperty(runs, async (drafts) => {
+      fc.property(runs, async (drafts) => {
         assert.equal(Buffer.compare(await write(modelOf(drafts)), await write(modelOf(drafts))), 0);
       }),
       { numRuns: 30 },

@@ -1,6 +1,6 @@
 /** The feeds of a random history. Every value ends with a serial number, and those ascend in the order of the calls. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Feed, Store } from '../../src/index.ts';
 import { anyShare } from '../support/any-share.ts';
 import { assertAscending, auditFeeds, type Fed, fedOf, Sightings } from '../support/feed-audit.ts';

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { OpenOptions, Store, Stream, StreamRecord } from '../../src/index.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { anyShare } from '../support/any-share.ts';
@@ -417,7 +417,7 @@ for (const [kind, diskless, numRuns] of [
   ['a diskless store', true, shortOrLong(2, 6)],
 ] as const) {
   test(`any history of ${kind} reads as plain lists would, before and after kills`, async (t) => {
-    const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 26 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 8, maxLength: 26 }), async (steps) => {
       const run = await Run.start(t, diskless);
       for (const action of steps) await run.take(action);
       await run.finish();
@@ -429,7 +429,7 @@ for (const [kind, diskless, numRuns] of [
     const actions = fc.array(step, { minLength: 1, maxLength: 4 });
     const rounds = fc.array(fc.tuple(feedStep, actions), { minLength: 6, maxLength: 9 });
     const compressing = { ...SMALL_WAL, compression: 'always' };
-    const property = fc.asyncProperty(rounds, async (rounds) => {
+    const property = fc.property(rounds, async (rounds) => {
       const run = await Run.start(t, diskless);
       for (const [round, [first, actions]] of rounds.entries()) {
         for (const [feed, prefix] of round === 1 ? Object.entries({ one: '', two: 'a' }) : []) {
@@ -456,7 +456,7 @@ test('histories read as plain lists would when jobs run in small steps and stop 
   });
   const rounds = fc.array(round, { minLength: 3, maxLength: 5 });
   const appends = NAMES.map((name): Append => ({ name, count: 4, bytes: 50, headers: [], miss: 0 }));
-  const property = fc.asyncProperty(fc.boolean(), rounds, async (diskless, rounds) => {
+  const property = fc.property(fc.boolean(), rounds, async (diskless, rounds) => {
     const run = await Run.start(t, diskless, { ...systemEnvironment, jobLimits: SMALL_JOB_LIMITS });
     for (const { flushes, jobSteps, force, actions } of rounds) {
       for (let flush = 0; flush < flushes; flush += 1) {

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { open, type RecordBatch, type Store, type Stream } from '../../src/index.ts';
 import { anyShare } from '../support/any-share.ts';
 import { coded, flushesSettled, openStore, SMALL_WAL } from '../support/test-store.ts';
@@ -316,7 +316,7 @@ async function play(t: TestContext, steps: readonly Step[]): Promise<void> {
 
 test('a stream is what a plain array is, whatever it is appended to, cut, trimmed, flushed, killed and opened', async (t) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => play(t, steps)),
+    fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => play(t, steps)),
     { numRuns: shortOrLong(6, 15), endOnFailure: true },
   );
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { MillraceError } from '../../src/errors/millrace-error.ts';
 import { silence } from '../../src/errors/warnings.ts';
@@ -14,7 +14,7 @@ for (const options of [{ wal: ring }, { wal: false, diskless: { ...ring, interva
     const length = fc.oneof(fc.nat(3), fc.nat(300), fc.constantFrom(64 * KIB - 1, 64 * KIB, 100_000));
     const chunk = fc.record({ lengths: fc.array(length), isEnded: fc.boolean(), short: fc.constantFrom(0, 9_000) });
     let run = 0;
-    const property = fc.asyncProperty(fc.array(chunk, { maxLength: 4 }), async (chunks) => {
+    const property = fc.property(fc.array(chunk, { maxLength: 4 }), async (chunks) => {
       const stream = await store.stream(`run-${(run += 1)}`);
       const expected: string[] = [];
       const appends = chunks.map(async ({ lengths, isEnded, short }) => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 
 const WRONG: readonly [string, unknown][] = [
@@ -77,7 +77,7 @@ test('every other name works, is a stream of its own, and survives a reopening',
 
 test('any text either is a usable name or is refused with its code', async (t) => {
   const store = await openStore(t);
-  const property = fc.asyncProperty(fc.string({ unit: 'binary', maxLength: 300 }), async (name) => {
+  const property = fc.property(fc.string({ unit: 'binary', maxLength: 300 }), async (name) => {
     try {
       assert.equal((await store.stream(name)).name, name);
       assert.ok((await store.streams()).some((stream) => stream.name === name));

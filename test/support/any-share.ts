@@ -1,5 +1,5 @@
 /** Shares of a whole, all over its length. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const STEPS = 1_000;
 

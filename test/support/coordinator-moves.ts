@@ -2,7 +2,7 @@
  * Random moves for a pair of coordinators. There is no model: what one answers is right when the other says the same,
  * so that moves may be odd - wrong tokens, partial coverage, garbage for arguments - and need not be judged here.
  */
-import type fc from 'fast-check';
+import type * as fc from 'fast-check';
 import type { ManualClock } from '../../src/base/clock.ts';
 import type {
   CommitRun,

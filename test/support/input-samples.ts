@@ -1,6 +1,6 @@
 /** Lines, and the forms in which people bring them. */
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
   plain: (text) => Buffer.from(text),

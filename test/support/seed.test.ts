@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
+import { SAME_WORKERS } from './child-options.ts';
 import { parseSeed, SEED } from './seed.ts';
 
 function casesOfNewProcess(seed: string) {
   const preload = `--import=${new URL('property-settings.ts', import.meta.url).href}`;
-  const program = 'import fc from "fast-check"; console.log(fc.sample(fc.nat(), 20).join())';
+  const program = 'import * as fc from "fast-check"; console.log((await fc.sample(fc.nat(), 20)).join())';
   return execFileSync(process.execPath, [preload, '--input-type=module', '-e', program], {
     cwd: import.meta.dirname,
     env: { ...process.env, MILLRACE_SEED: seed },
@@ -14,8 +15,9 @@ function casesOfNewProcess(seed: string) {
   });
 }
 
-test('the test runner gives properties the seed of the run', () => {
-  assert.deepEqual(fc.sample(fc.nat(), 20), fc.sample(fc.nat(), { numRuns: 20, seed: SEED }));
+const skip = SAME_WORKERS.length === 0 && 'this file was not started by npm test';
+test('the test runner gives properties the seed of the run', { skip }, async () => {
+  assert.deepEqual(await fc.sample(fc.nat(), 20), await fc.sample(fc.nat(), { numRuns: 20, seed: SEED }));
 });
 
 test('every process draws the same cases unless MILLRACE_SEED changes them', () => {
@@ -24,8 +26,8 @@ test('every process draws the same cases unless MILLRACE_SEED changes them', () 
   assert.notEqual(casesOfNewProcess('77'), cases);
 });
 
-test('a negative seed from a fast-check report draws the cases of that report', () => {
-  assert.equal(casesOfNewProcess('-5').trim(), fc.sample(fc.nat(), { numRuns: 20, seed: -5 }).join());
+test('a negative seed from a fast-check report draws the cases of that report', async () => {
+  assert.equal(casesOfNewProcess('-5').trim(), (await fc.sample(fc.nat(), { numRuns: 20, seed: -5 })).join());
 });
 
 test('a seed that is not a 32-bit integer is refused', () => {

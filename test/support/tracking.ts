@@ -1,5 +1,5 @@
 /** Tracking for properties: few references and small offsets, so that entries meet each other. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 
 /** Any well-formed reference, mostly short ones. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import type { FileHandle } from '../../src/base/file-system.ts';
 import { isSystemError } from '../../src/base/system-error.ts';
@@ -157,7 +157,7 @@ describe('faults of a simulated disk', () => {
 });
 
 describe('a simulated disk', () => {
-  it('holds files as arrays of bytes hold them, whatever is written, cut and lost with everything synced', () => {
+  it('holds files as arrays of bytes hold them, whatever is written, cut and lost with everything synced', async () => {
     const step = fc.oneof(
       fc.record({
         at: fc.nat(9_000),
@@ -167,7 +167,7 @@ describe('a simulated disk', () => {
       fc.record({ size: fc.nat(12_000) }),
       fc.record({ lose: fc.nat() }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         let { disk, file } = diskWith('');
         let model = new Uint8Array(0);

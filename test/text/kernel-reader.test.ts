@@ -1,7 +1,7 @@
 /** The kernel is a second path from lines to records, and must not give a second answer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { StagedRecords } from '../../src/append/staged-records.ts';
 import { textMemory } from '../../src/codec/text-memory.ts';
 import { HEADER_NAME_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX } from '../../src/limits/limits.ts';
@@ -46,22 +46,16 @@ test('mutated lines give the same records, rejects, warnings, errors and places 
     fromLine: fc.constantFrom(1, 1, 1, 4),
     raw: fc.boolean(),
   });
-  const property = fc.asyncProperty(
-    fc.constantFrom(...SAMPLES),
-    edits,
-    places,
-    manner,
-    async (sample, all, cuts, given) => {
-      const [, [text, reading]] = sample;
-      let bytes = firstLines(text, 16);
-      for (const [place, removed, added] of all) {
-        const at = place % bytes.length;
-        bytes = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
-      }
-      const { raw, ...rest } = given;
-      await assertSameRecords(cutAt(bytes, cuts), { ...reading, ...rest, ...(raw && !reading.csv && { raw }) });
-    },
-  );
+  const property = fc.property(fc.constantFrom(...SAMPLES), edits, places, manner, async (sample, all, cuts, given) => {
+    const [, [text, reading]] = sample;
+    let bytes = firstLines(text, 16);
+    for (const [place, removed, added] of all) {
+      const at = place % bytes.length;
+      bytes = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
+    }
+    const { raw, ...rest } = given;
+    await assertSameRecords(cutAt(bytes, cuts), { ...reading, ...rest, ...(raw && !reading.csv && { raw }) });
+  });
   await fc.assert(property, RUNS);
 });
 
@@ -93,7 +87,7 @@ test('generated times are read alike', async () => {
   const units = fc.constantFrom({}, ...(['s', 'ms', 'us', 'ns'] as const).map((timestampUnit) => ({ timestampUnit })));
   const orders = fc.constantFrom({}, { dateOrder: 'dmy' } as const, { dateOrder: 'mdy' } as const);
   const times = fc.array(fc.oneof(date, date, number), { minLength: 12, maxLength: 12 });
-  const property = fc.asyncProperty(times, units, orders, async (all, unit, order) => {
+  const property = fc.property(times, units, orders, async (all, unit, order) => {
     await same(all.map((time) => `{"t":"${time}"}\n`).join(''), { timestampField: 't', ...unit, ...order });
   });
   await fc.assert(property, RUNS);
@@ -124,13 +118,9 @@ test('generated objects give the same field for a path', async () => {
       .map((all) => `{${all.map((pair) => pair.join(' : ')).join()}}`),
   }));
   const path = fc.array(fc.constantFrom('a', 'b', '0', '1', '00', ''), { minLength: 1, maxLength: 3 });
-  const property = fc.asyncProperty(
-    fc.array(object, { minLength: 12, maxLength: 12 }),
-    path,
-    async (objects, parts) => {
-      await same(objects.join('\n'), { keyField: parts.join('.') });
-    },
-  );
+  const property = fc.property(fc.array(object, { minLength: 12, maxLength: 12 }), path, async (objects, parts) => {
+    await same(objects.join('\n'), { keyField: parts.join('.') });
+  });
   await fc.assert(property, RUNS);
 });
 
@@ -162,7 +152,7 @@ test('generated rows are read alike', async () => {
     { quote: 'none' },
     { columns: ['x', 'y', 'z'] },
   );
-  const property = fc.asyncProperty(header, fc.array(row), options, places, async (names, rows, given, cuts) => {
+  const property = fc.property(header, fc.array(row), options, places, async (names, rows, given, cuts) => {
     const text = Buffer.from(`${names}\n${rows.map(([cells, end]) => cells.join() + end).join('')}`);
     await assertSameRecords(cutAt(text, cuts), {
       csv: true,

@@ -1,7 +1,7 @@
 /** The kernel is a second path from records to lines and columns, and must not give a second answer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { snappyUncompress } from 'hyparquet';
 import { textMemory } from '../../src/codec/text-memory.ts';
 import { linesOf } from '../../src/text/kernel-writer.ts';
@@ -43,7 +43,7 @@ const headers = fc.array(fc.tuple(fc.constantFrom('h', '"é\n'), content), { max
 
 test('generated records give the same lines and columns', async () => {
   const record = fc.record({ value: content, key: content, timestamp, headers }, { requiredKeys: ['value'] });
-  await fc.assert(fc.asyncProperty(fc.array(record), assertSameTexts), { numRuns: shortOrLong(300, 20_000) });
+  await fc.assert(fc.property(fc.array(record), assertSameTexts), { numRuns: shortOrLong(300, 20_000) });
 });
 
 test("records beyond the kernel's memory give the same lines and columns", async () => {
@@ -58,7 +58,7 @@ test("records beyond the kernel's memory give the same lines and columns", async
   }
 });
 
-test("the library reads the kernel's Snappy", () => {
+test("the library reads the kernel's Snappy", async () => {
   const compress = (bytes: Buffer) => {
     const parts: Buffer[] = [];
     assert.ok(compressByKernel(bytes, (part) => parts.push(Buffer.from(part))));
@@ -72,6 +72,6 @@ test("the library reads the kernel's Snappy", () => {
     else snappyUncompress(compressed, restored);
     assert.ok(restored.equals(bytes));
   });
-  fc.assert(property);
+  await fc.assert(property);
   assert.ok(compress(Buffer.alloc(1_000_000, 'some text, ')).length < 50_000);
 });

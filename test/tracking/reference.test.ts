@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkReference } from '../../src/tracking/reference.ts';
 import { arbitraryReference } from '../support/tracking.ts';
 import { coded } from '../support/test-store.ts';
 
 const refused = coded('ERR_MILLRACE_INVALID_REFERENCE');
 
-test('any text of 1 to 255 bytes without control characters is a reference', () => {
-  fc.assert(
+test('any text of 1 to 255 bytes without control characters is a reference', async () => {
+  await fc.assert(
     fc.property(
       arbitraryReference.filter((text) => !/\p{Cc}/u.test(text)),
       (text) => checkReference(text),

@@ -1,7 +1,7 @@
 /** One stream's tracking on the writing side, on a simulated clock. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   OVERTAKEN_DAYS,
   REFERENCES_MAX,
@@ -208,7 +208,7 @@ test('what was there when the stream was opened counts toward the next snapshot'
   assert.notEqual(tracker.takeSnapshot(), undefined);
 });
 
-test('a snapshot at any moment equals the log so far, and the deltas behind it complete it', () => {
+test('a snapshot at any moment equals the log so far, and the deltas behind it complete it', async () => {
   const name = fc.constantFrom('a', 'b', 'c');
   const step = fc.oneof(
     fc.record({ do: fc.constant('store' as const), name, offset: fc.nat({ max: 99 }) }),
@@ -219,7 +219,7 @@ test('a snapshot at any moment equals the log so far, and the deltas behind it c
     fc.record({ do: fc.constant('full' as const), isFull: fc.boolean() }),
     fc.constant({ do: 'seal' as const }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const simulation = new SimulatedTracker();
       const { tracker, log } = simulation;

@@ -1,7 +1,7 @@
 /** When consumer offsets are written: simulated days of any workload, without a single real millisecond. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RecentBytes, TRACKING_SETTINGS_DEFAULT, waitBeforeDelta } from '../../src/tracking/tracking-policy.ts';
 import { anyShare } from '../support/any-share.ts';
 import { type LoggedTracking, SimulatedTracker } from '../support/simulated-tracker.ts';
@@ -22,12 +22,12 @@ const phase: fc.Arbitrary<Phase> = fc.record({
   ticks: fc.integer({ min: 1, max: 30 }),
 });
 
-test('for any workload, either tracking is within its budget of user bytes or the interval is at its maximum', () => {
+test('for any workload, either tracking is within its budget of user bytes or the interval is at its maximum', async () => {
   const settings = fc.record({
     budget: anyShare(0.001, 1),
     maxInterval: fc.integer({ min: 1, max: 20_000 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(settings, fc.array(phase, { minLength: 1, maxLength: 8 }), ({ budget, maxInterval }, phases) => {
       const simulation = new SimulatedTracker({ budget, maxInterval });
       const { stream, tracker, log } = simulation;
@@ -53,8 +53,8 @@ test('for any workload, either tracking is within its budget of user bytes or th
   );
 });
 
-test('no stored offset waits longer than the maximum interval', () => {
-  fc.assert(
+test('no stored offset waits longer than the maximum interval', async () => {
+  await fc.assert(
     fc.property(fc.array(phase, { minLength: 1, maxLength: 8 }), (phases) => {
       const simulation = new SimulatedTracker();
       const { stream, tracker, log } = simulation;

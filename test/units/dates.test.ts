@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readDate } from '../../src/units/dates.ts';
 import { coded } from '../support/test-store.ts';
 
@@ -37,17 +37,18 @@ function iso(text: string): string {
 
 suite('dates', () => {
   for (const zone of ZONES) {
-    test(`unambiguous forms mean what they mean to Date.parse, in ${zone}`, () => {
-      inZone(zone, () => {
-        for (const text of UNAMBIGUOUS.trim().split(/ \| |\n +/)) assert.equal(readDate(text), Date.parse(text), text);
-        const dates = fc.date({ min: new Date('1950-01-01'), max: new Date('2200-01-01'), noInvalidDate: true });
-        fc.assert(
-          fc.property(dates, (date) => {
-            const printed = [date.toISOString(), date.toUTCString(), date.toString(), date.toDateString()];
-            for (const text of printed) assert.equal(readDate(text), Date.parse(text), text);
-          }),
-        );
-      });
+    test(`unambiguous forms mean what they mean to Date.parse, in ${zone}`, async () => {
+      const dates = fc.date({ min: new Date('1950-01-01'), max: new Date('2200-01-01'), noInvalidDate: true });
+      const same = (texts: string[]) =>
+        inZone(zone, () => {
+          for (const text of texts) assert.equal(readDate(text), Date.parse(text), text);
+        });
+      same(UNAMBIGUOUS.trim().split(/ \| |\n +/));
+      await fc.assert(
+        fc.property(dates, (date) =>
+          same([date.toISOString(), date.toUTCString(), date.toString(), date.toDateString()]),
+        ),
+      );
     });
   }
 

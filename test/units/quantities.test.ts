@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseBytes, parsePositiveSeconds, parseSeconds } from '../../src/products/cli/arguments.ts';
 import { bytes, duration, size } from '../../src/products/command/text.ts';
 import { bareDurationWarning, bareSizeWarning, readDuration, readSize } from '../../src/units/quantities.ts';
@@ -64,8 +64,8 @@ suite('sizes and durations', () => {
     refuses(readDuration, /such as 7d/, ...neither, 'd', '0d', '0.5ms', '1h30', '30m1h', '1h1h', '1GB', '7d!');
   });
 
-  test('what the command line prints is accepted back', () => {
-    fc.assert(
+  test('what the command line prints is accepted back', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9_999 }), fc.constantFrom(1, 1e3, 2 ** 20, 6e4, DAY, 8e11), (a, b) => {
         const value = a * b;
         assert.deepEqual([parseBytes(size(value)), readDuration(duration(value))], [value, value]);

@@ -1,7 +1,7 @@
 /** Compressed writes leave older bytes between them: recovery passes over those, and erasure removes them. */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { LaneStart } from '../../src/ring/producer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
@@ -86,7 +86,7 @@ before(loadChecksum);
 test('stale blocks between compressed writes never return, over several rounds of the ring', async () => {
   let stale = 0;
   await fc.assert(
-    fc.asyncProperty(fillings, async (history) => {
+    fc.property(fillings, async (history) => {
       const rounds = await Rounds.open();
       for (const writes of history) {
         for (const pages of writes) rounds.write(...pages);
@@ -116,7 +116,7 @@ test('erasure removes the stale blocks between compressed writes, and an outdate
 
 test('an erasure between writes takes nothing that is needed, and leaves nothing that was flushed', async () => {
   await fc.assert(
-    fc.asyncProperty(fillings, fc.infiniteStream(fc.nat(3)), async (history, strides) => {
+    fc.property(fillings, fc.iterator(fc.nat(3), { minLength: Infinity }), async (history, strides) => {
       const rounds = await Rounds.open();
       let running: { steps: Iterator<void, void>; flushed: LaneStart } | undefined;
       for (const writes of history) {

@@ -1,7 +1,7 @@
 /** Recovery and salvage of compressed writes that are torn, corrupt or malformed. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES, viewOf } from '../../src/base/bytes.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
@@ -73,7 +73,7 @@ describe('a compressed write', () => {
   it('leaves a prefix of whole blocks whichever sectors are lost, and the rest never returns', async () => {
     const whole = await written(false);
     await fc.assert(
-      fc.asyncProperty(fc.uniqueArray(fc.integer({ min: 8, max: 31 }), { maxLength: 8 }), async (lost) => {
+      fc.property(fc.uniqueArray(fc.integer({ min: 8, max: 31 }), { maxLength: 8 }), async (lost) => {
         const disk = whole.copy();
         const content = disk.contentOf(PATH);
         let intact = 3;

@@ -1,7 +1,7 @@
 /** Whatever a lane holds, recovery and the flush give the same frames as the producer wrote. */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum, xxh64, xxh64Parts } from '../../src/codec/checksum.ts';
@@ -86,7 +86,7 @@ before(loadChecksum);
 test('compressed blocks bring back every frame of every stream in order, and flush to the same records', async () => {
   let [compressed, all] = [0, 0];
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), async (steps) => {
       const disk = new SimulatedDisk({ directories: [DIRECTORY] });
       const lane = await SteppedLane.open(disk, { geometry, compression: 'always' });
       for (const move of steps) take(lane, move);
@@ -99,7 +99,7 @@ test('compressed blocks bring back every frame of every stream in order, and flu
       compressed += compressionStats(lane.compression).blocks;
       all += lane.producer.blockSequence;
     }),
-    { numRuns: shortOrLong(20, 40), includeErrorInReport: true },
+    { numRuns: shortOrLong(20, 40) },
   );
   assert.ok(compressed > all / 4 && compressed < all, `${compressed} of ${all} blocks were compressed`);
 });

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
@@ -289,7 +289,7 @@ test('in any order of producer, flush, writer and compressor, every block is wri
   decide(t, () => random.below(3) > 0);
   let compressed = 0;
   await fc.assert(
-    fc.asyncProperty(fc.integer(), fc.constantFrom('auto' as const, 'always' as const), async (seed, mode) => {
+    fc.property(fc.integer(), fc.constantFrom('auto' as const, 'always' as const), async (seed, mode) => {
       random = new SeededRandom(seed);
       const pair = await Pair.open(mode);
       const { writer, compressor } = pair.lane;
@@ -310,7 +310,7 @@ test('in any order of producer, flush, writer and compressor, every block is wri
       await pair.check();
       compressed += pair.compressed;
     }),
-    { numRuns: 40, includeErrorInReport: true },
+    { numRuns: 40 },
   );
   assert.ok(compressed > 200, `only ${compressed} blocks were compressed`);
 });

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { groupFrames } from '../../src/flush/slot-frames.ts';
@@ -233,12 +233,12 @@ describe('a lane that keeps losing power', () => {
     it(`brings back all that was acknowledged, and of the rest whole blocks in order: compression ${compression}`, async () => {
       let torn = 0;
       await fc.assert(
-        fc.asyncProperty(steps, async (history) => {
+        fc.property(steps, async (history) => {
           const run = new History(compression);
           await run.run(history);
           torn += run.torn;
         }),
-        { numRuns, includeErrorInReport: true },
+        { numRuns },
       );
       assert.ok(torn > numRuns / 3, `only ${torn} writes were torn`);
     });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, beforeEach, describe, it } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
@@ -352,7 +352,7 @@ describe('a salvage', () => {
       maxLength: 30,
     });
     await fc.assert(
-      fc.asyncProperty(blocks, fc.array(fc.nat(), { minLength: 1, maxLength: 4 }), async (plan, damages) => {
+      fc.property(blocks, fc.array(fc.nat(), { minLength: 1, maxLength: 4 }), async (plan, damages) => {
         disk = new SimulatedDisk({ directories: [DIRECTORY] });
         const lane = await SteppedLane.open(disk);
         const written: string[][] = [];
@@ -395,7 +395,7 @@ describe('a salvage', () => {
         assert.deepEqual(found.sort(), expected.flat().sort());
         await salvage();
       }),
-      { numRuns: 200, includeErrorInReport: true },
+      { numRuns: 200 },
     );
   });
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkStreams } from '../../../bench/start/check.ts';
 import type { CorpusStream } from '../../../bench/start/corpus.ts';
 import { Expectation } from '../../../bench/start/expectation.ts';
@@ -15,8 +15,8 @@ function corpusOf(name: string, values: readonly string[]): CorpusStream {
 const CORPUS = [corpusOf('short', ['a', 'bc']), corpusOf('long', ['x'.repeat(1_000), 'y', 'z'.repeat(100_000)])];
 
 suite('benchmark plan', () => {
-  test('steps cover every record of every stream once, in order', () => {
-    fc.assert(
+  test('steps cover every record of every stream once, in order', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 5_000_000 }), (bytes) => {
         const plan = new Plan(CORPUS, bytes);
         assert.ok(plan.totalBytes >= bytes);
@@ -44,12 +44,12 @@ suite('benchmark plan', () => {
 });
 
 suite('benchmark expectation', () => {
-  test('acknowledgements in any order come to the same records and bytes', () => {
+  test('acknowledgements in any order come to the same records and bytes', async () => {
     const plan = new Plan(CORPUS, 400_000);
     const [, total = 0] = plan.totals;
     const cuts = fc.uniqueArray(fc.integer({ min: 1, max: total - 1 }), { maxLength: 6 });
-    fc.assert(
-      fc.property(cuts, fc.infiniteStream(fc.nat()), (inner, order) => {
+    await fc.assert(
+      fc.property(cuts, fc.iterator(fc.nat(), { minLength: Infinity }), (inner, order) => {
         const bounds = [0, ...inner.sort((left, right) => left - right), total];
         const ranges = bounds.slice(1).map((next, index) => ({ first: bounds[index] ?? 0, next }));
         const expectation = new Expectation(plan);

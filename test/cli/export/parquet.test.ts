@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parquetMetadata, parquetReadObjects } from 'hyparquet';
 import { switchTextKernel } from '../../../src/codec/text-memory.ts';
 import { HEADERS_MAX } from '../../../src/limits/limits.ts';
@@ -87,7 +87,7 @@ test('generated records read back, with the kernel and without it', async (t) =>
   });
   const runs = fc.array(fc.tuple(record, fc.constantFrom(1, 1, 7, 8, 300)));
   const records = runs.map((all) => all.flatMap(([given, count]) => Array<Given>(count).fill(given)));
-  const property = fc.asyncProperty(records, records, fc.boolean(), async (one, other, hasKernel) => {
+  const property = fc.property(records, records, fc.boolean(), async (one, other, hasKernel) => {
     switchTextKernel(hasKernel);
     await assertReadsBack({ one, other });
   });

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TimeHistogram } from '../../../src/products/load/histogram.ts';
 
 suite('histograms of times', () => {
-  test('percentiles are those of the sorted times, to three digits', () => {
+  test('percentiles are those of the sorted times, to three digits', async () => {
     const times = fc.array(fc.double({ min: 0.002, max: 60_000, noNaN: true }), { minLength: 1, maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(times, (samples) => {
         const histogram = new TimeHistogram();
         for (const time of samples) histogram.record(time);

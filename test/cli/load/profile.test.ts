@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { recordsDue, Schedule, segmentsOf } from '../../../src/products/load/profile.ts';
 import { PROFILES } from '../../../src/products/load/settings.ts';
 
@@ -21,8 +21,8 @@ function dueTimes(schedule: Schedule): number[] {
 }
 
 suite('profiles', () => {
-  test('records come due in order, each when as many are due as came before it', () => {
-    fc.assert(
+  test('records come due in order, each when as many are due as came before it', async () => {
+    await fc.assert(
       fc.property(anySettings, (settings) => {
         const segments = segmentsOf(settings);
         const schedule = new Schedule(segments);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, mock, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import { coordinatorContract } from '../../../src/testing/coordinator-contract.ts';

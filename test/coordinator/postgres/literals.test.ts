@@ -1,7 +1,7 @@
 /** Values that travel inside a statement arrive as they would as parameters. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { withValues } from '../../../src/backends/postgres/literals.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
@@ -22,7 +22,7 @@ test('the server reads every value back, however it treats backslashes', { skip 
   for (const conforming of ['on', 'off']) {
     await client.query(`SET standard_conforming_strings = ${conforming}`);
     await fc.assert(
-      fc.asyncProperty(values, async (sent) => {
+      fc.property(values, async (sent) => {
         const { rows } = await client.query({ text: withValues(statement, sent), rowMode: 'array' });
         assert.deepEqual(rows, [sent]);
       }),

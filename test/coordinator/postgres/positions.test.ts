@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { placeRuns } from '../../../src/backends/postgres/positions.ts';
 
 test('a run behind everything gets the next position', () => {
@@ -42,11 +42,11 @@ test('a run that is put between others without replacing one is a mistake', () =
   );
 });
 
-test('whatever is replaced, kept runs stay and positions ascend in the order of the list', () => {
+test('whatever is replaced, kept runs stay and positions ascend in the order of the list', async () => {
   const parts = fc.array(
     fc.record({ span: fc.integer({ min: 1, max: 3 }), replace: fc.boolean(), gap: fc.nat({ max: 4 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(parts, fc.nat({ max: 3 }), (stretches, appended) => {
       const known = new Map<string, number>();
       const keys: string[] = [];

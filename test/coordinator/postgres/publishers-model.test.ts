@@ -1,7 +1,7 @@
 /** A sender whose ids have gaps sends and resends through two processes, while either deletes the stream. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { serve } from '../../../src/server.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -51,7 +51,7 @@ test('exactly the records that the stream has are duplicates', { skip }, async (
   const processes = [await start(), await start()];
   let [histories, refusals] = [0, 0];
   await fc.assert(
-    fc.asyncProperty(fc.array(steps, { minLength: 15, maxLength: 25 }), async (history) => {
+    fc.property(fc.array(steps, { minLength: 15, maxLength: 25 }), async (history) => {
       const name = `s${(histories += 1)}`;
       const held = await Promise.all(processes.map(async ({ store }) => (await store.stream(name)).publisher('p')));
       const isStale = [false, false];

@@ -1,7 +1,7 @@
 /** Random histories of clients that retry, restart and fall silent, checked against what their answers imply. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Budget } from '../../../src/products/kafka/groups/budget.ts';
 import type { Joined, Synced } from '../../../src/products/kafka/groups/messages.ts';
 import { assigned, type Client, outcome, protocols, REBALANCE, SESSION, SimulatedGroup } from './simulated-group.ts';
@@ -116,7 +116,7 @@ class History {
   }
 }
 
-test('after any history the members agree, the group can settle, and nothing leaks', () => {
+test('after any history the members agree, the group can settle, and nothing leaks', async () => {
   const steps = fc.array(STEP, { maxLength: 60, size: 'max' });
   const property = fc.property(steps, fc.constantFrom(0, 3_000), fc.boolean(), (drawn, delay, recovers) => {
     const history = new History(delay);
@@ -128,5 +128,5 @@ test('after any history the members agree, the group can settle, and nothing lea
     history.drain();
     history.checkAnswers();
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });

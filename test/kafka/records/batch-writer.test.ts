@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeBatch, writeGap } from '../../../src/products/kafka/records/batch-writer.ts';
 import { collect, openStore } from '../../support/test-store.ts';
 import { batchesIn } from '../fetch/decode.ts';
@@ -18,7 +18,7 @@ const anyLimits = fc.record({ maxBytes: fc.nat(5_000), logAppendTime: fc.boolean
 
 test('kafkajs reads back any records, in batches within the limit', async (t) => {
   const stream = await (await openStore(t, { wal: { slots: 2, slotBytes: 2 ** 22 } })).stream('s');
-  const property = fc.asyncProperty(fc.array(record, { minLength: 1 }), anyLimits, async (records, limits) => {
+  const property = fc.property(fc.array(record, { minLength: 1 }), anyLimits, async (records, limits) => {
     const from = await stream.appendMany(records);
     const read = [];
     for (let rest of await collect(stream.readBatches({ from }))) {

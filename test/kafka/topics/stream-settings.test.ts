@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { configsInForce, settingsOf } from '../../../src/products/kafka/topics/stream-settings.ts';
 
 const bound = fc.constantFrom('-1', '0', '1', '5000', '9223372036854775807');
@@ -18,11 +18,11 @@ const configs = fc.record(
   { requiredKeys: [] },
 );
 
-test('reported configs say what the stream does, and are as the client gave them while that is true', () => {
+test('reported configs say what the stream does, and are as the client gave them while that is true', async () => {
   const property = fc.property(configs, configs, (stored, other) => {
     assert.deepEqual(configsInForce(stored, settingsOf(stored, 5_000), 5_000), { ...stored });
     const settings = settingsOf(other, 5_000);
     assert.deepEqual(settingsOf(configsInForce(stored, settings, 5_000), 5_000), settings);
   });
-  fc.assert(property, { numRuns: 1_000 });
+  await fc.assert(property, { numRuns: 1_000 });
 });

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DeletePace } from '../../../src/backends/s3/deletion.ts';
 
-test('the pace stays between ten and a thousand keys, whatever the answers are', () => {
-  fc.assert(
+test('the pace stays between ten and a thousand keys, whatever the answers are', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.boolean(), { maxLength: 100 }), (answers) => {
       const pace = new DeletePace();
       for (const isGood of answers) {

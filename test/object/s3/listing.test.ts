@@ -1,7 +1,7 @@
 /** Listings of servers whose pages are empty, unsorted, repeated or without tokens. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { joinPages, ORDER_PROOF_KEYS, type Page, type PageStart } from '../../../src/backends/s3/pages.ts';
 import type { ScriptedAnswer } from '../../support/scripted-server.ts';
 import { coded, collect } from '../../support/test-store.ts';
@@ -75,7 +75,7 @@ describe('joined pages', () => {
 
   test('are the sorted set of their keys', () =>
     fc.assert(
-      fc.asyncProperty(fc.array(fc.array(fc.stringMatching(/^[a-c/-]{1,3}$/))), async (pages) => {
+      fc.property(fc.array(fc.array(fc.stringMatching(/^[a-c/-]{1,3}$/))), async (pages) => {
         assert.deepEqual(await keysOf(served(pages)), [...new Set(pages.flat())].sort());
       }),
     ));

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Retention, Store, Stream } from '../../../src/index.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import { anyShare } from '../../support/any-share.ts';
@@ -257,7 +257,7 @@ test('info counts exactly after any mixture of appends, flushes, trims and limit
     fc.constantFrom({ do: 'flush' as const }, { do: 'compact' as const }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {
       const directory = temporaryDirectory();
       const wal = { ...SMALL_WAL, slots: 4 };
       const store = await openIn(SINGLE_THREAD, { dir: join(directory.path, 'store'), wal, compaction: false });

@@ -1,7 +1,7 @@
 /** Random histories of a table whose live keys fit its limit, against a map, through the stream and through a feed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Store } from '../../../src/index.ts';
 import { shortOrLong } from '../../support/length.ts';
 import { SimulatedHost } from '../../support/simulated-host.ts';
@@ -37,7 +37,7 @@ test('a table keeps its live keys, and a consumer has them all or is told of a g
   t.mock.method(process, 'emitWarning', () => undefined);
   let gaps = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(steps, { minLength: 12, maxLength: 24 }), async (history) => {
+    fc.property(fc.array(steps, { minLength: 12, maxLength: 24 }), async (history) => {
       const host = new SimulatedHost(t);
       let store = await host.open();
       const model = new Map<string, string>();

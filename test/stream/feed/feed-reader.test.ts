@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Feed, type FeedRecord, MillraceError, type Store, type Stream } from '../../../src/index.ts';
 import { Slicer } from '../../../src/base/slices.ts';
 import type { RunsAnswer } from '../../../src/coordinator/coordinator.ts';
@@ -79,7 +79,7 @@ test('any range of a feed has what its streams have, whatever was done to them',
     'delete',
   );
   const steps = fc.array(fc.tuple(kinds, fc.nat(2), fc.nat(400)), { minLength: 25, maxLength: 30 });
-  const property = fc.asyncProperty(steps, async (plan) => {
+  const property = fc.property(steps, async (plan) => {
     const { store, feed } = await setUp(t, 0);
     let end = 0;
     for (const [kind, index, number] of plan) {
