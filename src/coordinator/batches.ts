@@ -12,15 +12,6 @@ export interface BatchPart {
   readonly offsets?: ReadonlyMap<string, number> | undefined;
 }
 
-/** @internal What millrace's own coordinators take with a commit of batches. */
-export interface OrderKeeping {
-  /**
-   * The writer will commit again what is refused for a `publisher`. So that nothing overtakes it, all later batches and
-   * runs of its streams are refused for the same reason.
-   */
-  readonly keepsOrder?: boolean;
-}
-
 /** In order of precedence. The stored answer of a commit holds their indexes. */
 export const REFUSAL_REASONS = ['deleted', 'conflict', 'publisher', 'outOfRange', 'tooManyReferences'] as const;
 

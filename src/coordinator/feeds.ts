@@ -2,7 +2,7 @@
  * Feeds where the coordinator assigns offsets. Only the commit knows where a run goes, so the same step adds the run's
  * entry to the journal of each feed that its stream is in. A journal continues the feed's index from its high
  * watermark: a commit of an absolute run of the index drops the journal's pages below the new one, and consumer offsets
- * of the index are valid up to the journal's end. This is not in the public interface.
+ * of the index are valid up to the journal's end.
  */
 import { INDEX_NAME_PREFIX } from '../record/feed-definition.ts';
 import type { FeedPage } from '../record/feed-page.ts';

@@ -22,7 +22,7 @@ export interface InlineTotals {
 }
 
 export interface InlineCoordinator {
-  /** Prepares the schema. Releases that know no inline objects refuse it from then on. */
+  /** Rejects if the database cannot hold them. */
   enableInline(): Promise<void>;
   reserveInline(count: number): Promise<Reservation>;
   /** By key; objects that are gone are left out. */

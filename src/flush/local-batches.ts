@@ -4,9 +4,8 @@
  */
 import { assert, required } from '../base/assert.ts';
 import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
-import type { BatchAnswer, BatchPart, OrderKeeping } from '../coordinator/batches.ts';
-import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import type { BatchCommit, CommitAnswer } from '../coordinator/coordinator.ts';
+import type { BatchAnswer, BatchPart } from '../coordinator/batches.ts';
+import type { BatchCommit, CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import type { WithContent } from '../coordinator/inline-objects.ts';
 import type { FlushedRun } from './flush-job.ts';
 
@@ -44,7 +43,7 @@ export function* cutsOf(batches: readonly LocalBatch[]): Sliced<Map<number, numb
  * flushed. The answer marks only the runs that were refused for a publisher, and batches behind those stay unjudged.
  */
 export async function commitLocalBatches(
-  coordinator: Pick<CompleteCoordinator, 'commitBatches'>,
+  coordinator: Pick<Coordinator, 'commitBatches'>,
   commit: Omit<BatchCommit, 'batches'> & WithContent,
   runs: readonly FlushedRun[],
   local: readonly LocalBatch[],
@@ -52,7 +51,7 @@ export async function commitLocalBatches(
   await Promise.all(local.flatMap((batch) => batch.prepare() ?? []));
   const { batches, indexes } = await inSlices(inLogOrder(runs, local));
   const { key, bytes, checksum, inline } = commit;
-  const asked: BatchCommit & OrderKeeping = { key, bytes, checksum, runs: commit.runs, batches, keepsOrder: true };
+  const asked: BatchCommit = { key, bytes, checksum, runs: commit.runs, batches, keepsOrder: true };
   const answer = await coordinator.commitBatches({ ...asked, ...(inline && { inline }) });
   const answers = [...answer.runs];
   for (const [batch, index] of indexes) {

@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import { detached } from '../base/detached.ts';
 import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
-import type { CompleteCoordinator, OutageWatch } from '../coordinator/complete/complete-coordinator.ts';
+import type { OutageWatch } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
@@ -61,8 +61,7 @@ export interface LocalFilling {
 }
 
 export interface FlushOptions {
-  readonly coordinator: Coordinator &
-    Pick<CompleteCoordinator, 'commitBatches'> & { readonly outageWatch?: OutageWatch };
+  readonly coordinator: Coordinator & { readonly outageWatch?: OutageWatch };
   readonly runner: JobRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;

@@ -17,7 +17,7 @@ export interface Retention {
   readonly maxAge?: number;
   /**
    * Deletes the stream, with its settings, consumers and publishers, once `maxAge` has emptied it. Needs `maxAge`. A
-   * stream that was never written stays. `ERR_MILLRACE_UNSUPPORTED` with a custom coordinator. Default false.
+   * stream that was never written stays. Default false.
    */
   readonly deleteWhenEmpty?: boolean;
 }

@@ -15,7 +15,7 @@ import type { BatchedOffsetsHold } from './shared-references.ts';
 /** The filling that is open. */
 export interface BatchFilling {
   /** Ends it unless it can take a batch on the streams, with so many streams and offsets. */
-  makeRoom(entries: number, streams: Iterable<{ readonly streamId: number }>): void;
+  makeRoom(entries: number): void;
   add(batch: LocalBatch, entries: number): void;
 }
 
@@ -77,7 +77,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   }
 
   refusal(): undefined {
-    this.#filling.makeRoom(this.entries, this.#parts.keys());
+    this.#filling.makeRoom(this.entries);
     return undefined;
   }
 

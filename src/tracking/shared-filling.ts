@@ -30,16 +30,14 @@ export interface FillingNotes {
 
 export class SharedFilling implements BatchFilling {
   readonly #seal: () => void;
-  readonly #keepsOrder: boolean;
   #claims = new Map<number, FillingClaim[]>();
   /** Those of each stream's last run, by reference. */
   readonly #openClaims = new Map<number, Map<string, Mutable<FillingClaim>>>();
   #batches: LocalBatch[] = [];
   #entries = 0;
 
-  /** `seal` ends the filling, which calls `take`. `keepsOrder`: the coordinator knows `OrderKeeping`. */
-  constructor(seal: () => void, keepsOrder: boolean) {
-    this.#keepsOrder = keepsOrder;
+  /** `seal` ends the filling, which calls `take`. */
+  constructor(seal: () => void) {
     this.#seal = seal;
   }
 
@@ -73,9 +71,8 @@ export class SharedFilling implements BatchFilling {
     else claims.push(claim);
   }
 
-  makeRoom(entries: number, streams: Iterable<{ readonly streamId: number }>): void {
-    const mayOvertake = !this.#keepsOrder && [...streams].some(({ streamId }) => this.#claims.has(streamId));
-    if (mayOvertake || (this.#entries > 0 && this.#entries + entries > FILLING_ENTRIES_MAX)) this.#seal();
+  makeRoom(entries: number): void {
+    if (this.#entries > 0 && this.#entries + entries > FILLING_ENTRIES_MAX) this.#seal();
   }
 
   add(batch: LocalBatch, entries: number): void {

@@ -76,7 +76,8 @@ export function planOf(
 export interface GroupLimits {
   readonly maxInputs: number;
   readonly maxBytes: number;
-  readonly maxRuns: number;
+  /** Default unlimited. */
+  readonly maxRuns?: number;
   /** A group that has reached this much takes no more. Default none. */
   readonly enoughBytes?: number;
 }
@@ -92,7 +93,7 @@ export function groupsOf(objects: readonly ObjectFacts[], limits: GroupLimits): 
       group.length === limits.maxInputs ||
       bytes >= (limits.enoughBytes ?? Infinity) ||
       bytes + object.liveBytes > limits.maxBytes ||
-      runs + object.liveRuns > limits.maxRuns;
+      runs + object.liveRuns > (limits.maxRuns ?? Infinity);
     if (full && group.length > 0) {
       groups.push(group);
       group = [];

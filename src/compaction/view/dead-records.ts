@@ -3,7 +3,7 @@
  * each block of streams, and a block is read again only when one of its streams has changed.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
-import type { CutBlock } from '../../coordinator/complete/cut-runs.ts';
+import type { CutStamp } from '../../coordinator/complete/change-queries.ts';
 import type { CutRun } from '../../coordinator/coordinator.ts';
 import { CHUNK_HEADER_BYTES } from '../../segment/chunk-format.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
@@ -28,7 +28,7 @@ const RUN_WORK = 4;
 
 interface Known {
   /** `undefined` if the block must be read again. */
-  stamp: CutBlock['stamp'];
+  stamp: CutStamp['stamp'] | undefined;
   readonly parts: Map<string, DeadPart>;
 }
 
@@ -40,7 +40,7 @@ export class DeadRecords {
   async load(poll: Poll): Promise<Map<string, DeadPart[]>> {
     const { coordinator, changed, slicer } = poll;
     const [blocks, parts] = [new Map<number, Known>(), new Map<string, DeadPart[]>()];
-    for (const block of await coordinator.cutBlocks()) {
+    for (const block of await coordinator.cutStamps()) {
       let known = this.#known.get(block.from);
       const isReconfigured = changed === 'all' || [...changed.keys()].some((id) => id >= block.from && id < block.to);
       if (known?.stamp === undefined || known.stamp !== block.stamp || isReconfigured)
@@ -54,14 +54,14 @@ export class DeadRecords {
   }
 }
 
-async function readBlock(poll: Poll, block: CutBlock, before: Known | undefined): Promise<Known> {
-  const runs = await block.runs();
+async function readBlock(poll: Poll, { from, to, stamp }: CutStamp, before: Known | undefined): Promise<Known> {
+  const runs = await poll.coordinator.cutRuns({ from, to });
   const streamIds = runs.map(({ streamId }) => streamId);
   const configs = poll.shortestDeadline === Infinity ? undefined : (poll.known ?? (await configsOf(poll, streamIds)));
   const byObject = new Map<string, CutRun[]>();
   for (const run of runs) addTo(byObject, run.objectKey, run);
   await poll.slicer.spend(RUN_WORK * runs.length);
-  const known: Known = { stamp: block.stamp, parts: new Map() };
+  const known: Known = { stamp, parts: new Map() };
   await sideBySide([...byObject], async ([key, cut]) => {
     // An object that is newer than the poll may hold streams whose configs the poll does not know.
     if (!poll.objects.has(key)) known.stamp = undefined;

@@ -54,7 +54,7 @@ export class BatchPlacement {
   /** By stream id, the index of the run that was placed last. */
   readonly #lastRuns = new Map<number, number>();
   readonly #consumers = new Map<number, StagedConsumers>();
-  /** The streams that take nothing more; see `OrderKeeping`. */
+  /** The streams that take nothing more; see `BatchCommit.keepsOrder`. */
   readonly #stopped: Set<number> | undefined;
 
   constructor(state: State, runs: readonly CommitRun[], keepsOrder: boolean) {

@@ -5,7 +5,7 @@
  */
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
-import { type BatchAnswer, type BatchPart, type OrderKeeping, REFUSAL_REASONS } from '../batches.ts';
+import { type BatchAnswer, type BatchPart, REFUSAL_REASONS } from '../batches.ts';
 import type { BatchCommit, BatchCommitAnswer } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
 import { ANSWER_DELETED, type ObjectRow } from '../state/rows.ts';
@@ -16,10 +16,7 @@ import { replayedAnswer } from './commit-object.ts';
 import { conflict, decide, type Decision } from './decision.ts';
 import { checkReserved, checkSameContent } from './object-commands.ts';
 
-export function* commitBatchesSliced(
-  state: State,
-  commit: BatchCommit & OrderKeeping,
-): Sliced<Decision<BatchCommitAnswer>> {
+export function* commitBatchesSliced(state: State, commit: BatchCommit): Sliced<Decision<BatchCommitAnswer>> {
   const { key, bytes, checksum } = commit;
   yield* checkContent(commit, commit.runs.length === 0 ? 0 : 1);
   for (const parts of commit.batches) yield* checkBatch(parts, commit);

@@ -1,5 +1,5 @@
 /** The settings of all streams at one moment, at two bytes per stream. Tables share the blocks that are equal. */
-import type { Sliced } from '../../base/slices.ts';
+import { type Sliced, Slicer } from '../../base/slices.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 
@@ -7,7 +7,7 @@ export const CONFIG_BLOCK_STREAMS = 2048;
 
 /** Consecutive stream ids. Never changed. */
 export interface ConfigBlock {
-  /** Of its streams' ids and settings. */
+  /** Of its streams' ids and settings, as a decimal integer. */
   readonly hash: string;
   readonly configs: readonly StreamConfig[];
   /** For each id an index into `configs`, or -1 without a stream. */
@@ -23,17 +23,20 @@ export function configIn(table: ConfigTable, streamId: number): StreamConfig | u
   return block?.configs[block.places[place] as number];
 }
 
-export function* rulesOf(table: ConfigTable): Sliced<Omit<StreamRules, 'reconfigurations'>> {
+export async function rulesOf(table: ConfigTable): Promise<StreamRules> {
+  const slicer = new Slicer();
   let model: StreamConfig | undefined;
-  let [shortestDeadline, isShared] = [Infinity, true];
-  for (const { configs } of table.values()) {
+  let [shortestDeadline, isShared, hashes] = [Infinity, true, 0n];
+  for (const { configs, hash } of table.values()) {
     for (const config of configs) {
       shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
       isShared &&= haveSameSettings((model ??= config), config);
     }
-    yield configs.length;
+    hashes += BigInt(hash);
+    await slicer.spend(configs.length);
   }
-  return { shortestDeadline, sharedConfig: isShared ? (model ?? STREAM_CONFIG_DEFAULT) : undefined };
+  const sharedConfig = isShared ? (model ?? STREAM_CONFIG_DEFAULT) : undefined;
+  return { shortestDeadline, sharedConfig, reconfigurations: Number(BigInt.asUintN(53, hashes)) };
 }
 
 /** The streams of `before` that have other settings `now`, or were deleted and may have had. */

@@ -9,6 +9,7 @@ import type { StorePaths } from '../directory/paths.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
 import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseMisplacedShared, refuseOutdated } from './misplaced-objects.ts';
+import { closingOnFailure } from '../closing.ts';
 import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
 /** Most objects are read once or twice. Whole blocks pay for the request for the size only in those read more often. */
@@ -35,7 +36,10 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
     const { descriptor } = component;
     const inner = await component.open();
     // Claims are fenced by the write of `OWNER` that comes before each.
-    const guard = ownerGuard(parts, inner, descriptor);
+    const guard = await closingOnFailure((opened) => {
+      opened.push(() => inner.close());
+      return ownerGuard(parts, inner, descriptor);
+    });
     const remote = new GuardedObjectStore(inner, { fence: parts.directory?.lock?.fence, rights: guard });
     const objects = new CachingObjectStore(withInline(remote, parts), {
       maxBytes: cacheBytes,
@@ -56,7 +60,7 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   });
   const durable = describeDirectoryStore({ root: paths.objects });
   const descriptor = isTemporary ? { ...durable, options: { ...durable.options, isTemporary } } : durable;
-  const guard = ownerGuard(parts, directory, descriptor);
+  const guard = await ownerGuard(parts, directory, descriptor);
   // Its file system is fenced already.
   const objects = withInline(new GuardedObjectStore(directory, { rights: guard }), parts);
   return { objects, guard, directory, cache: undefined, descriptor, chunkCacheBytes: cacheBytes };

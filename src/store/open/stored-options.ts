@@ -7,6 +7,7 @@ import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { openCoordinator } from '../../coordinator/component.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
 import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
@@ -21,7 +22,7 @@ export async function withStoredOptions(fileSystem: FileSystem, settings: Settin
   if (settings.coordinator === undefined)
     return tuned(settings, () => optionsFile(fileSystem, pathsOf(settings)).storedOptions());
   const { deleteGrace } = settings.compaction;
-  const connected = await settings.coordinator.open({ deleteGrace }, { readOnly: settings.readOnly });
+  const connected = await openCoordinator(settings.coordinator, { deleteGrace }, { readOnly: settings.readOnly });
   const result = await closingOnFailure(async (opened) => {
     opened.push(() => connected.close());
     const text = await completeCoordinator(connected).storedOptions();

@@ -54,24 +54,25 @@ export interface GuardParts {
 }
 
 /** `undefined` for a store that claims nothing: read-only, self-contained, or with metadata that has no identity. */
-export function ownerGuard(
+export async function ownerGuard(
   parts: GuardParts,
   objects: ObjectStore,
   descriptor: ObjectStoreDescriptor,
-): OwnerGuard | undefined {
+): Promise<OwnerGuard | undefined> {
   const { environment, settings, coordinator, directory } = parts;
   if (settings.readOnly) return undefined;
   const { fileSystem, random, identify } = environment;
   const { storeId } = directory ?? coordinator;
-  let owner = coordinator.hasIdentity ? () => coordinator.identity() : undefined;
-  if (directory !== undefined) {
+  let owner = async (): Promise<Facts> => (await coordinator.identity()) ?? {};
+  if (directory === undefined) {
+    if ((await coordinator.identity()) === undefined) return undefined;
+  } else {
     if (identify === undefined || (settings.objects === undefined && isSelfContained(environment, directory)))
       return undefined;
     let facts: Facts = {};
     // A new store has no `STORE` yet. One that is open may be moved, which is for the fence to notice.
     owner = async () => ('inode' in facts ? facts : (facts = identify(join(directory.paths.root, STORE_FILE))));
   }
-  if (owner === undefined) return undefined;
   const place = { fileSystem, directory: directory?.paths.root, objects };
   const own = new OwnObjects({ ...place, coordinator, prefix: claimPrefix(storeId) });
   const ownership = new Ownership({

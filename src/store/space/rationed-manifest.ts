@@ -52,6 +52,7 @@ const UNRATIONED = {
   previewJob: direct,
   objectsToDelete: direct,
   classifyKeys: direct,
+  identity: direct,
   compactionPaused: direct,
   refresh: direct,
   image: direct,

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { openCoordinator } from '../../coordinator/component.ts';
+import type { StreamFilter } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { allRuns, commitRuns, makeStream, PLAIN, reserveKey, sampleCommit, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
@@ -13,6 +15,19 @@ const FULL: StreamConfig = {
 };
 
 export function streams(bench: () => Bench, { test }: TestFunctions): void {
+  test('the coordinator has every method that a store asks for', async () => {
+    await assert.doesNotReject(openCoordinator({ open: async () => bench().coordinator }));
+  });
+
+  test('a listing has only the streams that pass its filter', async () => {
+    const { coordinator } = bench();
+    const streamIds = [await makeStream(coordinator, 'b2'), await makeStream(coordinator, 'a', FULL)];
+    await makeStream(coordinator, 'b1');
+    const names = async (filter: StreamFilter) => (await coordinator.streams(filter)).map(({ name }) => name).join();
+    const filters = [{ prefix: 'b' }, { after: 'a', limit: 1 }, { streamIds }, { configured: true } as const];
+    assert.deepEqual(await Promise.all(filters.map(names)), ['b1,b2', 'b1', 'b2,a', 'a']);
+  });
+
   test('a stream is created once, and found by its name afterwards', async () => {
     const { coordinator } = bench();
     const { stream, created } = await coordinator.createStream('orders', FULL);

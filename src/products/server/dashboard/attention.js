@@ -37,8 +37,8 @@ export class Attention {
     );
     draw(
       'largest',
-      (top.largest ?? []).map((stream) => streamRow(stream.name, bytes(stream.bytes))),
-      top.largest === undefined ? 'Unknown with this coordinator.' : 'No records yet.',
+      top.largest.map((stream) => streamRow(stream.name, bytes(stream.bytes))),
+      'No records yet.',
     );
   }
 
