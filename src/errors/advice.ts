@@ -17,7 +17,7 @@ export const ADVICE = {
   conditionalWrites: 'try conditionalWrites: false',
   credentials: 'configure a provider, or pass option credentials',
   schemaMissing: 'open with migrate: true',
-  schemaOld: 'open it with migrate: true',
+  schemaOld: 'open it once without readOnly and with migrate: true',
   connections: 'raise max_connections, or lower maxConnections',
 } as const;
 

@@ -11,10 +11,11 @@ import type { Database, Outcome } from './database.ts';
 import { writeJournals } from './journals.ts';
 import { keepTime } from './keep-time.ts';
 import { Loader } from './loader.ts';
-import { dropStamps } from './offset-stamps.ts';
 import { writePinned } from './pinned-streams.ts';
+import type { StreamRecord } from './records.ts';
 import type { Session } from './session.ts';
 import { type Changes, changesBetween, NO_CHANGE, type Snapshot, snapshotOf } from './snapshot.ts';
+import type { Tables } from './tables.ts';
 import { checkLocks, writeChanges } from './write-changes.ts';
 
 /** Locks and loads what the command will look at: streams, then objects, then jobs, each in the order of their keys. */
@@ -77,7 +78,7 @@ export async function carryOut<Answer>(
   await writeChanges(session, tables, loader.pins ? { ...changes, streams: NO_CHANGE } : changes);
   await loader.writeContent?.();
   await loader.alsoWrite?.();
-  await dropStamps(session, tables, changes.streams.deleted);
+  await dropDependents(session, tables, changes.streams.deleted as readonly StreamRecord[]);
   const forgotten = objectNumbers.length === 0 ? [] : await loader.dropContents(objectNumbers);
   await writeJournals(loader, events);
   if (loader.pins) await writePinned(loader, before.streams, changes.streams);
@@ -85,6 +86,14 @@ export async function carryOut<Answer>(
     await keepTime(session, tables, excerpt.state.now, noteOf(events, changes, forgotten));
   if (!loader.defers && !loader.pins) await session.flush();
   return { answer, wrote: true };
+}
+
+/** These tables have no foreign key to `streams`, which would keep an older dump from being restored over them. */
+async function dropDependents(session: Session, tables: Tables, deleted: readonly StreamRecord[]): Promise<void> {
+  if (deleted.length === 0) return;
+  const ids = deleted.map(({ stream_id }) => stream_id);
+  for (const table of [tables.feeds, tables.consumer_stamps])
+    await session.queue(`DELETE FROM ${table} WHERE stream_id = ANY ($1::bigint[])`, [ids]);
 }
 
 function renewsLease({ streams }: State, events: readonly StateEvent[]): boolean {

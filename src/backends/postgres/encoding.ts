@@ -36,7 +36,7 @@ export class LimitedEncoding {
     this.#database = database;
   }
 
-  /** Stores without that option open, because the releases let programs rely on it. */
+  /** A store without that option opens, with a warning. */
   refuseInline(): never {
     const message = 'the database of a store with diskless.inline must have the encoding UTF8: move the store to one';
     throw new MillraceError('ERR_MILLRACE_REFUSED', message, { details: { reason: 'encoding' } });

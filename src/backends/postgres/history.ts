@@ -9,7 +9,8 @@ import { lru } from '../../base/lru.ts';
 import type { ObjectCommit } from '../../coordinator/coordinator.ts';
 import type { WithContent } from '../../coordinator/inline-objects.ts';
 import { withValues } from './literals.ts';
-import { formerPrimaryError, type Place, rolledBackError } from './postgres-errors.ts';
+import { formerPrimaryError, type Place, rolledBackError, standbyBehindError } from './postgres-errors.ts';
+import { readVersion, SCHEMA_VERSION } from './schema-version.ts';
 import type { Guard, Session } from './session.ts';
 import { findMissing, type Sighting } from './sightings.ts';
 import { StandbyLag } from './standby-lag.ts';
@@ -143,6 +144,11 @@ export class History {
     await session.beginMoment();
     const server = this.#serverOf(session);
     const isStandby = session.role?.isStandby === true;
+    // It lacks the upgrade, and so tables that the questions below need.
+    if ((await readVersion(session, this.#tables)) < SCHEMA_VERSION) {
+      if (isStandby) throw standbyBehindError(this.#place);
+      server.isRolledBack = true;
+    }
     const unchecked = entries.filter((entry) => entry.sequence > server.checked);
     const absent = server.isRolledBack ? [] : await findMissing(session, this.#tables, unchecked, this.#clock.now());
     for (const { sighting, substitute } of absent) Object.assign(sighting, substitute);

@@ -7,7 +7,6 @@ import { applyFilterSliced, isByName } from '../../coordinator/select-streams.ts
 import type { Database } from './database.ts';
 import { listIndexes } from './feed-queries.ts';
 import { isStorable } from './records.ts';
-import { storedConfig } from './stored-config.ts';
 import { bounded, descriptionOf, storableId } from './stream-queries.ts';
 import { CONSUMER_NAME_BOUNDS, isConsumerName } from '../../record/consumer-state.ts';
 
@@ -19,10 +18,7 @@ import { CONSUMER_NAME_BOUNDS, isConsumerName } from '../../record/consumer-stat
 const NAME_KEY = String.raw`decode(replace(replace(replace(encode(convert_to(name, 'UTF8'), 'escape'),
   E'\\\\', E'\\134'), E'\\356', E'\\376'), E'\\357', E'\\377'), 'escape')`;
 
-/** As stored without metadata, and beside it. */
-const DEFAULT_SETTINGS = [undefined, '{}'].map((metadata) => {
-  return JSON.stringify({ ...storedConfig(STREAM_CONFIG_DEFAULT, metadata), metadata: undefined });
-});
+const DEFAULT_SETTINGS: string = JSON.stringify(STREAM_CONFIG_DEFAULT);
 
 function nameKeyOf(name: string): Buffer {
   return Buffer.from(Buffer.from(name).map((byte) => (byte === 0xee || byte === 0xef ? byte + 0x10 : byte)));
@@ -36,7 +32,7 @@ export async function listStreams(database: Database, filter: StreamFilter): Pro
   const parameter = (value: unknown): string => `$${values.push(value)}`;
   const conditions = ['true'];
   if (streamIds !== undefined) conditions.push(`stream_id = ANY (${parameter(streamIds.map(storableId))}::bigint[])`);
-  if (configured === true) conditions.push(`config - 'metadata' <> ALL (${parameter(DEFAULT_SETTINGS)}::jsonb[])`);
+  if (configured === true) conditions.push(`config - 'metadata' <> ${parameter(DEFAULT_SETTINGS)}::jsonb`);
   if (withOffsets === true) conditions.push(`stream_id IN (SELECT stream_id FROM ${database.tables.consumer_offsets})`);
   if (names !== undefined) conditions.push(`name = ANY (${parameter(names.filter(isStorable))}::text[])`);
   // `starts_with` alone cannot use the index of names.

@@ -23,12 +23,11 @@ export function setCompactionPaused(database: Database, paused: boolean): Promis
   });
 }
 
-/** They are a row of `consumer_stamps` for stream 0: a new table or column would hinder restores and subscribers. */
+/** They are a row of `consumer_stamps` for stream 0. */
 export function storedOptions(database: Database): Promise<string> {
   const { consumer_stamps } = database.tables;
-  const mayRead = `SELECT WHERE has_table_privilege(to_regclass($1), 'SELECT')
-    AND NOT (pg_is_in_recovery()
-      AND (SELECT relpersistence = 'u' FROM pg_catalog.pg_class WHERE oid = to_regclass($1)))`;
+  const mayRead = `SELECT FROM pg_catalog.pg_class
+    WHERE oid = $1::text::regclass AND NOT (pg_is_in_recovery() AND relpersistence = 'u')`;
   const text = `SELECT reference FROM ${consumer_stamps} WHERE stream_id = 0 ORDER BY called_at DESC`;
   return database.read(async (session) => {
     // A standby cannot read an unlogged table.

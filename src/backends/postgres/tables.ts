@@ -20,15 +20,11 @@ const OTHERS = [
   'schema_versions',
   'clock',
   'store',
-  /** From version 4 on. */
   'inline_objects',
-  /** From version 5 on. */
   'feeds',
   'feed_pages',
-  /** Of no version, and optional: a table and its sequence. */
-  'changes',
-  'changes_place_seq',
-  /** Of no version, and optional. */
+  'change_notes',
+  'change_notes_place_seq',
   'consumer_stamps',
   /** The one function: the server's clock in milliseconds. */
   'wall_clock',

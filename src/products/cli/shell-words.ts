@@ -22,9 +22,7 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   conditionalWrites: 'add the parameter conditionalWrites=false to the s3:// URL',
   credentials: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE',
   schemaMissing: 'check the parameter schema of --coordinator',
-  schemaOld:
-    'serve and ingest create a schema; without --inline or feeds --prefix, commands never migrate it, ' +
-    'so open an old one from a program with migrate: true',
+  schemaOld: 'run a command that writes, such as "millrace compact"',
   connections: 'raise max_connections, or try again later',
 };
 

@@ -1,13 +1,19 @@
 /** A writer with a mistyped `--objects` would commit records that no other process of its shared store can read. */
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { missingObjectOf } from '../../internal.ts';
-import { openShared, type PlaceOptions } from './open-place.ts';
+import type { Store } from '../../index.ts';
+import { coordinatorAt, openShared, type PlaceOptions } from './open-place.ts';
 
 /** Opens the store read-only, because a writer would at once move inline objects to the wrong location. */
 export async function refuseMisplaced(place: PlaceOptions): Promise<void> {
-  const store = await openShared(place, { readOnly: true }).catch((error: unknown) => {
-    // The writer creates or upgrades the schema, or fails in the same way.
+  const look = (): Promise<Store> => openShared(place, { readOnly: true });
+  const store = await look().catch(async (error: unknown) => {
     if (!isMillraceError(error, 'ERR_MILLRACE_REFUSED')) throw error;
+    // The writer creates the schema, or fails in the same way.
+    if (!error.details['version']) return undefined;
+    // Only an upgraded schema can be read. The coordinator alone touches no object.
+    await (await (await coordinatorAt(place.coordinator ?? '', true)).open()).close();
+    return look();
   });
   if (store === undefined) return;
   const objectKey = await missingObjectOf(store).finally(() => store.close());
