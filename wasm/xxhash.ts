@@ -15,7 +15,7 @@ export interface Xxhash extends Xxhash64 {
   create32(): XxhashStream<number>;
 }
 
-export interface XxhashStream<Hash> {
+interface XxhashStream<Hash> {
   update(bytes: Uint8Array): XxhashStream<Hash>;
   digest(): Hash;
 }

@@ -11,6 +11,7 @@ import type { Store } from '../../index.ts';
 import { Lease, type Term } from './lease.ts';
 import { Acceptor } from './network/acceptor.ts';
 import { type KafkaOptions, kafkaSettings } from './options.ts';
+import { checkCrc32c } from './records/crc32c.ts';
 import { type ListenerContext, Service } from './service.ts';
 
 /** A Kafka listener. */
@@ -34,11 +35,13 @@ const served = new WeakSet<Store>();
  * `ERR_MILLRACE_INVALID_ARGUMENT`: an option is wrong, or other machines could connect without a token or `noAuth`.
  * `ERR_MILLRACE_UNAVAILABLE`: a port is not free. `ERR_MILLRACE_READ_ONLY`: the store is read-only.
  * `ERR_MILLRACE_LOCKED`: the store is not shared, and has a listener already.
+ * `ERR_MILLRACE_UNSUPPORTED`: the runtime is Bun or Deno.
  */
 export async function serveKafka(store: Store, options: KafkaOptions = {}): Promise<KafkaBroker> {
   if (typeof (store as Partial<Store> | null | undefined)?.isShared !== 'function') {
     throw invalid('the first argument of serveKafka must be an open store');
   }
+  checkCrc32c();
   const settings = kafkaSettings(options);
   const shared = await store.isShared();
   if (store.stats().ring === undefined) {

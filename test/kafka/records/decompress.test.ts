@@ -60,7 +60,6 @@ for (const tool of ['lz4', 'zstd'] as const) {
     }
   });
 
-  // These go to the kernel, or to Node's zstd where there is one.
   it(`decodes one large frame of the ${tool} program up to exactly the limit, and only whole`, { skip }, async () => {
     const input = INPUTS.at(-1)!;
     for (const flags of TOOL_FLAGS[tool]) {
@@ -84,7 +83,7 @@ it('believes no declared size', async () => {
   await assert.rejects(decode(CODEC.snappy, hex('05 fc faffffff 00')), MALFORMED);
   await assert.rejects(decode(CODEC.zstd, hex('28b52ffd a0 ffffff7f 090000 61')), TOO_LARGE);
   await assert.rejects(decode(CODEC.zstd, hex('28b52ffd 20 02 090000 61')), MALFORMED);
-  assert.equal(String(await decode(CODEC.zstd, hex('28b52ffd 00 ff 090000 61'))), 'a', 'a window of terabytes');
+  await assert.rejects(decode(CODEC.zstd, hex('28b52ffd 00 ff 090000 61')), TOO_LARGE, 'a window of terabytes');
 });
 
 it('decodes the rare forms that other compressors may choose', async () => {
@@ -101,14 +100,6 @@ it('names what is wrong with a frame', async () => {
     [CODEC.lz4, `04224d18 604082 01000180 ${'00'.repeat(65_537)}`, /larger than its frame allows/],
     [CODEC.lz4, `04224d18 604082 07010000 1f61 0100 ${'ff'.repeat(257)} 00 00`, /more than its frame allows/],
     [CODEC.lz4, '04224d18 5c40 4516020000000000 73 00000000', /declared size/],
-    [CODEC.zstd, '28b52ffd 01 58 07', /needs a dictionary/],
-    [CODEC.zstd, '28b52ffd 00 58 070000', /reserved type/],
-    [CODEC.zstd, '28b52ffd 00 58 1d0000 00 00 00', /bytes after its end/],
-    [CODEC.zstd, '28b52ffd 00 58 1d0000 03 0000', /repeats a Huffman tree/],
-    [CODEC.zstd, '28b52ffd 00 58 1d0000 00 01 01', /reserved bits/],
-    [CODEC.zstd, '28b52ffd 00 58 1d0000 00 01 00', /no end mark/],
-    [CODEC.zstd, '28b52ffd 00 58 250000 00 01 40 24', /does not exist/],
-    [CODEC.zstd, '28b52ffd 00 58 250000 00 01 80 04', /too many symbols/],
   ];
   for (const [codec, frame, message] of cases)
     await assert.rejects(decode(codec, hex(frame)), { ...MALFORMED, message });
@@ -120,31 +111,47 @@ it('refuses a match in front of the output', async () => {
 
 it('refuses a zstd block whose few bytes describe gigabytes of matches', async () => {
   const frame = hex('28b52ffd 00 58 400000 6161616161616161 4d0000 00 ffffff 54 000034 01');
-  await assert.rejects(decode(CODEC.zstd, frame), /more than 128 KiB/);
+  await assert.rejects(decode(CODEC.zstd, frame), MALFORMED);
 });
 
-it('lets the event loop turn for each mebibyte of a bomb', async () => {
-  let turns = 0;
-  let next = setImmediate(function count() {
-    turns += 1;
-    next = setImmediate(count);
-  });
-  const decoding = decode(CODEC.zstd, hex(`28b52ffd 00 58 ${'020010 61'.repeat(10_000)}`), 16 * MIB);
-  await assert.rejects(
-    decoding.finally(() => clearImmediate(next)),
-    TOO_LARGE,
-  );
-  assert.ok(turns >= 15, `${turns} turns`);
+it('decodes every frame of a zstd batch and every member of a gzip batch, and drops no bytes behind a frame', async () => {
+  const parts = [...INPUTS, Buffer.alloc(MIB), ...INPUTS];
+  for (const count of [3, parts.length]) {
+    const whole = Buffer.concat(parts.slice(0, count));
+    const frames = Buffer.concat(parts.slice(0, count).map((part) => zlib.zstdCompressSync(part)));
+    const members = Buffer.concat(parts.slice(0, count).map((part) => zlib.gzipSync(part)));
+    assert.ok((await decode(CODEC.zstd, frames, 2 * MIB)).equals(whole));
+    assert.ok((await decode(CODEC.gzip, members, 2 * MIB)).equals(whole));
+    for (const rest of ['00', '28b52f', '0102030405'])
+      await assert.rejects(decode(CODEC.zstd, Buffer.concat([frames, hex(rest)]), 2 * MIB), MALFORMED);
+  }
+});
+
+it('lets the event loop turn during a bomb', async () => {
+  const bombs = [
+    [CODEC.zstd, hex(`28b52ffd 00 58 ${'020010 61'.repeat(10_000)}`)],
+    [CODEC.lz4, hex(`04224d18 604082 ${`07010000 1f61 0100 ${'ff'.repeat(256)} 00 1061`.repeat(300)}`)],
+  ] as const;
+  for (const [codec, bomb] of bombs) {
+    let turns = 0;
+    let next = setImmediate(function count() {
+      turns += 1;
+      next = setImmediate(count);
+    });
+    await assert.rejects(
+      decode(codec, bomb, 16 * MIB).finally(() => clearImmediate(next)),
+      TOO_LARGE,
+    );
+    assert.ok(turns >= 15, `${turns} turns`);
+  }
 });
 
 it('gives a usual batch no buffer of a MiB, and frees none that is shared', async () => {
   const records = Buffer.from(Buffer.from(new SeededRandom(1).bytes(8_192)).toString('hex'));
-  const { zstdCompressSync } = zlib as { zstdCompressSync?: typeof zlib.gzipSync };
   for (const [codec, compress] of [
     [CODEC.gzip, zlib.gzipSync],
-    [CODEC.zstd, zstdCompressSync],
+    [CODEC.zstd, zlib.zstdCompressSync],
   ] as const) {
-    if (compress === undefined) continue;
     const decoded = await decode(codec, compress(records), 64 * MIB);
     assert.deepEqual([decoded, decoded.buffer.byteLength < MIB / 4], [records, true]);
     releaseDecompressed(decoded);
