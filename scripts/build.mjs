@@ -30,6 +30,13 @@ const CONFIGURATION = [
 const COPIED_FOLDERS = ['src', 'workers', 'wasm'];
 const COPIED_EXTENSIONS = /\.(wasm|json|sql|html|css|svg)$|^src\/products\/server\/dashboard\/.*\.js$/;
 
+// Every script that builds, tests or starts imports this one, so each gives an older Node the same message.
+const OLDEST_NODE = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).engines.node.slice('>='.length);
+if (process.versions.node.localeCompare(OLDEST_NODE, 'en', { numeric: true }) < 0) {
+  console.error(`millrace needs Node ${OLDEST_NODE} or later, but this is Node ${process.versions.node}: upgrade Node`);
+  process.exit(1);
+}
+
 /** Builds if the sources differ from those of the last good build. */
 export async function ensureBuilt() {
   const fingerprint = fingerprintOfSources();

@@ -4,7 +4,7 @@ const NAMES = {
     frame-appender interleaved lane many-streams packed-append record-group record-ranges refused-ids
     seal-rule sealing staged-records staging-arena text-records`,
   base: `abort-listeners background backoff bounded-wait detached event-loop fence garbage-limit journal loop-share
-    lru number-pool open-flags package-version page-arena release-memory remove semaphore side-by-side sliced-sort
+    lru number-pool package-version page-arena release-memory runtime semaphore side-by-side sliced-sort
     spare-memory stall-watch turns volume whole-file`,
   coordinator: `catalogue codec complete-coordinator date-room due-streams durable-log embedded-coordinator feeds
     following following-sync group-commit invariants manifest-page manifest-refusals metadata object-deadline

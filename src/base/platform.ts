@@ -38,15 +38,7 @@ export function platformOf(name: NodeJS.Platform, flags: OpenFlags): Platform {
   };
 }
 
-/** Old versions of Deno define O_DSYNC but drop it when they open a file. This one is known to pass it on. */
-const DENO_WITH_FLAGS = '2.9';
-
-/** The flags that reach the operating system. `deno` is its version, if that is the runtime. */
-export function openFlagsOf(deno: string | undefined): OpenFlags {
-  return deno === undefined || deno.localeCompare(DENO_WITH_FLAGS, 'en', { numeric: true }) >= 0 ? constants : {};
-}
-
-export const systemPlatform: Platform = platformOf(process.platform, openFlagsOf(process.versions['deno']));
+export const systemPlatform: Platform = platformOf(process.platform, constants);
 
 /** For the files of a temporary store, which need not leave the page cache. */
 export const unsyncedPlatform: Platform = {

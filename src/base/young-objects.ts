@@ -1,6 +1,6 @@
 /**
  * Keeps dead objects from exhausting a small heap. A full collection promotes all that it has marked in the young
- * generation, even what has died since, and on Node 24 that can be more than the old space has free. A minor collection
+ * generation, even what has died since, and that can be more than the old space has free. A minor collection
  * drops the dead first (docs/internals/decisions/collections.md).
  */
 import { oldSpaceBytes, SAFE_SHARE } from '../limits/heap.ts';

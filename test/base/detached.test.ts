@@ -3,10 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 
 const MODULE = JSON.stringify(new URL('../../src/base/detached.ts', import.meta.url));
-/** Node 24 and newer keep contexts in frames, or with this flag on resources, as Node 20 does. */
-const FLAGS = ['--no-async-context-frame'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
 
-for (const flags of [[], ...FLAGS.map((flag) => [flag])]) {
+// Node keeps contexts in frames, or with this flag on resources.
+for (const flags of [[], ['--no-async-context-frame']]) {
   test(`detached work does not belong to the request that imports the library ${flags.join()}`.trim(), () => {
     const program = `
       import { AsyncLocalStorage, executionAsyncId } from 'node:async_hooks';

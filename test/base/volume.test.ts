@@ -4,13 +4,11 @@ import { syncBuiltinESMExports } from 'node:module';
 import { test } from 'node:test';
 import { volumeOf } from '../../src/base/node-file-system.ts';
 
-test('a volume is measured in fragments where Node reports their size, and otherwise in blocks', (t) => {
+test('a volume is measured in fragments, which on virtiofs are smaller than its blocks', (t) => {
   t.after(syncBuiltinESMExports);
-  for (const sizes of [{ bsize: 1_048_576, frsize: 4096 }, { bsize: 4096, frsize: 0 }, { bsize: 4096 }]) {
-    const { mock } = t.mock.method(fs, 'statfsSync', () => ({ blocks: 10, bavail: 2, ...sizes }));
-    syncBuiltinESMExports();
-    const volume = volumeOf('.');
-    mock.restore();
-    assert.deepEqual(volume, { totalBytes: 40_960, usableBytes: 8192 });
-  }
+  const { mock } = t.mock.method(fs, 'statfsSync', () => ({ blocks: 10, bavail: 2, bsize: 1_048_576, frsize: 4096 }));
+  syncBuiltinESMExports();
+  const volume = volumeOf('.');
+  mock.restore();
+  assert.deepEqual(volume, { totalBytes: 40_960, usableBytes: 8192 });
 });

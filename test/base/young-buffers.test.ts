@@ -50,11 +50,11 @@ test('short reads share a look', () => {
   assert.equal(heap.looks, 10);
 });
 
-test('only Node 20 to 26 need it, and Node 24 to 26 sooner', () => {
-  const versions = ['11.3.244', '12.9.202', '13.6.233', '14.6.202', '15.0.1'];
+test('only Node 26 needs it', () => {
+  const versions = ['14.6.202', '15.0.1'];
   assert.deepEqual(
     versions.map((v8) => youngBytesMax({ v8 })),
-    [16 * MIB, 16 * MIB, 8 * MIB, 8 * MIB, undefined],
+    [8 * MIB, undefined],
   );
   for (const other of [{ v8: '13.6.233', bun: '1.5.0' }, { v8: '14.0.1', deno: '2.5.0' }, {}])
     assert.equal(youngBytesMax(other), undefined);

@@ -8,7 +8,6 @@ import { promisify } from 'node:util';
 import { attachProducer } from '../../src/index.ts';
 import { ProducerHandle } from '../../src/store/producers/handle.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
-import { NODE_20, RUNTIMES } from './runtimes.ts';
 
 const ROOT: string = join(import.meta.dirname, '..', '..');
 const PROGRAM: string = join(import.meta.dirname, 'installs-program.ts');
@@ -40,19 +39,16 @@ function install(project: string): void {
   for (const name of ['piscina', 'xxhash-wasm', 'lru-cache']) copy(join('node_modules', name), name);
 }
 
-// Versions differ in which failures to load they remember.
-for (const { name, command, missing } of [NODE_20, ...RUNTIMES.filter((runtime) => runtime.name === 'Node 24')]) {
-  suite(name, { skip: missing, concurrency: 2 }, () => {
-    for (const [program, title] of Object.entries(PROGRAMS)) {
-      test(title, async (t) => {
-        const cwd = new StoreFolder(t).parent;
-        install(cwd);
-        const { stdout } = await promisify(execFile)(command[0], [PROGRAM, program], { cwd, timeout: 120_000 });
-        assert.equal(stdout, 'done\n');
-      });
-    }
-  });
-}
+suite('an install beside a store', { concurrency: 2 }, () => {
+  for (const [program, title] of Object.entries(PROGRAMS)) {
+    test(title, async (t) => {
+      const cwd = new StoreFolder(t).parent;
+      install(cwd);
+      const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, program], { cwd, timeout: 120_000 });
+      assert.equal(stdout, 'done\n');
+    });
+  }
+});
 
 test('a producer thread of another release is refused', async (t) => {
   const handle = await (await openStore(t)).producer();

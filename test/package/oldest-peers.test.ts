@@ -1,7 +1,7 @@
 /** The package works with the oldest version that it allows of each peer dependency. They come from the registry. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { buildSync } from 'esbuild';
@@ -11,9 +11,7 @@ import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
 
 const RUN_MS_MAX = 300_000;
-const FAST_CHECK_5 = '5.0.1';
 const PROGRAM = JSON.stringify(new URL('peers-program.ts', import.meta.url));
-const TRACED = JSON.stringify(new URL('traced-program.ts', import.meta.url));
 
 type Manifest = Readonly<Record<'dependencies' | 'peerDependencies', Record<string, string>>>;
 
@@ -23,11 +21,9 @@ let project: TemporaryDirectory;
 before(() => {
   project = temporaryDirectory();
   const oldest = Object.entries(manifest.peerDependencies).map(([name, range]) => {
-    const [first] = range.split(' || ');
-    assert.match(first, /^\^\d+\.\d+\.\d+$/);
-    return `${name}@${first.slice(1)}`;
+    assert.match(range, /^\^\d+\.\d+\.\d+$/);
+    return `${name}@${range.slice(1)}`;
   });
-  oldest.push(`fast-check-5@npm:fast-check@${FAST_CHECK_5}`);
   writeFileSync(join(project.path, 'package.json'), '{}');
   const install = ['install', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', ...oldest];
   // `scripts/test.mjs` passes the certificates on under another name.
@@ -45,9 +41,9 @@ before(() => {
 after(() => project.remove());
 
 /** Calls a function of the program with entries of the installed package and `options`. Returns what it printed. */
-function call(name: string, entries: readonly string[], options?: object, program: string = PROGRAM): string {
+function call(name: string, entries: readonly string[], options?: object): string {
   const args = [...entries.map((entry) => `await import('${entry}')`), JSON.stringify(options ?? null)];
-  writeFileSync(join(project.path, 'app.mjs'), `await (await import(${program})).${name}(${args.join(', ')});`);
+  writeFileSync(join(project.path, 'app.mjs'), `await (await import(${PROGRAM})).${name}(${args.join(', ')});`);
   const env = { ...process.env, NODE_TEST_CONTEXT: undefined };
   const settings = { cwd: project.path, env, encoding: 'utf8', timeout: RUN_MS_MAX } as const;
   const { status, stdout, stderr } = spawnSync(process.execPath, ['--test-reporter=tap', 'app.mjs'], settings);
@@ -85,7 +81,7 @@ function callBundled(name: string, entry: string, options: object, splitting: bo
   }
 }
 
-test('the oldest pg serves a shared store, also from a bundle and beside a tracer', async (t) => {
+test('the oldest pg serves a shared store, also from a bundle', async (t) => {
   const postgres = findPostgres();
   if ('missing' in postgres) {
     t.skip(postgres.missing);
@@ -95,8 +91,6 @@ test('the oldest pg serves a shared store, also from a bundle and beside a trace
   t.after(() => server.stop());
   call('usePostgres', ['millrace', 'millrace/postgres'], server.options);
   callBundled('usePostgres', 'millrace/postgres', { ...server.options, schema: 'bundled' }, true);
-  const traced = call('useTraced', ['millrace', 'millrace/postgres'], { ...server.options, objects: '.' }, TRACED);
-  assert.deepEqual(JSON.parse(traced), { plain: [1, 3], propagated: [2, 6], warnings: ['MILLRACE_OLD_DRIVER'] });
 });
 
 test('the oldest @aws-sdk/client-s3 serves a store, also from a bundle', { skip: whyNoCeph() ?? false }, async (t) => {
@@ -110,14 +104,5 @@ test('the oldest @aws-sdk/client-s3 serves a store, also from a bundle', { skip:
 });
 
 test('the oldest fast-check runs the contract suites', () => {
-  assert.match(call('declareContracts', ['millrace/testing']), /^# pass [1-9]/m);
-});
-
-const tooOld = process.versions.node.localeCompare('22.12', 'en', { numeric: true }) < 0 && 'it needs Node 22.12';
-test('fast-check 5 is accepted, and runs the contract suites', { skip: tooOld }, (t) => {
-  assert.ok(manifest.peerDependencies['fast-check'].split(' || ').includes(`^${FAST_CHECK_5}`));
-  const nearest = join(project.path, 'node_modules/millrace/node_modules/fast-check');
-  symlinkSync(join(project.path, 'node_modules/fast-check-5'), nearest, 'junction');
-  t.after(() => unlinkSync(nearest));
   assert.match(call('declareContracts', ['millrace/testing']), /^# pass [1-9]/m);
 });

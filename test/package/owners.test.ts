@@ -33,7 +33,7 @@ function callsIn(cwd: string, command: readonly string[]): string[] {
 }
 
 suite('calls that set an owner or a mode', { skip: whyNoTracer() ?? false }, () => {
-  for (const { name, command, missing } of RUNTIMES.filter((runtime) => runtime.name !== 'Node 26')) {
+  for (const { name, command, missing } of RUNTIMES) {
     test(`${name} makes none outside stores, backups and directories of objects`, { skip: missing }, (t) => {
       const parent = realpathSync(new StoreFolder(t).parent);
       const calls = callsIn(parent, command);
@@ -44,8 +44,7 @@ suite('calls that set an owner or a mode', { skip: whyNoTracer() ?? false }, () 
         calls.filter((call) => !isInside(call)),
         [],
       );
-      const takesMinusOne = name.startsWith('Node');
-      assert.equal(/, -1\b/.test(calls.join('\n')), takesMinusOne);
+      assert.match(calls.join('\n'), /, -1, -1\b/);
     });
   }
 });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { constants, readdirSync, readFileSync, readlinkSync, existsSync } from 'node:fs';
 import { isMainThread, Worker, workerData } from 'node:worker_threads';
 import type * as Millrace from '../../src/index.ts';
+import type * as Kafka from '../../src/products/kafka/index.ts';
 import type * as Server from '../../src/server.ts';
 import { tour } from './store-tour.ts';
 
@@ -60,7 +61,17 @@ async function recover(): Promise<void> {
   assert.equal(await stream.append('500'), 500);
 }
 
-const PARTS = { useEverything, appendAndDie, recover };
+async function serveKafka(): Promise<void> {
+  const kafka = (await import(`${BUNDLE}kafka.js`)) as typeof Kafka;
+  const store = await millrace.open('data');
+  await kafka.serveKafka(store, { port: 0 }).then(
+    () => console.log('listening'),
+    (error: unknown) => console.log(`${(error as Millrace.MillraceError).code}: ${(error as Error).message}`),
+  );
+  await store.close();
+}
+
+const PARTS = { useEverything, appendAndDie, recover, serveKafka };
 if (isMainThread) {
   await PARTS[process.argv[2] as keyof typeof PARTS]();
   console.log('done');

@@ -1,4 +1,4 @@
-/** The built package in Bun, Deno and newer versions of Node. */
+/** The built package in Node, Bun and Deno. */
 import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { open } from '../../src/index.ts';
-import { CLI } from './project.ts';
-import { NODE_20, OFFLINE, RUNTIMES } from './runtimes.ts';
+import { CLI, LIBRARY } from './project.ts';
+import { OFFLINE, RUNTIMES } from './runtimes.ts';
 
 const PROGRAM: string = join(import.meta.dirname, 'runtimes-program.ts');
 const GARBAGE_LIMIT: string = new URL('../../src/base/garbage-limit.ts', import.meta.url).href;
@@ -16,7 +16,7 @@ function assertPrints({ status, stdout, stderr }: SpawnSyncReturns<string>, expe
   assert.deepEqual({ status, stdout, stderr }, { status: 0, stdout: expected, stderr: '' });
 }
 
-for (const { name, command, missing } of [NODE_20, ...RUNTIMES]) {
+for (const { name, command, missing } of RUNTIMES) {
   const [program, ...flags] = command;
   const run = (cwd: string, args: readonly string[], input = ''): SpawnSyncReturns<string> => {
     const env = { ...process.env, ...OFFLINE };
@@ -34,6 +34,12 @@ for (const { name, command, missing } of [NODE_20, ...RUNTIMES]) {
         new GarbageLimit(1, { measure: () => process.exit(3) }).look();`;
       writeFileSync(join(parent, 'look.mjs'), script);
       assert.equal(run(parent, ['look.mjs']).status, name === 'Bun' ? 0 : 3);
+    });
+
+    test('the Kafka listener starts, or says that it needs Node', (t) => {
+      const expected = name === 'Node' ? 'listening' : 'ERR_MILLRACE_UNSUPPORTED: the Kafka listener needs zlib.crc32c';
+      const { stdout, stderr } = run(new StoreFolder(t).parent, [PROGRAM, 'serveKafka']);
+      assert.ok(stdout.startsWith(expected), stdout + stderr);
     });
 
     test('acknowledged records survive a kill', (t) => {
@@ -56,3 +62,12 @@ for (const { name, command, missing } of [NODE_20, ...RUNTIMES]) {
     });
   });
 }
+
+test('an older Node gets one error, from the library and from the command', () => {
+  const older = `--import=data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '26.14.2' })`;
+  const run = (...args: string[]) => spawnSync(process.execPath, [older, ...args], { encoding: 'utf8' });
+  const error = 'ERR_MILLRACE_UNSUPPORTED: millrace needs Node 26.15 or later, but this is Node 26.14.2: upgrade Node';
+  assertPrints(run('-e', `import(${LIBRARY}).catch((e) => console.log(e.code + ': ' + e.message))`), `${error}\n`);
+  const { status, stdout, stderr } = run(CLI, '--help');
+  assert.deepEqual({ status, stdout, stderr }, { status: 1, stdout: '', stderr: `millrace: ${error}\n` });
+});

@@ -1,4 +1,4 @@
-/** The runtimes that `scripts/install-services` installs, set up to report and download nothing. */
+/** This Node, and the runtimes that `scripts/install-services` installs, set up to report and download nothing. */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -20,12 +20,8 @@ function runtime(name: string, file: string, ...flags: string[]): Runtime {
   return { name, command: [path, ...flags], missing };
 }
 
-/** The oldest supported version, for what differs on it. The gate runs the tests themselves on Node 24. */
-export const NODE_20: Runtime = runtime('Node 20', 'node-20/bin/node');
-
 export const RUNTIMES: readonly Runtime[] = [
-  runtime('Node 24', 'node-24/bin/node'),
-  runtime('Node 26', 'node-26/bin/node'),
+  { name: 'Node', command: [process.execPath], missing: false },
   runtime('Bun', 'bun/bin/bun', '--no-install'),
   runtime('Deno', 'deno/bin/deno', 'run', '--allow-all', '--cached-only', '--no-lock'),
 ];

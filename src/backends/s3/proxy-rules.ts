@@ -1,4 +1,4 @@
-/** Which forward proxy a request takes. The environment is read by Node's rules, which Node 20 itself lacks. */
+/** Which forward proxy a request takes. The environment is read by Node's rules. */
 import { isIPv4 } from 'node:net';
 import { unescape } from 'node:querystring';
 import { invalid } from '../../errors/argument-checks.ts';

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /** The command `millrace`. */
+import { checkRuntime } from '../../base/runtime.ts';
 import { silence } from '../../errors/warnings.ts';
 import { reportFailure } from './failure.ts';
 import { endOnSignals } from './interruption.ts';
@@ -14,6 +15,7 @@ for (const code of ['MILLRACE_WAL_UNREADABLE', 'MILLRACE_MANIFEST_UNSYNCED'] as 
   silence(code, (text) => warn(`${code}: ${text}`, args.includes('--json')));
 }
 try {
+  checkRuntime();
   await loadProgress();
   await run(args);
 } catch (error) {

@@ -16,7 +16,7 @@ export function locatePiscina(): void {
   }
 }
 
-/** By `require`, which tries again after a failure. On Node 20, a failed `import` of it also ends the process. */
+/** By `require`, which tries again after a failure. */
 export async function loadPiscina(): Promise<typeof Piscina> {
   locatePiscina();
   // A bundler may have taken it in.

@@ -15,7 +15,7 @@ const PACKAGES = [
   'react-dom@19.3.1',
   'typescript@6.0.3',
   '@types/react@19.3.4',
-  '@types/node@20',
+  '@types/node@26',
 ];
 /** With these Next.js contacts nobody. The version check of `next dev` waits for a browser, and none connects. */
 const OFFLINE_ENV = { NEXT_TELEMETRY_DISABLED: '1', NEXT_IGNORE_INCORRECT_LOCKFILE: '1' };

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { fileNameOf, pageAt, ROOT } from '../../docs/snippets.ts';
 
-const PM2 = 'pm2@7.0.4';
+const PM2 = 'pm2@7.1.5';
 export const NPM_FLAGS = ['--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'];
 /** With these, and without keys in its environment, pm2 contacts nobody. */
 const OFFLINE = { PM2_PROGRAMMATIC: 'true', PM2_DISABLE_VERSION_CHECK: 'true', PM2_NO_INTERACTION: 'true' };
