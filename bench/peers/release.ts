@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { entryIn } from './adapters/millrace.ts';
 
-/** 0.7.0. */
-export const LAST_RELEASE = '872545a4';
+/** 0.8.0. */
+export const LAST_RELEASE = '23f5f040';
 
 /** Returns a built checkout in `parent`, which later runs reuse, or says why there is none. */
 export function buildRelease(

@@ -1,5 +1,4 @@
-/** What a chunk of lines costs the application's thread. It needs Linux, since Node 20 cannot time one thread. */
-import { readFileSync } from 'node:fs';
+/** What a chunk of lines costs the application's thread. */
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { recordGroups, recordPool } from '../../src/products/load/records.ts';
 import { runClosedLoop } from '../closed-loop.ts';
@@ -43,5 +42,6 @@ async function prepare(setting: Setting): Promise<Session> {
 }
 
 function threadNanoseconds(): number {
-  return parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'));
+  const { user, system } = process.threadCpuUsage();
+  return 1_000 * (user + system);
 }
