@@ -10,11 +10,8 @@ import { DAY, keyed, HOUR, MINUTE, plain, World } from './world.ts';
 
 const force = { force: true };
 
-async function filled(
-  objects: number,
-  takesStreamRanges = true,
-): Promise<{ readonly world: World; readonly id: number }> {
-  const world = await World.open({ takesStreamRanges });
+async function filled(objects: number): Promise<{ readonly world: World; readonly id: number }> {
+  const world = await World.open();
   const id = await world.stream('s');
   for (let index = 0; index < objects; index += 1) await world.append({ streamId: id, records: plain(6) });
   return { world, id };
@@ -204,19 +201,6 @@ suite('an agent', () => {
     assert.equal(most, 3);
     assert.equal(agent.counters.running, 0);
     await world.check();
-  });
-
-  test('runs jobs of very many runs one at a time, where they have no steps', async () => {
-    const { world } = await filled(6, false);
-    const list = world.coordinator.listObjects.bind(world.coordinator);
-    world.coordinator.listObjects = async (filter) =>
-      (await list(filter)).map((object) => ({ ...object, liveRuns: 30_000 }));
-    const { runner, release, calls } = heldRunner(world);
-    const compaction = world.agent({ maxConcurrentJobs: 3 }, { runner }).compact(force);
-    await turns(100);
-    assert.equal(calls(), 1);
-    release();
-    assert.ok((await compaction).jobs >= 3);
   });
 
   test('compacts one stream when asked to, and knows which there are', async () => {

@@ -15,8 +15,8 @@ export class Crowd {
     this.ids = ids;
   }
 
-  static async of(streams: number, config: Partial<StreamConfig> = {}, takesStreamRanges = true): Promise<Crowd> {
-    const world = await World.open({ takesStreamRanges });
+  static async of(streams: number, config: Partial<StreamConfig> = {}): Promise<Crowd> {
+    const world = await World.open();
     const ids = await Promise.all(Array.from({ length: streams }, (_, index) => world.stream(`s${index}`, config)));
     return new Crowd(world, ids);
   }

@@ -42,8 +42,8 @@ test('a job asks nothing for streams without future records or without maxAge', 
   assert.equal(save.mock.callCount(), 0);
 });
 
-test('a custom coordinator, which may count markers as consumers, is given one only when expiry is held up', async () => {
-  const world = await World.open({ members: { hasRoomForDates: undefined } });
+test('a coordinator without room for markers is given one only when expiry is held up', async () => {
+  const world = await World.open({ members: { hasRoomForDates: async () => false } });
   const { coordinator } = world;
   const streamId = await world.stream('s', CONFIG);
   assert.ok(await rewrite(world, await world.append({ streamId, records })));

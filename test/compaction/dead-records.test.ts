@@ -1,10 +1,9 @@
-/** Dead records inside live runs: found with any coordinator, and gone after one rewrite. */
+/** Dead records inside live runs: found, and gone after one rewrite. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Slicer } from '../../src/base/slices.ts';
 import { DeadRecords } from '../../src/compaction/view/dead-records.ts';
 import { runPlan } from '../../src/compaction/job/job-run.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { HOUR, plain, STORE_ID, World } from './world.ts';
@@ -19,10 +18,10 @@ async function cutStream() {
   await world.coordinator.trim(streamId, 50);
   await world.coordinator.truncateStream({ streamId, nextOffset: 80, epoch: 1 });
   const segments = new SegmentAccess(world.memory, STORE_ID, 0);
-  const deadBytes = async (coordinator = world.coordinator) => {
+  const deadBytes = async () => {
     const parts = await new DeadRecords().load({
       ...(await world.coordinator.watchConfigs()()),
-      coordinator,
+      coordinator: world.coordinator,
       slicer: new Slicer(),
       objects: new Map(),
       changed: 'all',
@@ -36,17 +35,13 @@ async function cutStream() {
   return { world, streamId, keys, deadBytes };
 }
 
-test('held, trimmed and truncated runs count, also with a coordinator that cannot list them', async () => {
-  const { world, deadBytes } = await cutStream();
+test('held, trimmed and truncated runs count', async () => {
+  const { deadBytes } = await cutStream();
   const found = await deadBytes();
   assert.deepEqual(
     found.map((bytes) => Math.round((3 * bytes) / (found[0] ?? 0))),
     [3, 2, 1],
   );
-  const older = new Proxy(world.coordinator, {
-    get: (target, name) => (name === 'cutRuns' ? undefined : (target[name as 'streams'] as () => unknown).bind(target)),
-  });
-  assert.deepEqual(await deadBytes(completeCoordinator(older)), found);
 });
 
 test('a run that covers trimmed offsets behind a held one is clean after one rewrite', async () => {

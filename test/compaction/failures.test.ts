@@ -217,9 +217,15 @@ suite('what changes while a job runs', () => {
     }
   }
 
-  for (const takesStreamRanges of [false, true]) {
-    test(`a run without offsets between two inputs keeps ${takesStreamRanges ? 'only its neighbours' : 'all runs of the job'} apart`, async () => {
-      const world = await World.open({ takesStreamRanges });
+  for (const hasStretches of [false, true]) {
+    test(`a run without offsets between two inputs keeps ${hasStretches ? 'only its neighbours' : 'all runs of a job without stretches'} apart`, async () => {
+      const world = await World.open();
+      const claim = world.coordinator.claimJob.bind(world.coordinator);
+      world.coordinator.claimJob = async (...given) => {
+        const job = await claim(...given);
+        if (job === undefined || hasStretches) return job;
+        return { ...job, streams: job.streams.map(({ stretches: _, ...stream }) => stream) };
+      };
       const [id, bulk] = [await world.stream('s'), await world.stream('bulk', { compression: 'none' })];
       const entry = { type: TRACKING_ENTRY.offset, reference: 'r', offset: 1 };
       await world.append({ streamId: id, records: plain(4) });
@@ -233,9 +239,9 @@ suite('what changes while a job runs', () => {
       const agent = world.agent({ targetBytes: 100_000 });
       world.clock.advance(31 * MINUTE);
       await agent.compact();
-      assert.equal(agent.counters.conflicts, takesStreamRanges ? 0 : 1);
+      assert.equal(agent.counters.conflicts, hasStretches ? 0 : 1);
       assert.equal(agent.counters.jobs.merge, 1);
-      assert.equal((await world.coordinator.streamTotals(id)).runs, takesStreamRanges ? 3 : 4);
+      assert.equal((await world.coordinator.streamTotals(id)).runs, hasStretches ? 3 : 4);
       assert.deepEqual(await world.read(id), before);
       await world.check();
     });

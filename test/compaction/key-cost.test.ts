@@ -49,13 +49,12 @@ function assertAtMost(written: readonly number[], bytes: number): void {
   assert.ok(Math.max(...written) <= bytes, `wrote ${written.join(', ')}, where ${bytes} are allowed`);
 }
 
-for (const [name, takesStreamRanges, config] of [
-  ['', true, {}],
-  [' without steps', false, {}],
-  [' under a deletion deadline', true, { deletionDeadline: HOUR }],
+for (const [name, config] of [
+  ['', {}],
+  [' under a deletion deadline', { deletionDeadline: HOUR }],
 ] as const) {
   test(`a busy tiny stream never has idle tables copied${name}`, async () => {
-    const world = await World.open({ takesStreamRanges });
+    const world = await World.open();
     const [tiny = 0] = await load(world, [10, 100 * KIB, MIB, 9 * MIB], config);
     assertAtMost(await writtenByDay(world, 2, () => [status(tiny)]), TINY_BYTES);
     assert.equal((await world.read(tiny)).length, 5);

@@ -34,38 +34,36 @@ test('a record within minLag is not dropped and replaces none, also in the job o
   assert.deepEqual(await offsets(world, ids[0]), [3]);
 });
 
-for (const takesStreamRanges of [true, false]) {
-  test(`both lags hold under steady merges, ${takesStreamRanges ? 'with' : 'without'} steps`, async () => {
-    const world = await World.open({ takesStreamRanges });
-    const random = new SeededRandom(3);
-    const lag = 4 * HOUR;
-    const streamId = await table(world, { minLag: lag, maxLag: lag + HOUR });
-    const agent = world.agent({ minInputs: 2 });
-    const written: SeenRecord[] = [];
-    for (let offset = 0; offset < 48; offset += 1) {
-      const record = { key: `key${random.below(3)}`, value: 'x', timestamp: world.clock.now() };
-      written.push({ ...record, offset });
-      await world.append({ streamId, records: [record] });
-      await jobsAfter(world, agent, 20 * MINUTE, offset < 24);
-      const left = await offsets(world, streamId);
-      const replacedAt = (age: number): SeenRecord[] => {
-        const old = written.filter(({ timestamp }) => timestamp <= world.clock.now() - age);
-        return old.filter((each) => !latestOf(old).includes(each));
-      };
-      const gone = written.filter((each) => !left.includes(each.offset));
-      assert.ok(
-        gone.every((each) => replacedAt(lag).includes(each)),
-        `too early at ${offset}`,
-      );
-      assert.ok(
-        replacedAt(lag + HOUR).every((each) => gone.includes(each)),
-        `too late at ${offset}`,
-      );
-    }
-    assert.ok(world.jobs.filter(({ job }) => job.kind === 'keyCompaction').length <= 24);
-    await world.check();
-  });
-}
+test('both lags hold under steady merges', async () => {
+  const world = await World.open();
+  const random = new SeededRandom(3);
+  const lag = 4 * HOUR;
+  const streamId = await table(world, { minLag: lag, maxLag: lag + HOUR });
+  const agent = world.agent({ minInputs: 2 });
+  const written: SeenRecord[] = [];
+  for (let offset = 0; offset < 48; offset += 1) {
+    const record = { key: `key${random.below(3)}`, value: 'x', timestamp: world.clock.now() };
+    written.push({ ...record, offset });
+    await world.append({ streamId, records: [record] });
+    await jobsAfter(world, agent, 20 * MINUTE, offset < 24);
+    const left = await offsets(world, streamId);
+    const replacedAt = (age: number): SeenRecord[] => {
+      const old = written.filter(({ timestamp }) => timestamp <= world.clock.now() - age);
+      return old.filter((each) => !latestOf(old).includes(each));
+    };
+    const gone = written.filter((each) => !left.includes(each.offset));
+    assert.ok(
+      gone.every((each) => replacedAt(lag).includes(each)),
+      `too early at ${offset}`,
+    );
+    assert.ok(
+      replacedAt(lag + HOUR).every((each) => gone.includes(each)),
+      `too late at ${offset}`,
+    );
+  }
+  assert.ok(world.jobs.filter(({ job }) => job.kind === 'keyCompaction').length <= 24);
+  await world.check();
+});
 
 test("another stream's job does not put off the maxLag of a key that keeps changing", async () => {
   const world = await World.open();

@@ -264,11 +264,11 @@ const turn = fc.record({
 });
 
 suite('replays beside compaction end with the true table, and tombstones go in the end', () => {
-  for (const mode of ['in steps', 'in small steps', 'without steps']) {
+  for (const mode of ['in steps', 'in small steps']) {
     test(mode, async () => {
       const limits = mode === 'in small steps' ? SMALL_JOB_LIMITS : undefined;
       const property = fc.property(fc.array(turn, { minLength: 8, maxLength: 16 }), async (turns) => {
-        const world = await World.open({ takesStreamRanges: mode !== 'without steps' });
+        const world = await World.open();
         const streams = new Map<number, Replays>();
         for (const config of [{}, {}, { deletionDeadline: HOUR }]) {
           streams.set(await world.stream(`s${streams.size}`, { cleanup: 'compact', ...config }), new Replays());

@@ -4,7 +4,7 @@ import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { deadlineStart } from '../../src/compaction/view/deadlines.ts';
-import { JOB_LIMITS, type JobLimits, jobLimitsOf, WHOLE_JOBS } from '../../src/compaction/common/job-limits.ts';
+import { JOB_LIMITS, type JobLimits } from '../../src/compaction/common/job-limits.ts';
 import { planShare } from '../../src/compaction/plan/plan-share.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { COMPACTED_GENERATION } from '../../src/compaction/common/generation.ts';
@@ -321,9 +321,9 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
 test('no plan takes an object twice, a claimed one, or more than a job may have', async () => {
   let planned = 0;
   await fc.assert(
-    fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), fc.boolean(), (objects, force, hasSteps) => {
+    fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), (objects, force) => {
       const byKey = new Map(objects.map((facts) => [facts.key, facts]));
-      const jobs = plan(objects, { force, limits: hasSteps ? JOB_LIMITS : jobLimitsOf(WHOLE_JOBS) });
+      const jobs = plan(objects, { force });
       const all = jobs.flatMap(({ inputKeys }) => inputKeys);
       assert.equal(new Set(all).size, all.length);
       planned += jobs.length;
@@ -335,10 +335,7 @@ test('no plan takes an object twice, a claimed one, or more than a job may have'
         assert.ok(inputs.length <= most, `${inputs.length} inputs of a ${kind}`);
         const sum = (value: (facts: ObjectFacts) => number): number =>
           inputs.reduce((total, facts) => total + value(facts), 0);
-        if (inputs.length > 1) {
-          assert.ok(hasSteps || sum(({ liveRuns }) => liveRuns) <= 65_536);
-          if (kind !== 'keyCompaction') assert.ok(sum(({ liveBytes }) => liveBytes) <= GIB);
-        }
+        if (inputs.length > 1 && kind !== 'keyCompaction') assert.ok(sum(({ liveBytes }) => liveBytes) <= GIB);
         if (kind === 'merge') assert.ok(inputs.length > 1, 'a merge has something to merge');
       }
     }),

@@ -68,12 +68,6 @@ suite('a merge in steps', () => {
     await crowd.world.check();
   });
 
-  test('is one job for a coordinator that takes no ranges', async () => {
-    const crowd = await Crowd.of(20, {}, false);
-    await crowd.flush(4);
-    assert.equal((await crowd.world.agent({}, { limits }).compact({ force: true })).jobs, 1);
-  });
-
   for (const [when, config] of Object.entries({ before: { deletionDeadline: DAY }, after: {} })) {
     test(`keeps its steps when it is aborted, and the copies in its inputs meet a deadline set ${when}`, async () => {
       const crowd = await Crowd.of(20, { ...config, compression: 'none' });

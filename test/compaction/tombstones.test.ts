@@ -141,42 +141,37 @@ suite('a tombstone in an idle stream', () => {
   });
 });
 
-for (const takesStreamRanges of [true, false]) {
-  suite(`a backdated tombstone that is rewritten every hour${takesStreamRanges ? '' : ', without steps'}`, () => {
-    const causes: Record<string, (world: World, table: number, other: number, hour: number) => Promise<unknown>> = {
-      'new keys': (world, streamId) => world.append({ streamId, records: keyed(1, 1) }),
-      'the keys of another stream': (world, _, streamId) => world.append({ streamId, records: keyed(1, 1) }),
-      'the trims of another stream': (world, _, streamId, hour) => world.coordinator.trim(streamId, hour),
-    };
-    for (const [name, cause] of Object.entries(causes)) {
-      test(`for ${name} stays for exactly its retention after its value`, async () => {
-        const world = await World.open({ takesStreamRanges });
-        const config = { ...COMPACT, deletionDeadline: HOUR / 2, compression: 'none' } as const;
-        const [table, other] = [await world.stream('table', config), await world.stream('other', config)];
-        const records = [{ key: 'gone', value: 'secret' }, ...DELETED].map((record) => ({ ...record, timestamp: 1 }));
-        await world.append(
-          { streamId: table, records, compression: 'none' },
-          { streamId: other, records: keyed(9, 9) },
-        );
-        world.clock.advance(2 * DAY);
-        const compact = (): Promise<{ jobs: number }> => world.agent({ tombstoneRetention: 5 * HOUR }).compact();
+suite('a backdated tombstone that is rewritten every hour', () => {
+  const causes: Record<string, (world: World, table: number, other: number, hour: number) => Promise<unknown>> = {
+    'new keys': (world, streamId) => world.append({ streamId, records: keyed(1, 1) }),
+    'the keys of another stream': (world, _, streamId) => world.append({ streamId, records: keyed(1, 1) }),
+    'the trims of another stream': (world, _, streamId, hour) => world.coordinator.trim(streamId, hour),
+  };
+  for (const [name, cause] of Object.entries(causes)) {
+    test(`for ${name} stays for exactly its retention after its value`, async () => {
+      const world = await World.open();
+      const config = { ...COMPACT, deletionDeadline: HOUR / 2, compression: 'none' } as const;
+      const [table, other] = [await world.stream('table', config), await world.stream('other', config)];
+      const records = [{ key: 'gone', value: 'secret' }, ...DELETED].map((record) => ({ ...record, timestamp: 1 }));
+      await world.append({ streamId: table, records, compression: 'none' }, { streamId: other, records: keyed(9, 9) });
+      world.clock.advance(2 * DAY);
+      const compact = (): Promise<{ jobs: number }> => world.agent({ tombstoneRetention: 5 * HOUR }).compact();
+      await compact();
+      await world.clean();
+      assert.equal(await world.holds('secret'), false);
+      for (let hour = 1; hour <= 5; hour += 1) {
+        assert.deepEqual(await tombstones(world, table), ['gone'], `before hour ${hour}`);
+        const before = await world.committedKeys();
+        await cause(world, table, other, hour);
+        world.clock.advance(HOUR);
         await compact();
-        await world.clean();
-        assert.equal(await world.holds('secret'), false);
-        for (let hour = 1; hour <= 5; hour += 1) {
-          assert.deepEqual(await tombstones(world, table), ['gone'], `before hour ${hour}`);
-          const before = await world.committedKeys();
-          await cause(world, table, other, hour);
-          world.clock.advance(HOUR);
-          await compact();
-          assert.ok((await world.committedKeys()).every((key) => !before.includes(key)));
-        }
-        assert.deepEqual(await tombstones(world, table), []);
-        await world.check();
-      });
-    }
-  });
-}
+        assert.ok((await world.committedKeys()).every((key) => !before.includes(key)));
+      }
+      assert.deepEqual(await tombstones(world, table), []);
+      await world.check();
+    });
+  }
+});
 
 test('each tombstone of a busy stream has its own time, also when its frame loses records', async () => {
   const world = await World.open();

@@ -91,8 +91,8 @@ export class World {
     this.objects = this.memory;
   }
 
-  /** `takesStreamRanges: false` makes its coordinator pass for a custom one that knows no steps. */
-  static async open({ takesStreamRanges = true, heapBytes = Infinity, members = {} } = {}): Promise<World> {
+  /** `members` replace those of its coordinator. */
+  static async open({ heapBytes = Infinity, members = {} } = {}): Promise<World> {
     await loadChecksum();
     const clock = new ManualClock(START);
     const coordinator = await openEmbeddedCoordinator({
@@ -103,7 +103,7 @@ export class World {
       random: new SeededRandom(5),
       heapBytes,
     });
-    return new World(Object.assign(coordinator, { takesStreamRanges }, members), clock);
+    return new World(Object.assign(coordinator, members), clock);
   }
 
   /** Waits as the agent does. Waits that can be cut short end when the test moves the clock; the others move it. */

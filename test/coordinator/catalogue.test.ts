@@ -5,7 +5,6 @@ import { atOnce } from '../../src/base/slices.ts';
 import * as fc from 'fast-check';
 import { dropPendingTrims } from '../../src/coordinator/commands/stream-commands.ts';
 import { listOffsets, listStreams, pendingTrims, streamTotals } from '../../src/coordinator/queries/stream-queries.ts';
-import { selectStreams } from '../../src/coordinator/select-streams.ts';
 import { apply } from '../../src/coordinator/state/apply.ts';
 import { NameIndex } from '../../src/coordinator/state/name-index.ts';
 import { setTimeBack } from '../../src/coordinator/state/set-time-back.ts';
@@ -152,16 +151,5 @@ suite('the catalogue', () => {
     assert.ok(stream.extras?.times !== undefined && stream.extras.objectCounts !== undefined);
     apply(state, { type: 'streamTrimmed', streamId: 1, firstOffset: 100 });
     assert.deepEqual([ask(), stream.extras.times, stream.extras.objectCounts], [[1, 100], undefined, undefined]);
-  });
-
-  test('the filter is applied for a coordinator that ignores it', async () => {
-    const all = ['b2', 'a', 'b1', 'b3'].map((name, index) => {
-      return { streamId: index + 1, name, config: index === 2 ? { ...PLAIN, deletionDeadline: 1 } : PLAIN };
-    });
-    const released = { streams: () => Promise.resolve([...all]) };
-    assert.deepEqual(await selectStreams(released, { prefix: 'b', limit: 2 }), [all[2], all[0]]);
-    assert.deepEqual(await selectStreams(released, { after: 'b2' }), [all[3]]);
-    assert.deepEqual(await selectStreams(released, { streamIds: [4, 2, 9] }), [all[1], all[3]]);
-    assert.deepEqual(await selectStreams(released, { configured: true }), [all[2]]);
   });
 });

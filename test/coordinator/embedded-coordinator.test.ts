@@ -8,7 +8,7 @@ import { type OpenCoordinator, type OpenedCoordinator } from '../../src/testing/
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { makeStream } from '../../src/testing/coordinator/samples.ts';
 import { openOver } from './fixture.ts';
-import { optionalCalls } from './optional-calls.ts';
+import { beyondContract } from './beyond-contract.ts';
 import { streamFilters } from './stream-filters.ts';
 import { overtakenContract } from '../support/overtaken-contract.ts';
 
@@ -41,7 +41,7 @@ function openWith(logBytesMin: number): OpenCoordinator {
 
 coordinatorContract('embedded', openWith(4 * 1024 * 1024));
 coordinatorContract('embedded, a snapshot after every batch', openWith(1));
-optionalCalls(openWith(4 * 1024 * 1024));
+beyondContract(openWith(4 * 1024 * 1024));
 streamFilters(openWith(4 * 1024 * 1024));
 
 for (const error of ['ENOSPC', 'EMFILE']) {

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { marked } from '../../src/products/kafka/topics/layout.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
@@ -16,15 +15,15 @@ export function emptiedStreams(open: OpenCoordinator): void {
     const clock = new ManualClock(BENCH_START);
     let opened = await open(clock, BENCH_TIMES);
     t.after(() => opened.dispose());
-    let coordinator = completeCoordinator(opened.coordinator);
+    let coordinator = opened.coordinator;
     const old = { firstTimestamp: 5, lastTimestamp: 5 };
     const trimmed = await makeStream(coordinator, 'trimmed', { retention });
     const cut = await makeStream(coordinator, 'cut', { retention });
     await commitRuns(coordinator, [sampleRun(trimmed, 0, 1, NOW), sampleRun(cut, 0, 1, old)]);
     await commitRuns(coordinator, [sampleRun(trimmed, 1, 1, old), sampleRun(cut, 1, 1, NOW)]);
     await coordinator.trim(trimmed, 1);
-    opened = (await opened.reopen?.()) ?? opened;
-    coordinator = completeCoordinator(opened.coordinator);
+    opened = await opened.reopen();
+    coordinator = opened.coordinator;
     await coordinator.trim(trimmed, 2);
     await coordinator.truncateStream({ streamId: cut, nextOffset: 0, epoch: 1 });
 
@@ -38,7 +37,7 @@ export function emptiedStreams(open: OpenCoordinator): void {
     const clock = new ManualClock(BENCH_START);
     let opened = await open(clock, BENCH_TIMES);
     t.after(() => opened.dispose());
-    let coordinator = completeCoordinator(opened.coordinator);
+    let coordinator = opened.coordinator;
     const metadata = marked({}, { topic: 'topic', partitions: 2, configs: {} });
     const earlier = await makeStream(coordinator, 'earlier');
     const trimmed = await makeStream(coordinator, 'trimmed', { retention, metadata: { owner: 'ann' } });
@@ -58,8 +57,8 @@ export function emptiedStreams(open: OpenCoordinator): void {
     for (const streamId of all) await coordinator.trim(streamId, 10);
     all.push(await makeStream(coordinator, 'unwritten', { retention }));
     await coordinator.configureStream(earlier, (config) => ({ ...config, retention }));
-    opened = (await opened.reopen?.()) ?? opened;
-    coordinator = completeCoordinator(opened.coordinator);
+    opened = await opened.reopen();
+    coordinator = opened.coordinator;
 
     clock.advance(1_000);
     assert.deepEqual(

@@ -6,14 +6,12 @@ import { inSlices, type Sliced } from '../../src/base/slices.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { EmbeddedCoordinator, EmbeddedCoordinatorOptions } from '../../src/coordinator/embedded-coordinator.ts';
 import { FollowingLedger } from '../../src/coordinator/following-ledger.ts';
-import { pagesOfStreams } from '../../src/coordinator/select-streams.ts';
 import { StateGate } from '../../src/coordinator/state-gate.ts';
 import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
 import {
   commitRuns,
   makeStream,
   mergedOutput,
-  PLAIN,
   reserveKey,
   sampleBatches,
   sampleRun,
@@ -179,16 +177,6 @@ test('the state that such a follower drops can be collected while the next one l
   );
   assert.ok(isCollected);
   await follower.close();
-});
-
-test('a coordinator that ignores filters is listed once for all pages', async (t) => {
-  const all = IDS.map((streamId) => ({ streamId, name: nameOf(streamId), config: PLAIN }));
-  const streams = t.mock.fn(async () => all);
-  const found: number[] = [];
-  for await (const page of pagesOfStreams({ streams }, IDS.slice(1)))
-    found.push(...page.map(({ streamId }) => streamId));
-  assert.deepEqual(found, IDS.slice(1));
-  assert.equal(streams.mock.callCount(), 1);
 });
 
 test('a manifest whose runs have died is replaced, once', async () => {

@@ -1,4 +1,4 @@
-/** Both coordinators apply a `StreamFilter` themselves, which the published contract does not ask for. */
+/** The edge cases of a `StreamFilter` in both coordinators. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';

@@ -9,7 +9,7 @@ import { Machine } from './machine.ts';
 test('a future record expires despite daily rewrites that save no date marker', async (t) => {
   const machine = new Machine(async (clock) => {
     const coordinator = await openOver(new SimulatedDisk({ directories: ['/store'] }), { clock, times: {} });
-    return Object.assign(coordinator, { hasRoomForDates: undefined });
+    return Object.assign(coordinator, { hasRoomForDates: async () => false });
   });
   t.after(() => machine.kill());
   const store = await machine.open({

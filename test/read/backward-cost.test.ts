@@ -1,8 +1,6 @@
 /** A backward read costs what it returns. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import * as fc from 'fast-check';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import type { ReadOptions, Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
@@ -72,25 +70,23 @@ test('a compacted gap inside a run costs no read', async (t) => {
   assert.ok(reads.length <= 3 && sum(reads) <= 3 * CHUNK_BYTES, reads.join());
 });
 
-for (const [hidden, lookupsMax] of [[undefined, 3] as const, ['findRunsBefore', 8] as const]) {
-  test(`5,000 empty runs cost no read and few lookups${hidden === undefined ? '' : ' with findRuns alone'}`, async (t) => {
-    const { writer, reader, coordinator, calls } = await watchedStores(t, { hidden });
-    const written = await writer.stream('s');
-    await written.append('oldest');
-    // Their object does not exist, so reading one would fail.
-    const empty = Array.from({ length: 5_000 }, (_, run) => sampleRun(1, 1 + 9 * run, 0, { nextOffset: 10 + 9 * run }));
-    await commitRuns(coordinator, empty);
-    await written.append('newest');
-    const stream = await reader.stream('s');
-    calls.length = 0;
-    const { offsets, reads } = await costOf(t, stream, {});
-    assert.deepEqual([offsets, reads.length], [[45_001, 0], 2]);
-    // A poll of the store may make the reader confirm the log start, once for each of its two batches.
-    assert.ok(calls.filter((name) => name.startsWith('findRuns')).length <= lookupsMax + 2, calls.join());
-    await written.trim(1);
-    assert.deepEqual((await costOf(t, stream, { from: 'first' })).offsets, [45_001]);
-  });
-}
+test('5,000 empty runs cost no read and few lookups', async (t) => {
+  const { writer, reader, coordinator, calls } = await watchedStores(t);
+  const written = await writer.stream('s');
+  await written.append('oldest');
+  // Their object does not exist, so reading one would fail.
+  const empty = Array.from({ length: 5_000 }, (_, run) => sampleRun(1, 1 + 9 * run, 0, { nextOffset: 10 + 9 * run }));
+  await commitRuns(coordinator, empty);
+  await written.append('newest');
+  const stream = await reader.stream('s');
+  calls.length = 0;
+  const { offsets, reads } = await costOf(t, stream, {});
+  assert.deepEqual([offsets, reads.length], [[45_001, 0], 2]);
+  // A poll of the store may make the reader confirm the log start, once for each of its two batches.
+  assert.ok(calls.filter((name) => name.startsWith('findRuns')).length <= 3 + 2, calls.join());
+  await written.trim(1);
+  assert.deepEqual((await costOf(t, stream, { from: 'first' })).offsets, [45_001]);
+});
 
 /** Offsets and records of each run. */
 type Shape = readonly (readonly [span: number, records: number])[];
@@ -106,13 +102,13 @@ async function coordinatorWith(shape: Shape): Promise<Coordinator> {
 }
 
 /** First offsets of up to `wanted` runs before `end`, and the calls that it took. */
-async function walk(inner: Coordinator, method: string, end: number, wanted: number): Promise<[number[], number]> {
+async function walk(inner: Coordinator, end: number, wanted: number): Promise<[number[], number]> {
   let calls = 0;
-  const counted = (...values: [number, number, never]): unknown => {
+  const findRunsBefore: Coordinator['findRunsBefore'] = (...given) => {
     calls += 1;
-    return inner[method as 'findRuns'](...values);
+    return inner.findRunsBefore(...given);
   };
-  const before = new RunsBefore(completeCoordinator({ [method]: counted } as unknown as Coordinator), 1);
+  const before = new RunsBefore({ findRunsBefore } as Coordinator, 1);
   const found: number[] = [];
   while (found.length < wanted) {
     const { runs } = await before.find(found.at(-1) ?? end);
@@ -122,33 +118,12 @@ async function walk(inner: Coordinator, method: string, end: number, wanted: num
   return [found.slice(0, wanted), calls];
 }
 
-test('lookups do not grow with the stream or its gaps, and with findRuns alone only logarithmically', async (t) => {
+test('lookups do not grow with the stream or its gaps', async (t) => {
   const times = (count: number, span: number, records: number): Shape => Array(count).fill([span, records]) as Shape;
   const coordinator = await coordinatorWith([...times(5_000, 10, 10), ...times(10_000, 100, 0), [10, 10]]);
   t.after(() => coordinator.close());
   const end = 1_050_010;
-  assert.deepEqual(await walk(coordinator, 'findRunsBefore', end, 2), [[end - 10, 49_990], 2]);
-  assert.deepEqual(await walk(coordinator, 'findRuns', end, 1), [[end - 10], 1]);
-  const [found, calls] = await walk(coordinator, 'findRuns', end, 2);
-  assert.deepEqual(found, [end - 10, 49_990]);
-  assert.ok(calls <= 12, `${calls} calls`);
-  for (const method of ['findRunsBefore', 'findRuns']) {
-    const [all, callsForAll] = await walk(coordinator, method, 50_000, Infinity);
-    assert.ok(all.length === 5_000 && callsForAll < 5_000 / 25, `${callsForAll} calls`);
-  }
-});
-
-test('findRuns alone finds the same runs, whatever their sizes', async () => {
-  const shape = fc.array(fc.tuple(fc.constantFrom(1, 2, 50, 1e9), fc.constantFrom(0, 0, 1)), { maxLength: 150 });
-  const property = fc.property(shape, fc.nat(), fc.nat(), async (runs, trimmed, before) => {
-    const coordinator = await coordinatorWith([[1, 1], ...runs]);
-    const end = 1 + sum(runs.map(([span]) => span));
-    await coordinator.trim(1, trimmed % 2 === 0 ? 0 : trimmed % end);
-    for (const from of [end, end + before, before % end]) {
-      const [expected] = await walk(coordinator, 'findRunsBefore', from, Infinity);
-      assert.deepEqual((await walk(coordinator, 'findRuns', from, Infinity))[0], expected);
-    }
-    await coordinator.close();
-  });
-  await fc.assert(property, { numRuns: 50 });
+  assert.deepEqual(await walk(coordinator, end, 2), [[end - 10, 49_990], 2]);
+  const [all, calls] = await walk(coordinator, 50_000, Infinity);
+  assert.ok(all.length === 5_000 && calls < 5_000 / 25, `${calls} calls`);
 });

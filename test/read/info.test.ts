@@ -112,6 +112,7 @@ test('what changes while it counts is in all of the answer or in none of it', as
   const assigned = { nextOffset: 20, epoch: 0 };
   let looks = 0;
   const coordinator = {
+    streams: async () => [],
     streamTotals: () => Promise.resolve(totals),
     findRuns: async () => {
       looks += 1;

@@ -35,7 +35,7 @@ const WORLDS: Record<string, (t: TestContext) => Promise<World>> = {
     return { writer: store, reader: store };
   },
   diskless: (t) => watchedStores(t),
-  'read-only, with findRuns alone': (t) => watchedStores(t, { hidden: 'findRunsBefore', readOnly: true }),
+  'read-only': (t) => watchedStores(t, { readOnly: true }),
 };
 
 let serial = 0;

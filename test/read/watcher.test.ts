@@ -24,39 +24,35 @@ function callsOf(store: Store, name: string): number {
   return store.stats().coordinator[name]?.durations.count ?? 0;
 }
 
-for (const hidden of [undefined, 'findManyRuns']) {
-  const kind = hidden === undefined ? 'a coordinator' : `a coordinator without ${hidden}`;
+test('the coordinator is asked once a poll for all followers of a stream, idle or not', async (t) => {
+  const world = await watchedStores(t);
+  const [written, read] = [await world.writer.stream('s'), await world.reader.stream('s')];
+  await written.append('record 0');
+  const followers = Array.from({ length: MANY }, () => new Followed(read));
+  await allReceive(followers, 'record 0');
+  extraLookups(world);
+  await world.rounds(3);
+  for (const value of numbered(3, 'record ', 1)) {
+    await written.append(value);
+    await allReceive(followers, value);
+  }
+  assert.ok(extraLookups(world) <= 1);
+  for (const { values } of followers) assert.deepEqual(values, numbered(4));
+});
 
-  test(`${kind} is asked once a poll for all followers of a stream, idle or not`, async (t) => {
-    const world = await watchedStores(t, { hidden });
-    const [written, read] = [await world.writer.stream('s'), await world.reader.stream('s')];
-    await written.append('record 0');
-    const followers = Array.from({ length: MANY }, () => new Followed(read));
-    await allReceive(followers, 'record 0');
-    extraLookups(world);
-    await world.rounds(3);
-    for (const value of numbered(3, 'record ', 1)) {
-      await written.append(value);
-      await allReceive(followers, value);
-    }
-    assert.ok(extraLookups(world) <= 1);
-    for (const { values } of followers) assert.deepEqual(values, numbered(4));
-  });
-
-  test(`${kind} tells the followers of a stream that was deleted elsewhere, and no others`, async (t) => {
-    const { writer, reader } = await watchedStores(t, { hidden, readOnly: true });
-    const follow = async (name: string): Promise<Followed> => {
-      await (await writer.stream(name)).append('first');
-      return new Followed(await reader.stream(name));
-    };
-    const [doomed, spared] = [await follow('doomed'), await follow('spared')];
-    await allReceive([doomed, spared], 'first');
-    await writer.deleteStream('doomed');
-    coded('ERR_MILLRACE_STREAM_NOT_FOUND')(await doomed.ended);
-    await (await writer.stream('spared')).append('second');
-    await spared.receives('second');
-  });
-}
+test('the coordinator tells the followers of a stream that was deleted elsewhere, and no others', async (t) => {
+  const { writer, reader } = await watchedStores(t, { readOnly: true });
+  const follow = async (name: string): Promise<Followed> => {
+    await (await writer.stream(name)).append('first');
+    return new Followed(await reader.stream(name));
+  };
+  const [doomed, spared] = [await follow('doomed'), await follow('spared')];
+  await allReceive([doomed, spared], 'first');
+  await writer.deleteStream('doomed');
+  coded('ERR_MILLRACE_STREAM_NOT_FOUND')(await doomed.ended);
+  await (await writer.stream('spared')).append('second');
+  await spared.receives('second');
+});
 
 test('followers of many streams start with a few requests, and then share one a poll', async (t) => {
   const world = await watchedStores(t);

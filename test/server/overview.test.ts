@@ -1,7 +1,6 @@
 /** What the dashboard asks for: samples, generations, previews, and the files of the page. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { openMemoryCoordinator } from '../../src/testing/index.ts';
 import { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { Sampler } from '../../src/products/server/sampler.ts';
 import { numbered } from '../support/test-store.ts';
@@ -26,7 +25,7 @@ suite('overview', () => {
       const { mock } = t.mock.getter(StreamRow.prototype, 'name');
       const [{ busiest, largest }] = await Promise.all([store.catalogue.top(), store.lagGauge.refresh()]);
       assert.deepEqual(busiest, [{ name: 'busy', records: 57 }]);
-      assert.deepEqual([largest?.length, largest?.[0]?.name, largest?.[1]?.name], [5, 'large', 'busy']);
+      assert.deepEqual([largest.length, largest[0]?.name, largest[1]?.name], [5, 'large', 'busy']);
       assert.equal(store.lagGauge.largest()[0]?.lag, 1_999);
       const rows = mock.callCount();
       mock.restore();
@@ -128,11 +127,4 @@ test('the overview of feeds opens one page of them, and reads no record', async 
   });
   assert.deepEqual([opened.mock.callCount(), lags.mock.callCount()], [1, 0]);
   assert.equal((await client.get('/v1/overview/feeds?page=0')).status, 400);
-});
-
-test('the overview of feeds is empty with a coordinator that has none', async (t) => {
-  const { coordinator } = await openMemoryCoordinator();
-  Object.assign(coordinator, { declareFeed: undefined, feedJournal: undefined, journalSizes: undefined });
-  const client = await served(t, {}, { wal: false, coordinator: { open: () => Promise.resolve(coordinator) } });
-  assert.deepEqual((await client.get('/v1/overview/feeds')).json(), { feeds: [], total: 0, page: 1, pages: 1 });
 });

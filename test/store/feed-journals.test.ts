@@ -101,20 +101,6 @@ suite('a feed without a WAL', () => {
     }
   });
 
-  test('is refused through a wrapper that hides the journal, whose appends are still in it', async (t) => {
-    const { coordinator, feed, open } = await shared(t);
-    const get = (inner: object, name: string): unknown => {
-      const member: unknown = /feed|journal/i.test(name) ? undefined : Reflect.get(inner, name);
-      return typeof member === 'function' ? member.bind(inner) : member;
-    };
-    const wrapper = new Proxy<EmbeddedCoordinator>(coordinator, { get });
-    const wrapped = await open(undefined, 'objects', { coordinator: { open: async () => wrapper } });
-    await assert.rejects(wrapped.feed('f'), coded('ERR_MILLRACE_UNSUPPORTED'));
-    await append(wrapped, 'a3');
-    await wrapped.compact({ force: true });
-    assert.equal(await listed(feed), '0:a1 1:a2 2:a3');
-  });
-
   test('takes consumer positions up to the end of the journal', async (t) => {
     const { store, feed, open } = await shared(t);
     await feed.storeOffset('alone', 0, { durable: true });

@@ -156,7 +156,10 @@ test('gaps behind a run without any are left out when the stream is no longer co
   // As if the gaps lay many runs ahead.
   const findRuns: Coordinator['findRuns'] = (id, from) => context.coordinator.findRuns(id, from, ONE_RUN);
   const streamTotals = (id: number) => context.coordinator.streamTotals(id);
-  const distant = { ...context, coordinator: { ...context.coordinator, findRuns, streamTotals } };
+  const distant = {
+    ...context,
+    coordinator: { ...context.coordinator, findRuns, streamTotals, streams: async () => [] },
+  };
   assert.ok((await findRuns(stream.streamId, 0, ONE_RUN)).runs.every(isDense));
   const check = async (lag: number) => {
     await store.flush();
@@ -212,7 +215,7 @@ test('info() does not start again when a truncated stream with gaps only grows',
     return context.coordinator.findRuns(...given);
   };
   const streamTotals = (id: number) => context.coordinator.streamTotals(id);
-  const coordinator = { ...context.coordinator, storesMetadata: false, findRuns, streamTotals };
+  const coordinator = { ...context.coordinator, streams: async () => [], findRuns, streamTotals };
   const { records, durableOffset } = await streamInfo({ ...context, coordinator }, stream, {
     nextOffset: 150,
     epoch: 1,

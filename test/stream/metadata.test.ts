@@ -3,7 +3,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { inspect } from 'node:util';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { attachProducer, restore, type Store, type StreamOptions } from '../../src/index.ts';
 import { intercepted } from '../../src/store/space/intercepted.ts';
 import { filesBelow } from '../golden/fixtures.ts';
@@ -163,23 +162,5 @@ suite('stream metadata', () => {
     steps.length = 0;
     await orders.info();
     assert.deepEqual([steps[0], steps.at(-1)], ['totals asked', 'config answered']);
-  });
-
-  test('is refused up front by a coordinator that does not say it stores it', async (t) => {
-    const { options } = await sharedStores();
-    const open: NonNullable<typeof options.coordinator>['open'] = async (...given) =>
-      new Proxy<Coordinator>(await options.coordinator!.open(...given), {
-        get: (inner, name): unknown => (name === 'storesMetadata' ? undefined : Reflect.get(inner, name)),
-      });
-    const folder = new StoreFolder(t);
-    const store = await folder.open({ ...options, objects: join(folder.parent, 'objects'), coordinator: { open } });
-    const unsupported = coded('ERR_MILLRACE_UNSUPPORTED', 'storesMetadata');
-    await assert.rejects(store.stream('orders', { metadata }), unsupported);
-    assert.deepEqual(await store.streams(), []);
-    const orders = await store.stream('orders', { metadata: {} });
-    await assert.rejects(orders.configure({ metadata, cleanup: 'compact' }), unsupported);
-    await orders.configure({ metadata: null, compression: 'none' });
-    const info = await orders.info();
-    assert.deepEqual([info.metadata, info.config], [{}, { compression: 'none', retention: {}, cleanup: 'delete' }]);
   });
 });

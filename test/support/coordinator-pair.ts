@@ -1,7 +1,6 @@
 /** Two coordinators that are asked the same, and have to answer the same. */
 import assert from 'node:assert/strict';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
-import type { FeedCoordinator } from '../../src/coordinator/feeds.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 
 /** The value, or what the refusal says. */
@@ -21,12 +20,10 @@ function comparable(name: string, outcome: unknown): unknown {
   return name === 'objectsToDelete' && Array.isArray(value) ? [...(value as string[])].sort() : outcome;
 }
 
-type Asked = Required<Coordinator> & FeedCoordinator;
-
 /** What can be asked. */
 type Question = {
-  [Name in keyof Asked]: Asked[Name] extends (...args: never) => unknown ? Name : never;
-}[keyof Asked];
+  [Name in keyof Coordinator]: Coordinator[Name] extends (...args: never) => unknown ? Name : never;
+}[keyof Coordinator];
 
 /** Asks both and compares; the answer is the first one's. A refusal is returned, not thrown. */
 export class CoordinatorPair {
@@ -41,11 +38,11 @@ export class CoordinatorPair {
   /** The value, or `undefined` for a refusal. */
   async ask<Name extends Question>(
     name: Name,
-    ...args: Parameters<Asked[Name]>
-  ): Promise<Awaited<ReturnType<Asked[Name]>> | undefined> {
+    ...args: Parameters<Coordinator[Name]>
+  ): Promise<Awaited<ReturnType<Coordinator[Name]>> | undefined> {
     const first = await outcomeOf(this.#first, name, args);
     const second = await outcomeOf(this.#second, name, args);
     assert.deepEqual(comparable(name, second), comparable(name, first), `answers to ${name}(${JSON.stringify(args)})`);
-    return (first as { readonly value?: Awaited<ReturnType<Asked[Name]>> }).value;
+    return (first as { readonly value?: Awaited<ReturnType<Coordinator[Name]>> }).value;
   }
 }

@@ -77,12 +77,12 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
       const { offsets } = await coordinator().trackedOffsets(streamId);
       return [...offsets].flatMap(([reference, offset]) => (isDateMarker(reference) ? [offset] : []));
     };
-    assert.ok(await coordinator().hasRoomForDates?.());
+    assert.ok(await coordinator().hasRoomForDates());
     await store({ ...markerAt(7), ...markerAt(8) });
     await store(Object.fromEntries(Array.from({ length: REFERENCES_MAX - 1 }, (_, index) => [`${index}`, 4])));
     assert.deepEqual(await dated(), [8]);
     const batches = [[{ streamId, offsets: new Map([['last', 1]]) }]];
-    await coordinator().commitBatches?.(sampleBatches(await reserveKey(coordinator()), [], batches));
+    await coordinator().commitBatches(sampleBatches(await reserveKey(coordinator()), [], batches));
     await coordinator().trim(streamId, 5);
     await store(markerAt(9));
     assert.deepEqual(await dated(), []);
@@ -105,10 +105,10 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
       for (const offset of [0, 10]) await commitRuns(coordinator, [sampleRun(streamId, offset, 10)]);
       ids.push(streamId);
     }
-    assert.deepEqual(await coordinator.dueStreams?.('runs'), ids);
-    assert.deepEqual(await coordinator.dueStreams?.('runs', { sparesTables: true }), [ids[0]]);
+    assert.deepEqual(await coordinator.dueStreams('runs'), ids);
+    assert.deepEqual(await coordinator.dueStreams('runs', { sparesTables: true }), [ids[0]]);
     assert.deepEqual(
-      (await coordinator.oversizedStreams?.())?.map(({ streamId }) => streamId),
+      (await coordinator.oversizedStreams()).map(({ streamId }) => streamId),
       [ids[1]],
     );
   });

@@ -6,13 +6,13 @@ import { sharedStores } from './shared-stores.ts';
 import { StoreFolder } from './test-store.ts';
 
 /**
- * Options of the first store. `interfere` runs with the other's stream `s` before each of its commits. With `isCustom`,
- * its coordinator does only what the contract requires.
+ * Options of the first store. `interfere` runs with the other's stream `s` before each of its commits. With
+ * `ignoresFirstId`, its coordinator makes no use of that hint of a publisher's claim.
  */
 export async function withRival(
   t: TestContext,
   interfere: (rival: Stream) => Promise<unknown>,
-  isCustom = false,
+  ignoresFirstId = false,
 ): Promise<Partial<OpenOptions>> {
   const { options: shared } = await sharedStores();
   const folder = new StoreFolder(t);
@@ -23,11 +23,10 @@ export async function withRival(
     const coordinator = await component.open(...args);
     return new Proxy(coordinator, {
       get: (target, name): unknown => {
-        if (name === 'declareFeed' && isCustom) return undefined;
         if (name !== 'commitObject' && name !== 'commitBatches') return Reflect.get(target, name);
         return async (commit: BatchCommit) => {
           await interfere(rival);
-          return target[name]!(isCustom ? withoutHints(commit) : commit);
+          return target[name](ignoresFirstId ? withoutFirstIds(commit) : commit);
         };
       },
     });
@@ -35,7 +34,7 @@ export async function withRival(
   return { ...options, coordinator: { open } };
 }
 
-function withoutHints(commit: BatchCommit): BatchCommit {
+function withoutFirstIds(commit: BatchCommit): BatchCommit {
   const text = JSON.stringify(commit.runs, (name, value: unknown) => (name === 'firstId' ? undefined : value));
-  return Object.assign({}, commit, { keepsOrder: false, runs: JSON.parse(text) as BatchCommit['runs'] });
+  return { ...commit, runs: JSON.parse(text) as BatchCommit['runs'] };
 }

@@ -28,10 +28,9 @@ export interface WatchedStores {
   rounds(count: number): Promise<void>;
 }
 
-/** `hidden`: a method that the reader's coordinator lacks. */
 export async function watchedStores(
   t: TestContext,
-  { hidden, readOnly = false }: { readonly hidden?: string | undefined; readonly readOnly?: boolean } = {},
+  { readOnly = false }: { readonly readOnly?: boolean } = {},
 ): Promise<WatchedStores> {
   const directory = temporaryDirectory();
   const [root, outage] = [join(directory.path, 'objects'), join(directory.path, 'outage')];
@@ -40,7 +39,7 @@ export async function watchedStores(
   const calls: string[] = [];
   const hooks: Pick<WatchedStores, 'disturb'> = { disturb: () => undefined };
   const openWith = (heard: (name: string) => unknown, options: Partial<OpenOptions>): Promise<Store> => {
-    const coordinator = { open: async () => overheard(inner, heard, hidden) };
+    const coordinator = { open: async () => overheard(inner, heard) };
     const diskless = { slots: 2, slotBytes: 64 * 1024, interval: 1 };
     return openIn(SINGLE_THREAD, { wal: false, compaction: false, diskless, objects: root, coordinator, ...options });
   };
@@ -64,11 +63,10 @@ export async function watchedStores(
   return Object.assign(hooks, { writer, reader, coordinator: inner, root, outage, calls, rounds });
 }
 
-function overheard(inner: Coordinator, heard: (name: string) => unknown, hidden: string | undefined): Coordinator {
+function overheard(inner: Coordinator, heard: (name: string) => unknown): Coordinator {
   return new Proxy(inner, {
     get: (target, name) => {
       const member = Reflect.get(target, name, target) as unknown;
-      if (name === hidden) return undefined;
       if (name === 'close') return () => Promise.resolve();
       if (typeof member !== 'function') return member;
       return async (...values: unknown[]) => {

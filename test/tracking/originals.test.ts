@@ -16,8 +16,8 @@ function send(stream: Stream, ids: readonly number[], name = 'p') {
 }
 
 /** A stream before whose first commits another process takes one of the `steps` each. */
-async function behind(t: TestContext, steps: ((rival: Stream) => Promise<unknown>)[], isCustom = false) {
-  const options = await withRival(t, async (rival) => steps.shift()?.(rival), isCustom);
+async function behind(t: TestContext, steps: ((rival: Stream) => Promise<unknown>)[], ignoresFirstId = false) {
+  const options = await withRival(t, async (rival) => steps.shift()?.(rival), ignoresFirstId);
   const store = await openStore(t, { ...options, diskless: { ...options.diskless, maxQueuedBytes: 2 ** 24 } });
   const stream = await store.stream('s');
   for (const name of ['p', 'q']) await stream.publisher(name).lastPublishingId();
@@ -25,13 +25,13 @@ async function behind(t: TestContext, steps: ((rival: Stream) => Promise<unknown
   return { stream, objects: options.objects as string, own: store, store: plain, other: await plain.stream('s') };
 }
 
-for (const isCustom of [false, true]) {
-  test(`an overtaken id fails, also when resent, and nothing else does (custom coordinator: ${isCustom})`, async (t) => {
+for (const ignoresFirstId of [false, true]) {
+  test(`an overtaken id fails, also when resent, and nothing else does (firstId ignored: ${ignoresFirstId})`, async (t) => {
     const overtake = (rival: Stream) =>
       send(rival, [0])
         .then(() => send(rival, [0], 'q'))
         .then(() => send(rival, [3]));
-    const { stream } = await behind(t, [overtake], isCustom);
+    const { stream } = await behind(t, [overtake], ignoresFirstId);
     const answers = await Promise.all([
       send(stream, [0], 'q'),
       assert.rejects(send(stream, [1, 2]), CONFLICT),
@@ -45,8 +45,8 @@ for (const isCustom of [false, true]) {
     assert.deepEqual(await texts(stream.read()), ['p0', 'q0', 'p3', 'plain', 'conditional', 'p4']);
   });
 
-  test(`later objects do not pass the ids of a conflict (custom coordinator: ${isCustom})`, async (t) => {
-    const { stream } = await behind(t, [(rival) => send(rival, [0])], isCustom);
+  test(`later objects do not pass the ids of a conflict (firstId ignored: ${ignoresFirstId})`, async (t) => {
+    const { stream } = await behind(t, [(rival) => send(rival, [0])], ignoresFirstId);
     const values = Array.from({ length: 40 }, (_, id) => String(id).padEnd(9_000));
     const sendAll = () => values.map((value, id) => stream.publisher('p').append(id, value));
     await Promise.all(sendAll().map((call) => assert.rejects(call, CONFLICT)));
@@ -55,8 +55,8 @@ for (const isCustom of [false, true]) {
     assert.deepEqual(await texts(stream.read()), ['p0', ...values.slice(1)]);
   });
 
-  test(`what is passed after its conflict is looked up (custom coordinator: ${isCustom})`, async (t) => {
-    const { stream, other } = await behind(t, [(rival) => rival.publisher('p').append(0, 'theirs')], isCustom);
+  test(`what is passed after its conflict is looked up (firstId ignored: ${ignoresFirstId})`, async (t) => {
+    const { stream, other } = await behind(t, [(rival) => rival.publisher('p').append(0, 'theirs')], ignoresFirstId);
     await assert.rejects(send(stream, [0, 1, 2, 3]), CONFLICT);
     await send(other, [1]);
     await other.publisher('p').append(2, 'theirs');

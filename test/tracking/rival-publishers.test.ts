@@ -25,9 +25,9 @@ test('each record of a batch that spans objects is acknowledged with its own off
   assert.deepEqual(again, { offset: answers[99]!.offset, duplicate: true });
 });
 
-for (const isCustom of [false, true]) {
-  test(`racing resends are stored once, and fail or reorder nothing (custom coordinator: ${isCustom})`, async (t) => {
-    const random = new SeededRandom(Number(isCustom) + 1);
+for (const ignoresFirstId of [false, true]) {
+  test(`racing resends are stored once, and fail or reorder nothing (firstId ignored: ${ignoresFirstId})`, async (t) => {
+    const random = new SeededRandom(Number(ignoresFirstId) + 1);
     const recordOf = (name: string, publishingId: number) => ({
       publishingId,
       value: `${name}${publishingId}`.padEnd(publishingId % 7 === 0 ? 9_000 : 1),
@@ -45,7 +45,7 @@ for (const isCustom of [false, true]) {
         await rival.publisher(name).appendMany(records);
         for (const { value } of records) theirs.add(value);
       },
-      isCustom,
+      ignoresFirstId,
     );
     const diskless = { ...options.diskless, maxQueuedBytes: 2 ** 24 };
     const store = await openStore(t, { ...options, diskless });
@@ -104,8 +104,8 @@ for (const isCustom of [false, true]) {
   });
 }
 
-test('with a custom coordinator, more batches behind publishers than the ring has slots keep their order', async (t) => {
-  const stream = await (await openStore(t, await withRival(t, async () => undefined, true))).stream('s');
+test('more batches behind publishers than the ring has slots keep their order', async (t) => {
+  const stream = await (await openStore(t, await withRival(t, async () => undefined))).stream('s');
   const publisher = stream.publisher('p');
   await publisher.lastPublishingId();
   const calls = Array.from({ length: 40 }, async (_, at) =>

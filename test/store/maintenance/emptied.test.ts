@@ -6,7 +6,6 @@ import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinat
 import { attachProducer, type OpenOptions, type Store, type Stream } from '../../../src/index.ts';
 import {
   openIn,
-  openMemoryCoordinator,
   SimulatedDisk,
   SimulatedEnvironment,
   SimulatedTime,
@@ -288,15 +287,4 @@ test('a deletion by another process refuses an append under way, but no opening'
   const second = await dueStream(one, 'second');
   onLookup = () => openStreamsOf(one).deleteEmptied([second]);
   assert.equal(await (await other.stream('second')).append('new'), 0);
-});
-
-test('a custom coordinator refuses the option', async (t) => {
-  const { coordinator } = await openMemoryCoordinator();
-  Object.assign(coordinator, { emptiedStreams: undefined, deleteEmptied: undefined });
-  const store = await openStore(t, { wal: false, coordinator: { open: () => Promise.resolve(coordinator) } });
-  const unsupported = coded('ERR_MILLRACE_UNSUPPORTED', 'deleteWhenEmpty');
-  await assert.rejects(store.stream('order', ENDING), unsupported);
-  await assert.rejects((await store.stream('plain')).configure(ENDING), unsupported);
-  await store.compact();
-  assert.deepEqual(await namesIn(store), ['plain']);
 });

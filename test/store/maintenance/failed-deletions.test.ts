@@ -85,7 +85,7 @@ function collectorOf(garbage: Set<string>): Collector {
     objectsToDelete: async (limit: number) => [...garbage].slice(0, limit),
     confirmDeleted: async (keys: string[]) => keys.filter((key) => garbage.delete(key)).length,
     stats: async () => ({ now: 0, deletingBytes: garbage.size, objects: { deleting: 0 } }),
-    streams: async () => [],
+    streamRules: async () => ({ shortestDeadline: Infinity, reconfigurations: 0 }),
   };
   const objects = { delete: async (keys: string[]) => keys.filter((key) => !key.startsWith('locked')) };
   return new Collector(

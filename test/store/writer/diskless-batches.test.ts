@@ -16,17 +16,17 @@ const UNHURRIED: Partial<OpenOptions> = { ...SMALL, diskless: { interval: 3_600_
 /** Nothing is uploaded or written before it is asked for. */
 const PATIENT = { diskless: { slotBytes: 64 * 1024, interval: 3_600_000 }, tracking: { maxInterval: 3_600_000 } };
 
-type Replace = (inner: Required<Coordinator>) => Partial<Record<keyof Coordinator, unknown>>;
+type Replace = (inner: Coordinator) => Partial<Record<keyof Coordinator, unknown>>;
 
 /** Returns what opens one more store on the same coordinator, with some of its members replaced. */
 async function share(t: TestContext): Promise<(replace?: Replace, more?: Partial<OpenOptions>) => Promise<Store>> {
   const objects = new StoreFolder(t).dir;
   const { options } = await sharedStores(64 * MIB);
   return async (replace, more) => {
-    const inner = (await options.coordinator!.open({})) as Required<Coordinator>;
+    const inner = await options.coordinator!.open({});
     const replaced = replace?.(inner) ?? {};
     const get = (_: unknown, name: string): unknown => Reflect.get(name in replaced ? replaced : inner, name);
-    const coordinator = { open: async () => new Proxy(inner, { get }) };
+    const coordinator = { open: async () => new Proxy<Coordinator>(inner, { get }) };
     const store = await open({ ...options, objects, coordinator, ...more });
     atEnd(t, () => store.close());
     return store;
@@ -136,19 +136,6 @@ suite('conditional appends without a WAL', () => {
     const check = store.batch().append(stream, [], { expectedOffset: 2 }).storeOffset(stream, 'c', 0);
     assert.deepEqual(await check.commit(), [2]);
     assert.deepEqual([await valuesOf(stream), await stream.queryOffset('c')], [['v', 'meanwhile', 'meanwhile'], 2]);
-  });
-
-  test('a coordinator without commitBatches refuses them, and takes everything else', async (t) => {
-    const store = await (await share(t))(() => ({ commitBatches: undefined }));
-    const stream = await store.stream('s');
-    const told = await outcomes([
-      stream.append('no', { expectedOffset: 0 }),
-      stream.appendMany(['no'], { expectedOffset: 0 }),
-      store.batch().append(stream, ['no']).commit(),
-      stream.append('yes'),
-    ]);
-    assert.deepEqual(told, ['UNSUPPORTED', 'UNSUPPORTED', 'UNSUPPORTED', 0]);
-    assert.deepEqual(await valuesOf(stream), ['yes']);
   });
 });
 

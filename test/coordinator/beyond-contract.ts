@@ -1,10 +1,9 @@
-/** What both coordinators do beyond the published contract. */
+/** What both coordinators do, and the published contract suite does not test. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { Slicer } from '../../src/base/slices.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-const findOversized = (coordinator: any) => coordinator.oversizedStreams();
 import { PAGE_RUNS } from '../../src/coordinator/complete/run-pages.ts';
 import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
@@ -13,6 +12,7 @@ import {
   EVERYTHING,
   makeStream,
   mergedOutput,
+  PLAIN,
   reserveKey,
   sampleRun,
 } from '../../src/testing/coordinator/samples.ts';
@@ -21,7 +21,7 @@ import { emptiedStreams } from './emptied-streams.ts';
 
 const YEAR = 365 * 24 * 3_600_000;
 
-export function optionalCalls(open: OpenCoordinator): void {
+export function beyondContract(open: OpenCoordinator): void {
   changes(open);
   manyRuns(open);
   runsBefore(open);
@@ -29,11 +29,6 @@ export function optionalCalls(open: OpenCoordinator): void {
   emptiedStreams(open);
   oversizedStreams(open);
   deadlinesOfOutputs(open);
-  test('batches are supported, so the contract has tested them', async (t) => {
-    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
-    t.after(() => opened.dispose());
-    assert.equal(typeof opened.coordinator.commitBatches, 'function');
-  });
   test('cut runs are those that a log start or a truncation cuts', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
@@ -45,8 +40,8 @@ export function optionalCalls(open: OpenCoordinator): void {
     await coordinator.trim(streamId, 3);
     await coordinator.trim(whole, 10);
     await coordinator.truncateStream({ streamId, nextOffset: 25, epoch: 1 });
-    const cut = (await coordinator.cutRuns?.())?.map((run) => [run.firstOffset, run.endOffset, run.logStart]);
-    assert.deepEqual(cut?.sort(), [
+    const cut = (await coordinator.cutRuns()).map((run) => [run.firstOffset, run.endOffset, run.logStart]);
+    assert.deepEqual(cut.sort(), [
       [0, 10, 3],
       [20, 25, 3],
     ]);
@@ -62,10 +57,10 @@ export function optionalCalls(open: OpenCoordinator): void {
     await opened.coordinator.trim(streamId, 15);
     await opened.coordinator.claimJob('w', { kind: 'rewrite', inputKeys: [key], hints: {} }, 700);
     clock.jump(BENCH_START + YEAR - 60_000);
-    await opened.coordinator.correctClock?.();
+    await opened.coordinator.correctClock();
     assert.equal((await opened.coordinator.stats()).now, BENCH_START + YEAR, 'a small step back is waited out');
     clock.jump(BENCH_START);
-    await opened.coordinator.correctClock?.();
+    await opened.coordinator.correctClock();
     await makeStream(opened.coordinator, 'later');
     opened = await opened.reopen();
     const { coordinator } = opened;
@@ -83,7 +78,7 @@ export function optionalCalls(open: OpenCoordinator): void {
 }
 
 function changes(open: OpenCoordinator): void {
-  test('the runs of an object come in pages, and jobs take ranges', async (t) => {
+  test('the runs of an object come in pages', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
     const coordinator = completeCoordinator(opened.coordinator);
@@ -98,7 +93,21 @@ function changes(open: OpenCoordinator): void {
       [PAGE_RUNS, 2],
     );
     assert.deepEqual(pages.flat(), await coordinator.objectRuns(key));
-    assert.ok(coordinator.takesStreamRanges);
+  });
+
+  test('the rules sum up all configs, and change with a setting but not with metadata', async (t) => {
+    const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
+    t.after(() => opened.dispose());
+    const { coordinator } = opened;
+    const [streamId] = [await makeStream(coordinator, 's'), await makeStream(coordinator, 'other')];
+    const before = await coordinator.streamRules();
+    assert.deepEqual([before.shortestDeadline, before.sharedConfig], [Infinity, PLAIN]);
+    await coordinator.configureStream(streamId, (config) => ({ ...config, metadata: { a: 1 } }));
+    assert.deepEqual(await coordinator.streamRules(), before);
+    await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: 500 }));
+    const after = await coordinator.streamRules();
+    assert.deepEqual([after.shortestDeadline, after.sharedConfig], [500, undefined]);
+    assert.notEqual(after.reconfigurations, before.reconfigurations);
   });
 
   test('polls are told which configs and cut runs have changed', async (t) => {
@@ -116,14 +125,14 @@ function changes(open: OpenCoordinator): void {
     assert.deepEqual((await watch()).changed, new Set());
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
     await coordinator.trim(streamId, 3);
-    const block = async () => (await coordinator.cutBlocks())[0]!;
+    const block = async () => (await coordinator.cutStamps())[0]!;
     const { stamp } = await block();
     await commitRuns(coordinator, [sampleRun(other, 0, 10)]);
     assert.equal((await block()).stamp, stamp);
     await coordinator.trim(streamId, 4);
     assert.notEqual((await block()).stamp, stamp);
     assert.deepEqual(
-      (await (await block()).runs()).map(({ logStart }) => logStart),
+      (await coordinator.cutRuns(await block())).map(({ logStart }) => logStart),
       [4],
     );
   });
@@ -147,10 +156,10 @@ function manyRuns(open: OpenCoordinator): void {
     );
     for (const limits of [ONE_RUN, EVERYTHING, { maxRuns: 2, maxBytes: Infinity }, { maxRuns: 9, maxBytes: 101 }]) {
       const alone = questions.map((question) => coordinator.findRuns(question.streamId, question.fromOffset, limits));
-      assert.deepEqual(await coordinator.findManyRuns?.(questions, limits), await Promise.all(alone));
+      assert.deepEqual(await coordinator.findManyRuns(questions, limits), await Promise.all(alone));
     }
     const known = { streamId, fromOffset: 25, unless: { firstOffset: 13, epoch: 1 } };
-    const answers = await coordinator.findManyRuns?.(
+    const answers = await coordinator.findManyRuns(
       [
         known,
         { ...known, fromOffset: 24 },
@@ -160,9 +169,9 @@ function manyRuns(open: OpenCoordinator): void {
       ],
       EVERYTHING,
     );
-    const told = answers?.map((answer) => (typeof answer === 'string' ? answer : answer.runs.length));
+    const told = answers.map((answer) => (typeof answer === 'string' ? answer : answer.runs.length));
     assert.deepEqual(told, ['unchanged', 1, 0, 0, 'gone']);
-    assert.deepEqual(await coordinator.findManyRuns?.([], EVERYTHING), []);
+    assert.deepEqual(await coordinator.findManyRuns([], EVERYTHING), []);
   });
 }
 
@@ -178,7 +187,7 @@ function runsBefore(open: OpenCoordinator): void {
         const below = all.runs.filter((run) => run.records > 0 && Math.max(run.firstOffset, all.firstOffset) < before);
         for (const maxRuns of [1, 9]) {
           const expected = { ...all, runs: below.toReversed().slice(0, maxRuns) };
-          assert.deepEqual(await coordinator.findRunsBefore?.(streamId, before, maxRuns), expected, `below ${before}`);
+          assert.deepEqual(await coordinator.findRunsBefore(streamId, before, maxRuns), expected, `below ${before}`);
         }
       }
     };
@@ -192,7 +201,7 @@ function runsBefore(open: OpenCoordinator): void {
     await coordinator.trim(streamId, 13);
     await coordinator.truncateStream({ streamId, nextOffset: 55, epoch: 1 });
     await check();
-    await assert.rejects(async () => coordinator.findRunsBefore?.(99, 1, 1), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
+    await assert.rejects(async () => coordinator.findRunsBefore(99, 1, 1), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
   });
 }
 
@@ -218,8 +227,8 @@ function dueStreams(open: OpenCoordinator): void {
     const old = await make('old', { maxAge: 1_000 }, [5_000, 2_000]);
     const partly = await make('partly old', { maxAge: 1_000 }, [5_000, 0]);
     const hidden = await make('behind the future', { maxAge: 1_000 }, [-YEAR, -YEAR], [5_000, 2_000]);
-    assert.deepEqual(await coordinator.dueStreams?.('runs'), [overfull, old]);
-    assert.deepEqual(await coordinator.dueStreams?.('records'), [old, partly, hidden]);
+    assert.deepEqual(await coordinator.dueStreams('runs'), [overfull, old]);
+    assert.deepEqual(await coordinator.dueStreams('records'), [old, partly, hidden]);
   });
 }
 
@@ -232,11 +241,7 @@ function oversizedStreams(open: OpenCoordinator): void {
     const ids: number[] = [];
     for (const maxBytes of limits) ids.push(await makeStream(coordinator, `s${maxBytes}`, { retention: { maxBytes } }));
     for (const streamId of ids) await commitRuns(coordinator, [sampleRun(streamId, 0, 100)]);
-    const named = async (): Promise<number[]> => {
-      const found = await findOversized(coordinator);
-      assert.deepEqual(await coordinator.oversizedStreams?.(), found);
-      return found.map(({ maxBytes }) => maxBytes);
-    };
+    const named = async (): Promise<number[]> => (await coordinator.oversizedStreams()).map(({ maxBytes }) => maxBytes);
     assert.deepEqual(await named(), []);
     const inputKeys = (await coordinator.listObjects({})).map(({ key }) => key);
     const job = (await coordinator.claimJob('worker', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
