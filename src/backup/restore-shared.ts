@@ -48,7 +48,7 @@ export interface SharedRestore extends Pick<ReadPoint, 'through'> {
 export async function restoreShared(restore: SharedRestore): Promise<Uint8Array> {
   const service = restore.coordinator.openImport();
   try {
-    const found = await service.find((storeId) => isClaimed(restore.objects, storeId));
+    const found = await service.find();
     const isResumed = found !== undefined && bytesEqual(found.storeId, restore.head.storeId) === restore.sameStore;
     const into = await restore.objects.open();
     try {
@@ -59,11 +59,6 @@ export async function restoreShared(restore: SharedRestore): Promise<Uint8Array>
   } finally {
     await service.close();
   }
-}
-
-async function isClaimed(objects: ObjectStoreComponent, storeId: Uint8Array): Promise<boolean> {
-  const location = await objects.open();
-  return (await listClaims(location, claimPrefix(storeId)).finally(() => location.close())).claims.length > 0;
 }
 
 async function fill(

@@ -22,11 +22,8 @@ export interface ImportedStore {
 
 /** Each step rejects with `ERR_MILLRACE_REFUSED` where there is a store that a writer has opened. */
 export interface StateImport {
-  /**
-   * What an earlier attempt or a reader has left. Changes nothing. `isClaimed` tells whether a store has claimed the
-   * location, which is the only trace of an idle writer of an earlier release.
-   */
-  find(isClaimed: (storeId: Uint8Array) => Promise<boolean>): Promise<UnfinishedStore | undefined>;
+  /** What an earlier attempt or a reader has left. Changes nothing. */
+  find(): Promise<UnfinishedStore | undefined>;
   /** From here until the end of `finish`, every `open` is refused. */
   begin(store: ImportedStore): Promise<UnfinishedStore>;
   /** Keeps the compaction options for the commands. Called between `begin` and `finish`. */
