@@ -17,7 +17,7 @@ export interface CalendarDay {
   readonly doubt?: string | undefined;
 }
 
-/** Any beginning of three letters counts. The other languages are those that `Date.parse` happens to get right. */
+/** Any beginning of three letters counts. So do the names in other languages that begin with the same three. */
 const MONTHS = [
   'january januari janvier janeiro',
   'february februarie febrero febbraio',
@@ -63,7 +63,8 @@ const UNCLEAR_YEAR = formOf(String.raw`${DAY}_${MONTH}_\d\d?`);
 const SHORT_YEAR_PIVOT = 50;
 const FOUR_DIGITS = 'the year must have four digits';
 const EITHER_ORDER = 'the order of day and month is ambiguous in this form';
-const HELP = 'use a time such as @2026-01-31T12:00:00Z, a date such as @2026-01-31, or milliseconds since 1970';
+const HELP =
+  'use a time such as @2026-01-31T12:00:00Z, a date such as @2026-01-31 (ISO 8601), or milliseconds since 1970';
 
 /** `_` stands for what separates the parts. A minus behind a space does not: it is the sign of an offset. */
 function formOf(source: string): RegExp {

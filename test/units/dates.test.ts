@@ -6,7 +6,7 @@ import { coded } from '../support/test-store.ts';
 
 const ZONES = ['UTC', 'Europe/Berlin', 'America/New_York', 'Asia/Kolkata', 'Australia/Lord_Howe'];
 
-/** `Date.parse` reads all of these correctly, so programs may rely on them. */
+/** `Date.parse` reads all of these correctly. */
 const UNAMBIGUOUS = `
   2026-12-01 | 2026-12 | 2026-12-01Z | 2026-1-5 | 2026-12-01T10:00 | 2026-12-01 10:00:05 | 2026-12-01t10:00:05z
   2026-12-01T10:00:05.1239+05:30 | 2026-12-01T10:00:05.5-0800 | 2026-12-01 10:00:05+01 | 2026-12-01T24:00:00Z
@@ -99,7 +99,7 @@ suite('dates', () => {
 
   test('dots put the day first, and the reading is named', () => {
     inZone('UTC', () => {
-      for (const text of ['01.12.2026', '1. 12. 2026', '01.12.26', '1.12.2026 00:00', 'Di 01.12.2026']) {
+      for (const text of ['01.12.2026', '1. 12. 2026', '01.12.26', '1.12.2026 00:00']) {
         const named: string[] = [];
         const timestamp = readDate(text, (reading) => named.push(reading));
         assert.equal(timestamp, Date.UTC(2026, 11, 1), text);
@@ -110,11 +110,12 @@ suite('dates', () => {
     });
   });
 
-  test('any other date that Date.parse accepts means the same, and the time is named', () => {
+  test('what Date.parse would only guess at is refused, with the advice to write ISO 8601', () => {
     inZone('Europe/London', () => {
       for (const text of [
         'Mon, 01 Dec 2026 10:00:00 GMT',
         'mar 1 dec 2026',
+        'Di 01.12.2026',
         'CET Dec 1 2026',
         'on or after 2026-12-01 10:00',
         'Jul 1 2026 10:00 (BST)',
@@ -128,24 +129,26 @@ suite('dates', () => {
         'since Feb 29 2028 00:30 +1400',
         'since Feb 1 30 10:31',
       ]) {
-        const named: string[] = [];
-        const timestamp = readDate(text, (reading) => named.push(reading));
-        assert.equal(timestamp, Date.parse(text), text);
-        assert.deepEqual(named, [`${new Date(timestamp).toISOString()}: write the time in this form to be sure`]);
+        assert.throws(() => readDate(text), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'ISO 8601'), text);
       }
     });
   });
 
   test('an offset overrules the name of a zone behind it', () => {
     assert.equal(iso('2026-12-01 10:00:05.5 +0800 CST'), '2026-12-01T02:00:05.500Z');
+    for (const text of [
+      '2026-12-01 10:00 +08:00 CST',
+      'Tue Dec 1 10:00:00 +0800 CST 2026',
+      'Dec 1 2026 10:00 GMT+0800 HKT',
+    ])
+      assert.equal(iso(text), '2026-12-01T02:00:00.000Z', text);
   });
 
   for (const [reason, ...texts] of [
     ['no year', 'Dec 1 10:00', '1 December', '12/31', 'Jan 1 00:00 +1400', 'Dec 31 23:59 -1200'],
     ['four digits', '31/12/26', '26-12-01'],
     ['no such date', '2026-02-30', '2026-02-29T10:00Z', 'Apr 31 2026', '2026-13-01', '13/13/2026', '2026-12-00'],
-    ['no such date', '2026-02-30 10:00 (CET)', 'Feb 30 2026 10:00 +0800 CST', 'Di 30.02.2026', 'Di 30.02.30'],
-    ['no such date', 'x Feb 29 2026 00:30 +1400', 'x Apr 31 2026 23:30 -1200'],
+    ['no such date', 'Feb 30 2026 10:00 +0800 CST', '30.02.2026', 'Feb 29 2026 00:30 +1400'],
     ['a time such as', '-3600', 'now-3600', 'now-86400'],
     ['no such time', '2026-12-01 25:00', '2026-12-01T24:01', '2026-12-01T10:60', 'Dec 1 2026 13:00 PM'],
     ['2026-12-31 is a Thursday', 'Mon 20261231'],
