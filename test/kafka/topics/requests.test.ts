@@ -154,13 +154,13 @@ test('a minimum lag that one partition cannot take changes none', async (t) => {
   expectCodes(await edit(entries({ 'max.compaction.lag.ms': '5' })), 'NONE');
 });
 
-test('declarations that 0.3.0 accepted store nothing that it does not know', async (t) => {
+test("a declared tombstone retention reaches every partition, also if it equals the store's", async (t) => {
   const { create, edit, store } = await start(t);
   const [{ configs }] = await create([{ numPartitions: 2, configs: entries({ 'cleanup.policy': 'compact' }) }]);
-  const { mock } = t.mock.method(store.catalogue, 'change');
+  const second = await store.stream('x@1');
+  assert.equal(second.config.keyCompaction, undefined);
   expectCodes(await edit(configs), 'NONE');
-  assert.equal(mock.callCount(), 3);
-  for (const { result } of mock.calls) assert.doesNotMatch(JSON.stringify(await result), /keyCompaction/);
+  assert.deepEqual(second.config.keyCompaction, { tombstoneRetention: 86_400_000 });
 });
 
 test('configs that cannot be honoured are refused by name, and the defaults are accepted', async (t) => {

@@ -9,7 +9,7 @@ export const PARTITIONS_MAX = 10_000;
 
 const LEGAL_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 
-/** Partition 0's mark decides. The other partitions have copies, because older processes replace metadata whole. */
+/** Partition 0's mark decides. The others have copies, which stand in where a release up to 0.2.0 dropped it. */
 export interface Mark {
   /** The topic's name, so that metadata copied to another stream means nothing there. */
   readonly topic: string;

@@ -34,8 +34,7 @@ export function policiesOf(configs: Configs): string[] {
   return listOf(configs['cleanup.policy'] ?? 'delete');
 }
 
-/** `storeRetention` is the store's `compaction.tombstoneRetention`. */
-export function settingsOf(configs: Configs, storeRetention: number): Required<Pick<StreamConfig, Setting>> {
+export function settingsOf(configs: Configs): Required<Pick<StreamConfig, Setting>> {
   const policies = policiesOf(configs);
   const maxAge = boundOf(configs['retention.ms']);
   const maxBytes = boundOf(configs['retention.bytes']);
@@ -43,28 +42,13 @@ export function settingsOf(configs: Configs, storeRetention: number): Required<P
     compression: configs['compression.type'] === 'uncompressed' ? 'none' : 'lz4',
     cleanup: policies.includes('compact') ? 'compact' : 'delete',
     retention: policies.includes('delete') ? { ...(maxBytes && { maxBytes }), ...(maxAge && { maxAge }) } : {},
-    keyCompaction: policies.includes('compact') ? timesOf(configs, storeRetention) : {},
+    keyCompaction: policies.includes('compact') ? timesOf(configs) : {},
   };
 }
 
-/**
- * As `settingsOf`, for a stream that has the times `before`. A `delete.retention.ms` equal to the store's is kept too
- * where that needs no newer format, so that it holds when the store is opened with another.
- */
-export function settingsToStore(
-  configs: Configs,
-  storeRetention: number,
-  before?: KeyCompaction,
-): ReturnType<typeof settingsOf> {
-  const settings = settingsOf(configs, storeRetention);
-  const isTimed = Object.keys(settings.keyCompaction).length > 0 || before?.tombstoneRetention === storeRetention;
-  if (!isTimed || settings.cleanup !== 'compact' || configs['delete.retention.ms'] === undefined) return settings;
-  return { ...settings, keyCompaction: { tombstoneRetention: storeRetention, ...settings.keyCompaction } };
-}
-
-/** Leaves out what the store does anyway: 0.3.0 accepts those values, and cannot open a store with any such time. */
-function timesOf(configs: Configs, storeRetention: number): KeyCompaction {
-  const defaults = { minLag: 0, maxLag: Number.MAX_SAFE_INTEGER, tombstoneRetention: storeRetention };
+/** Leaves out the lags that change nothing. A declared `delete.retention.ms` holds whatever the store's option is. */
+function timesOf(configs: Configs): KeyCompaction {
+  const defaults = { minLag: 0, maxLag: Number.MAX_SAFE_INTEGER, tombstoneRetention: -1 };
   const times = KEY_TIMES.map((name) => {
     return [name, Math.min(Number(configs[TIME_CONFIGS[name]] ?? defaults[name]), Number.MAX_SAFE_INTEGER)] as const;
   });
@@ -77,26 +61,29 @@ function boundOf(text: string | undefined): number | undefined {
   return Number.isSafeInteger(bound) && bound >= 0 ? Math.max(bound, 1) : undefined;
 }
 
-/** What clients have set, corrected where the application has configured the stream otherwise. */
+/**
+ * What clients have set, corrected where the application has configured the stream otherwise. `storeRetention` is the
+ * store's `compaction.tombstoneRetention`, which a stream without its own has.
+ */
 export function configsInForce(
   stored: Configs,
   { compression, cleanup, retention, keyCompaction = {} }: StreamConfig,
   storeRetention: number,
 ): Configs {
   const configs = { ...stored };
-  const meant = settingsOf(stored, storeRetention);
+  const meant = settingsOf(stored);
   const { maxAge, maxBytes } = retention;
   if (meant.compression !== compression) configs['compression.type'] = compression === 'none' ? 'uncompressed' : 'lz4';
   const expires = (maxAge ?? maxBytes) !== undefined;
   if (meant.cleanup !== cleanup || (expires && !policiesOf(stored).includes('delete'))) {
     configs['cleanup.policy'] = cleanup === 'compact' && expires ? 'compact,delete' : cleanup;
   }
-  const { retention: bounds, keyCompaction: times } = settingsOf(configs, storeRetention);
+  const { retention: bounds, keyCompaction: times } = settingsOf(configs);
   if (bounds.maxAge !== maxAge) configs['retention.ms'] = String(maxAge ?? -1);
   if (bounds.maxBytes !== maxBytes) configs['retention.bytes'] = String(maxBytes ?? -1);
   for (const name of KEY_TIMES) {
     const time = keyCompaction[name];
-    if (time === times[name]) continue;
+    if (time === times[name] || (name === 'tombstoneRetention' && (time ?? storeRetention) === times[name])) continue;
     if (time === undefined) Reflect.deleteProperty(configs, TIME_CONFIGS[name]);
     else configs[TIME_CONFIGS[name]] = String(time);
   }
