@@ -45,7 +45,7 @@ export interface ConsumerSummary {
   /** Each record up to this offset or position is handled, is a dead letter, or waits. -1 for none. */
   offset: number;
   finished?: FinishedRecords | undefined;
-  /** The source's at the last save. Earlier releases write none, or carry it over. */
+  /** The source's at the last save. Missing or out of date in a summary of a release up to 0.7.0. */
   readonly epoch?: number;
   waiting: number;
   deadLetters: number;
@@ -87,7 +87,7 @@ export function sourceIdOf(consumerName: string): number {
 
 export function parseSummary(record: { readonly offset: number; readonly value: Buffer | null }): ConsumerSummary {
   const summary = JSON.parse(String(record.value)) as ConsumerSummary & { finished?: { at?: number } | undefined };
-  // An earlier release carries the field over into its own summaries, also when it no longer holds.
+  // A summary that 0.5.0 or 0.6.0 wrote can have a stale copy of the field.
   if (summary.finished?.at === record.offset) delete summary.finished.at;
   else summary.finished = undefined;
   if (summary.version === SINGLE_VERSIONS.consumerState) return summary;

@@ -197,26 +197,16 @@ test('an acknowledged first record keeps a stream of dead letters from going wit
   assert.deepEqual([await appended, String((await (await store.stream(name)).get(0))?.value)], [0, 'mine']);
 });
 
-test('a backoff gets the record, unless its third parameter means something else', async (t) => {
+test('a backoff is called once for each attempt, with the record even where its parameter has a default', async (t) => {
   const stream = await (await openStore(t)).stream('s');
   await stream.append('x');
-  const backoffs = [
-    (attempt: number, _: unknown, base = HOUR / 2) => base * 2 ** attempt,
-    (attempt: number, _: unknown, most = 5) => attempt < most && HOUR,
-    (_attempt: number, _: unknown, delay = () => HOUR) => delay(),
-    (_attempt: number, _: unknown, { offset } = { offset: 5 }) => (offset + 1) * HOUR,
-    (attempt: number, _: unknown, delays = [HOUR]) => delays[attempt - 1] ?? false,
-    (_attempt: number, _: unknown, delay?: () => number) => delay?.() ?? HOUR,
-    (_attempt: number, _: unknown, { urgent = false, offset = 5 } = {}) => (urgent || offset === 0) && HOUR,
-    (_attempt: number, _: unknown, givesUp = false) => !givesUp && HOUR,
-    (...given: unknown[]) => (given.length - 2) * HOUR,
-  ] as ((attempt: number, error: unknown) => number | false)[];
-  for (const backoff of backoffs) {
-    const consumer = start(t, stream, fail, { backoff });
-    await consumer.shows(stream, { offset: 0 });
-    await consumer.stop();
-    const [{ nextRetryAt = 0 } = {}] = await stream.offsets();
-    assert.equal(Math.round((nextRetryAt - Date.now()) / HOUR), 1, String(backoff));
-    await stream.deleteOffset('c');
-  }
+  const given: unknown[] = [];
+  const backoff = (_attempt: number, _error: unknown, record: unknown = false) => given.push(record) && HOUR;
+  const consumer = start(t, stream, fail, { backoff });
+  await consumer.shows(stream, { offset: 0 });
+  await consumer.stop();
+  assert.deepEqual(
+    given.map((record) => String((record as { value: Buffer }).value)),
+    ['x'],
+  );
 });

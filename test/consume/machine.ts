@@ -8,7 +8,6 @@ import type { OpenOptions, Store } from '../../src/index.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { type Coordinator, coordinatorBehind, openIn, randomSurvival } from '../../src/testing/index.ts';
 import { SimulatedDisk, SimulatedEnvironment, SimulatedTime, UnreliableService } from '../../src/testing/index.ts';
-import { consume } from '../../src/products/consume/index.ts';
 import { putObject } from '../../src/testing/index.ts';
 import { atEnd } from '../support/at-end.ts';
 
@@ -20,10 +19,6 @@ const RING = { slots: 2, slotBytes: 64 * 1024 };
 /** Simulated milliseconds in a turn of the event loop, and until a wait counts as a hang. */
 const TICK = 4;
 const HANG = 600_000;
-
-/** What a process runs: this checkout, or an earlier release. */
-export const THIS_BUILD = { consume, openIn, SimulatedEnvironment };
-export type Build = typeof THIS_BUILD;
 
 /** All that is stored at one moment, as in a volume snapshot or a dump. */
 export interface Image {
@@ -77,13 +72,13 @@ export class Machine {
     this.random = new SeededRandom(seed);
   }
 
-  async boot(interval = 5, build: Build = THIS_BUILD): Promise<SimulatedProcess> {
+  async boot(interval = 5): Promise<SimulatedProcess> {
     const { time, random } = this;
     const isLocal = this.#mode === 'local';
     const fileSystem = isLocal ? this.disk : new SimulatedDisk();
     const objects = this.#objects;
     const openObjects = () => Promise.resolve(objects);
-    const environment = new build.SimulatedEnvironment({ fileSystem, time, seed: random.uint32(), openObjects });
+    const environment = new SimulatedEnvironment({ fileSystem, time, seed: random.uint32(), openObjects });
     const stall = stallable(environment.timers, time);
     const service = new UnreliableService(random, {});
     const shared: OpenOptions = {
@@ -92,7 +87,7 @@ export class Machine {
       objects: { descriptor: { module: 'simulated:objects', options: {} }, open: openObjects },
       coordinator: { open: async () => coordinatorBehind(await this.#openCoordinator(), service) },
     };
-    const store = await this.finish(build.openIn(environment, isLocal ? { dir: '/store', wal: RING } : shared));
+    const store = await this.finish(openIn(environment, isLocal ? { dir: '/store', wal: RING } : shared));
     const kill = (losesPower = false): void => {
       if (booted.isDead) return;
       booted.isDead = true;

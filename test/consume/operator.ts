@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import { type Feed, isMillraceError, type Stream, type StreamRecord } from '../../src/index.ts';
-import type { Attempt } from '../../src/products/consume/index.ts';
+import { type Attempt, consume } from '../../src/products/consume/index.ts';
 import { collect } from '../support/test-store.ts';
 import { type Entries, Ledger } from './ledger.ts';
-import { type Build, type Image, Machine, type Mode, type SimulatedProcess, THIS_BUILD } from './machine.ts';
+import { type Image, Machine, type Mode, type SimulatedProcess } from './machine.ts';
 import { count, type Counts } from './model.ts';
 import { type Plan, sourceOf } from './workload.ts';
 
@@ -14,10 +14,6 @@ export interface History {
   readonly mode: Mode;
   readonly kind: Plan['kind'];
   readonly seed: number;
-  /** The build that is judged. Default this one. */
-  readonly subject?: Build;
-  /** Runs some of the rounds, but none in which its known faults would show. */
-  readonly release?: Build;
 }
 
 const ROUNDS = 5;
@@ -47,7 +43,6 @@ class Operator {
   readonly #failsOneIn: number;
   /** What has happened, for the message of a failure. */
   readonly steps: string[] = [];
-  #build: Build;
   #host!: SimulatedProcess;
   #source!: Stream | Feed;
   #backup: { readonly image: Image; readonly entries: Entries } | undefined;
@@ -61,24 +56,16 @@ class Operator {
     this.#counts = counts;
     this.#random = new SeededRandom(history.seed);
     this.#failsOneIn = this.#pick([Infinity, Infinity, 8]);
-    this.#build = this.#subject;
-  }
-
-  get #subject(): Build {
-    return this.#history.subject ?? THIS_BUILD;
   }
 
   async play(): Promise<void> {
-    await this.#boot(this.#subject);
+    await this.#boot();
     await this.#act('append');
     for (let round = 0; round < ROUNDS; round += 1) {
-      const { release } = this.#history;
-      if (release !== undefined && !this.#hasPending && this.#random.below(2) === 0) await this.#boot(release);
       // A later move would excuse what an earlier one has lost.
       const ending = this.#hasPending && this.#random.below(3) === 0 ? 'drain' : this.#pick(ENDINGS);
-      // After a trim, `untilIdle` may never stop the release.
-      await this.#round(ending === 'drain' && this.#build === release ? 'stop' : ending);
-      if (this.#host.isDead || this.#build !== this.#subject) await this.#boot(this.#subject);
+      await this.#round(ending);
+      if (this.#host.isDead) await this.#boot();
       for (let left = this.#random.below(4); left > 0; left -= 1) await this.#act(this.#pick(WHILE_STOPPED));
     }
     await this.#round('drain');
@@ -96,21 +83,18 @@ class Operator {
   }
 
   /** Closes the store first if its process is alive. */
-  async #boot(build: Build): Promise<void> {
+  async #boot(): Promise<void> {
     if (this.#host !== undefined && !this.#host.isDead) {
       await this.#machine.finish(this.#host.store.close());
       this.#host.kill();
     }
-    this.#build = build;
-    this.#host = await this.#machine.boot(5, build);
+    this.#host = await this.#machine.boot();
     this.#source = await this.#machine.finish(sourceOf(this.#host.store, this.#history.kind));
   }
 
   async #round(ending: Ending): Promise<void> {
     const machine = this.#machine;
     const ledger = this.#ledger;
-    const isRelease = this.#build !== this.#subject;
-    if (isRelease) this.#note('round of the release');
     this.#note('start');
     ledger.restarted();
     const run = this.#start(ending === 'drain');
@@ -120,7 +104,7 @@ class Operator {
       await machine.race(machine.time.sleep(this.#history.mode === 'shared' ? 6_000 : 300), this.#host);
       machine.disk.onStep = undefined;
     }
-    const resets = ending === 'drain' || ending === 'kill in a start' ? [] : await this.#actBeside(run, isRelease);
+    const resets = ending === 'drain' || ending === 'kill in a start' ? [] : await this.#actBeside(run);
     const isDeleted = resets.some((action) => action.startsWith('delete'));
     this.#note(isDeleted ? 'end after a deletion' : ending);
     if (!isDeleted && ending !== 'stop' && ending !== 'close' && ending !== 'drain') {
@@ -138,30 +122,24 @@ class Operator {
     await machine.finish(this.#countDeadLetters());
     if (isEnded) ledger.offsetDeleted();
     if (isDeleted) ledger.restarted();
-    // The release copies no record for being overtaken.
-    else ledger.stopped(isRelease ? -Infinity : run.workTime());
+    else ledger.stopped(run.workTime());
     if (run.hasBegun() && resets.length === 0) this.#hasPending = false;
     if (ending === 'drain') ledger.assertSettled();
-    if (ending === 'close') await this.#boot(this.#subject);
+    if (ending === 'close') await this.#boot();
   }
 
   /** Returns the truncations and deletions among its actions. */
-  async #actBeside(run: { hasBegun(): boolean; forgetState(): void }, isRelease: boolean): Promise<Action[]> {
+  async #actBeside(run: { hasBegun(): boolean; forgetState(): void }): Promise<Action[]> {
     const machine = this.#machine;
     const resets: Action[] = [];
     const pause = () => machine.finish(machine.time.sleep(this.#pick(PAUSES)));
-    const waitsForWork = isRelease || this.#random.below(4) > 0;
+    const waitsForWork = this.#random.below(4) > 0;
     for (let waited = 0; waitsForWork && !run.hasBegun() && waited < 6_000; waited += 20)
       await machine.finish(machine.time.sleep(this.#ledger.entries.jobs.some(({ owed }) => owed) ? 20 : 0));
     for (let left = this.#pick([0, 0, 1, 2, 3]); left > 0; left -= 1) {
       await pause();
       const ownsOffset = run.hasBegun() && resets.length === 0;
-      if (isRelease && !ownsOffset) continue;
-      const action = this.#pick<Action>([
-        ...ANY_TIME,
-        ...(isRelease ? [] : RESETS),
-        ...weighted({ 'ignored move': ownsOffset ? 6 : 0 }),
-      ]);
+      const action = this.#pick<Action>([...ANY_TIME, ...RESETS, ...weighted({ 'ignored move': ownsOffset ? 6 : 0 })]);
       if (action.startsWith('delete')) run.forgetState();
       await this.#act(action);
       if (RESETS.some((reset) => reset === action)) resets.push(action);
@@ -208,21 +186,19 @@ class Operator {
       if ((id + 1) % this.#failsOneIn === 0 && (attempt === 1 || id % 3 === 0)) throw new Error('refused');
       tell(() => ledger.handled(id, workTime()));
     };
-    const ended = this.#build
-      .consume(this.#source, 'c', handler, {
-        concurrency: this.#pick([1, 4, 16, 16]),
-        attempts: 2,
-        backoff: () => 500,
-        deadLetter: 'dead',
-        failed: () => undefined,
-        skipped: (from, to) => tell(() => ledger.reported(from, to)),
-        untilIdle: drains,
-        signal: stop.signal,
-      })
-      .then(
-        () => undefined,
-        (error: unknown) => error as Error,
-      );
+    const ended = consume(this.#source, 'c', handler, {
+      concurrency: this.#pick([1, 4, 16, 16]),
+      attempts: 2,
+      backoff: () => 500,
+      deadLetter: 'dead',
+      failed: () => undefined,
+      skipped: (from, to) => tell(() => ledger.reported(from, to)),
+      untilIdle: drains,
+      signal: stop.signal,
+    }).then(
+      () => undefined,
+      (error: unknown) => error as Error,
+    );
     return {
       ended,
       stop,
@@ -304,7 +280,7 @@ class Operator {
     await this.#machine.finish<unknown>(
       way === 'batch' ? batch.commit() : this.#source.storeOffset('c', place, options),
     );
-    if (way === 'closing') await this.#boot(this.#build);
+    if (way === 'closing') await this.#boot();
   }
 
   /** Up to that place, in each stream. */
@@ -364,7 +340,7 @@ class Operator {
     this.#ledger.restarted();
     this.#backup = undefined;
     this.#hasPending = true;
-    await this.#boot(this.#build);
+    await this.#boot();
   }
 }
 

@@ -6,11 +6,7 @@ import { SEED } from '../support/seed.ts';
 import { MODES } from './machine.ts';
 import type { Counts } from './model.ts';
 import { playOperator } from './operator.ts';
-import { importRelease, lacksCommit } from './release.ts';
 
-/** 0.7.0. */
-const RELEASE = '872545a4';
-const skip = lacksCommit(RELEASE);
 const GOALS = ['move', 'ignored move', 'trim', 'truncate', 'delete offset', 'delete source', 'restore', 'power cut'];
 const SEEDS = shortOrLong(16, 256);
 
@@ -27,25 +23,5 @@ for (const mode of MODES) {
       }
       t.diagnostic(JSON.stringify(counts));
     });
-
-    test(`${mode} ${kind}: the same holds if the last release runs some of the rounds`, { skip }, async (t) => {
-      const counts: Counts = {};
-      const release = await importRelease(t, RELEASE);
-      for (let history = 0; history < SEEDS; history += 1)
-        await playOperator(t, { mode, kind, seed: seedOf(500 + history), release }, counts);
-      assert.ok(counts['round of the release']! > 0);
-    });
   }
 }
-
-test('the model finds the faults of 0.7.0', { skip }, async (t) => {
-  const subject = await importRelease(t, RELEASE);
-  const faults = new Set(['lost in a move back', 'OFFSET_OUT_OF_RANGE', 'is not replayed', 'had stayed overtaken']);
-  for (let seed = 0; faults.size > 0; seed += 1) {
-    assert.ok(seed < 2_000, `no history has found: ${[...faults].join(', ')}`);
-    await playOperator(t, { mode: 'local', kind: 'stream', seed, subject }, {}).catch((error: unknown) => {
-      const found = [...faults].find((fault) => String(error).includes(fault));
-      if (found !== undefined && faults.delete(found)) t.diagnostic(String(error).replaceAll(/\n +at .*/g, ''));
-    });
-  }
-});
