@@ -68,6 +68,7 @@ suite('usage', () => {
     ['an unknown option', ['ls', '--limt', 'x'], /unknown option '--limt'/],
     ['a missing argument', ['read', 'x'], /missing required argument 'stream'/],
     ['one argument too many', ['ls', 'x', 'y'], /too many arguments/],
+    ['a password in one too many', ['ls', 'x', 'postgres://me:secret@db/a'], /but got 2 \(see millrace ls --help\)/],
     ['an empty directory name', ['ls', ''], /directory path/],
     ['a stream name with a slash', ['info', 'x', '../../x'], /must not contain a slash/],
     ['a stream name with a control character', ['info', 'x', 'a\u0007b'], /control characters/],

@@ -16,7 +16,7 @@ interface SeenRecord {
   readonly value: Buffer | null;
 }
 
-/** Reads the stream, wherever it is. The totals of an older server lack the timestamps of unflushed records. */
+/** Reads the stream, wherever it is. */
 export type ReadRecords = (
   options: TimeOptions & { readonly from: ReadFrom; readonly limit: number; readonly reverse?: boolean },
 ) => AsyncIterable<SeenRecord>;

@@ -62,6 +62,7 @@ function describe(error: unknown, command: string | undefined): Failure {
 function usageMessage(message: string): string {
   return oneLine(message)
     .replace(/^error: /, '')
+    .replace(/^(too many arguments.*? but got \d+): .*/, '$1') // They may hold a password.
     .replace(/^command-argument value '(.*)' is invalid for argument '(\w+)'\./, "argument <$2> cannot be '$1'.")
     .replace(/\.$/, '');
 }

@@ -51,14 +51,13 @@ async function info(location: StoreLocation, name: string, options: StoreOptions
 
 function describe(stream: StreamInfo, consumers: number): readonly (readonly [string, Cell])[] {
   const { userBytes, storedBytes, trackingBytes, firstTimestamp, lastTimestamp, config } = stream;
-  const unknown = stream.records === 0 ? '-' : 'not flushed yet';
   return [
     ['stream', stream.name],
     ['records', stream.records],
     ['first offset', stream.firstOffset],
     ['next offset', stream.nextOffset],
-    ['first timestamp', firstTimestamp === undefined ? unknown : time(firstTimestamp)],
-    ['last timestamp', lastTimestamp === undefined ? unknown : time(lastTimestamp)],
+    ['first timestamp', firstTimestamp === undefined ? '-' : time(firstTimestamp)],
+    ['last timestamp', lastTimestamp === undefined ? '-' : time(lastTimestamp)],
     ['bytes', `${bytes(userBytes)} (${count(userBytes)})`],
     ['stored bytes', `${bytes(storedBytes)} (${count(storedBytes)}), ratio ${ratio(userBytes, storedBytes)}`],
     ['tracking bytes', bytes(trackingBytes)],

@@ -93,7 +93,7 @@ export async function existingStream(store: StoreAccess, name: string, signal?: 
 }
 
 export async function noStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<MillraceError> {
-  // Only for the advice: an older server has no feeds.
+  // Only for the advice, so a failure must not replace the error.
   const feed = await store.feed(name, signal).catch(() => undefined);
   const advice =
     feed === undefined

@@ -15,7 +15,7 @@ import { MIB } from '../../limits/limits.ts';
 import { HISTORY_HEADER, NO_HISTORY } from '../server/history.ts';
 import { answerFailure, ConnectionLost, connectionFailure, notMillrace, type Stage } from './failures.ts';
 
-/** The value of `Millrace-History`; `undefined` before an answer, and after one of a server that has none. */
+/** The value of `Millrace-History`; `undefined` before an answer, and after one without that header. */
 export interface HistoryToken {
   token: string | undefined;
 }

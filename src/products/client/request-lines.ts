@@ -63,7 +63,7 @@ export function encodeRecords(records: readonly RecordInput[]): Encoded {
   return { query: RECORDS, text: Buffer.from(text, 'latin1'), starts, valueBytes };
 }
 
-/** Omitted without headers, which older servers refuse. The text is written as Latin-1, so names are encoded here. */
+/** The text is written as Latin-1, so names are encoded here. */
 function headersField(headers: AppendOptions['headers']): string {
   if (headers === undefined || headers === null || headers.length === 0) return '';
   const pairs = headers.map(([name, value]) => `[${JSON.stringify(name)},${jsonOf(value)}]`);

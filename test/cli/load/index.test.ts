@@ -46,7 +46,7 @@ test('a missed threshold exits with 4, and every output names it, the baseline a
   const { store, target, pathOf } = await served(t);
   await store.feed('all', { prefix: '' });
   writeFileSync(pathOf('events'), '{"device":"a"}\n{"device":"b"}\n');
-  const args = ['load', target, ...FLAGS, '--payload-file', pathOf('events'), '--key-field', 'device'];
+  const args = ['load', target, ...FLAGS, '--records', pathOf('events'), '--key-field', 'device'];
   args.push('--threshold', 'p99<1us', '--threshold', 'errors==0');
   const first = await runCli([...args, '--token', token, '--json']);
   const { thresholds, settings, received } = JSON.parse(first.stdout) as LoadResult;
@@ -161,7 +161,7 @@ test('record() may return what an append takes, and is refused as an append is',
 test('the headers of a payload file may be an object', async (t) => {
   const { store, target, pathOf } = await served(t);
   writeFileSync(pathOf('events'), 'a\n');
-  const options = { ...SHORT, target, token, followers: 0, payloadFile: pathOf('events') };
+  const options = { ...SHORT, target, token, followers: 0, records: pathOf('events') };
   const { settings } = await load({ ...options, headers: { source: 'file' } as never });
   const record = await (await store.stream(`${settings.prefix}00000`)).get(0);
   assert.deepEqual(record?.headers, [['source', Buffer.from('file')]]);
@@ -211,8 +211,8 @@ test('wrong options are refused by their names, before a store is made', async (
     [{ target: undefined }, 'specify either'],
     [{ thresholds: 'p99<1' }, 'array of strings'],
     [{ keyField: 'a' }, 'keyField requires records'],
-    [{ payloadFile: file, size: 9 }, 'size is for made-up records'],
-    [{ payloadFile: file, report: file }, 'would overwrite'],
+    [{ records: file, size: 9 }, 'size is for made-up records'],
+    [{ records: file, report: file }, 'would overwrite'],
     [{ record: String, threads: 1 }, 'threads must not be combined with record'],
     [{ findMax: true, profile: 'ramp' }, 'findMax requires profile steady'],
     [{ baseline: file }, 'cannot be read'],
@@ -253,15 +253,13 @@ test('a test whose schedule lacks the load that was asked for fails, and names t
   assert.equal(cut.code, 0);
 });
 
-test('a script names its file as the command does, or by the older name', async (t) => {
+test('a script names its file as the command does', async (t) => {
   const { target, pathOf } = await served(t);
   const file = pathOf('songs');
   writeFileSync(file, 'a\tb\n"1\t2\n');
   const common = { ...SHORT, target, token, csv: true, quote: 'none' } as const;
-  for (const name of ['records', 'payloadFile']) {
-    const { settings } = await load({ ...common, [name]: file });
-    assert.deepEqual([settings.records, settings.recordBytes], ['file', String.raw`{"a":"\"1","b":"2"}`.length]);
-  }
+  const { settings } = await load({ ...common, records: file });
+  assert.deepEqual([settings.records, settings.recordBytes], ['file', String.raw`{"a":"\"1","b":"2"}`.length]);
   for (const other of [{ payloadFile: file }, { record: String }]) {
     await assert.rejects(load({ ...common, records: file, ...other }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   }

@@ -62,21 +62,21 @@ test('a file that is missing, empty or wrong is refused with the cause', async (
 });
 
 test('a wrong line far into the file ends the test with its error, in any thread', async (t) => {
-  const payloadFile = fileOf(t, `${`{"a":1,"b":"${'x'.repeat(100_000)}"}\n`.repeat(400)}oops\n`);
+  const records = fileOf(t, `${`{"a":1,"b":"${'x'.repeat(100_000)}"}\n`.repeat(400)}oops\n`);
   for (const threads of [0, 1]) {
-    const running = load({ target: new StoreFolder(t).dir, payloadFile, keyField: 'a', threads });
+    const running = load({ target: new StoreFolder(t).dir, records, keyField: 'a', threads });
     await assert.rejects(running, coded('ERR_MILLRACE_INVALID_ARGUMENT', 'line 401'));
   }
 });
 
 test('a pipe that is too long to repeat says so when it ends', async (t) => {
   const input = `${'x'.repeat(100_000)}\n`.repeat(400);
-  const { code, stderr } = await runCli(['load', new StoreFolder(t).dir, '--payload-file', '-'], input);
+  const { code, stderr } = await runCli(['load', new StoreFolder(t).dir, '--records', '-'], input);
   assert.equal(code, 2);
   assert.match(stderr, /too long to repeat from memory: use a regular file/);
 });
 
-test('--records is another name for --payload-file', async (t) => {
+test('--records sends the records of a file', async (t) => {
   const args = ['--records', fileOf(t, 'abc\n'), '--rate', '10', '--seconds', '1', '--warm-up', '0', '--json'];
   const { stdout } = await runCli(['load', new StoreFolder(t).dir, ...args]);
   const { settings } = JSON.parse(stdout) as { settings: { records: string; recordBytes: number } };

@@ -93,30 +93,15 @@ test('other services are told from millrace, and redirects are not followed', as
   await assert.rejects(list(noHttp), { code: 'ERR_MILLRACE_REFUSED', message: /not HTTP/ });
 });
 
-test('a server that lacks a route or a parameter is said to be older', async (t) => {
+test('a method or a parameter that the server lacks fails with its code and its words', async (t) => {
   const client = new Client((await served(t)).server.url, '');
   atEnd(t, () => client.close());
   const send = (call: Partial<Call>): Promise<unknown> =>
     client.json<{ streams: unknown }>({ path: '/v1/streams', ...call }, 'streams');
-  const older = { code: 'ERR_MILLRACE_BAD_REQUEST', message: /older than this command: upgrade it/ };
-  await assert.rejects(send({ method: 'PATCH' }), older);
-  await assert.rejects(send({ query: { later: 'true' } }), older);
+  const code = 'ERR_MILLRACE_BAD_REQUEST';
+  await assert.rejects(send({ method: 'PATCH' }), { code, message: /PATCH/ });
+  await assert.rejects(send({ query: { later: 'true' } }), { code, message: /query parameter .?later/ });
   await assert.rejects(send({ query: { limit: 0 } }), { message: /^query parameter limit must be/ });
-});
-
-test('what version 0.1.0 says of batches, headers and metadata means that it is older', async (t) => {
-  const { proxy, url } = await proxiedStream(t);
-  const headers = { 'content-type': 'application/problem+json' };
-  for (const [status, code, detail, isOlder] of [
-    [404, 'BAD_REQUEST', 'there is nothing at /v1/batch: /openapi.json lists what there is', true],
-    [404, 'BAD_REQUEST', 'there is nothing at /typo/v1/batch: /openapi.json lists what there is', false],
-    [400, 'INVALID_ARGUMENT', 'line 2: it has a field "headers": value, key and timestamp are known', true],
-    [400, 'INVALID_ARGUMENT', 'a stream has no option metadata: it has compression', true],
-  ] as const) {
-    const body = JSON.stringify({ status, code: `ERR_MILLRACE_${code}`, detail });
-    proxy.plan(() => ({ kind: 'answer', status, headers, body }));
-    await assert.rejects(list(url), ({ message }: Error) => message.includes('older than this command') === isOlder);
-  }
 });
 
 test('more offset changes than a request holds apply none, and the error says what to do', async (t) => {
@@ -130,17 +115,13 @@ test('more offset changes than a request holds apply none, and the error says wh
   assert.deepEqual(await local.offsets(), []);
 });
 
-test('info tells a stream without records from one whose timestamps are not flushed yet', async (t) => {
+test('info shows no timestamps without records, and those of records that are not flushed', async (t) => {
   const site = await served(t);
   const { url } = site.server;
   const stream = await site.store.stream('s');
-  const empty = await stream.info();
   assert.match((await runCli(['info', url, 's'])).stdout, /first timestamp +-\nlast timestamp +-\n/);
-  // A real record would race with the timer that flushes it.
-  t.mock.method(Object.getPrototypeOf(stream) as typeof stream, 'info', () =>
-    Promise.resolve({ ...empty, records: 1 }),
-  );
-  assert.match((await runCli(['info', url, 's'])).stdout, /(timestamp +not flushed yet\n.*){2}/);
+  await stream.append('a', { timestamp: Date.UTC(2026, 11, 1) });
+  assert.match((await runCli(['info', url, 's'])).stdout, /(timestamp +2026-12-01.*\n.*){2}/);
 });
 
 test('https needs a certificate that is trusted', async (t) => {
