@@ -36,16 +36,12 @@ export async function verifyBackup(
 }
 
 /**
- * With `coordinator`, restores a backup as a shared store, which cannot be opened until it is whole.
- * `ERR_MILLRACE_REFUSED` when the schema holds a store; `ERR_MILLRACE_OBJECT_EXISTS` when the location holds segments.
- */
-export function restore(target: BackupTarget, options: SharedRestoreOptions | RestoreOptions): Promise<RestoreReport>;
-/**
  * Restores a backup into an empty directory. Every byte is checked on the way.
  * `ERR_MILLRACE_BACKUP_NOT_FOUND`; `ERR_MILLRACE_DIRECTORY_UNUSABLE` when the directory holds anything.
+ *
+ * With `coordinator`, restores it as a shared store, which cannot be opened until it is whole.
+ * `ERR_MILLRACE_REFUSED` when the schema holds a store; `ERR_MILLRACE_OBJECT_EXISTS` when the location holds segments.
  */
-export function restore(target: BackupTarget, options: string | RestoreOptions): Promise<RestoreReport>;
-/** The form with a directory comes last, so that types derived from the function are those of that form. */
 export async function restore(
   target: BackupTarget,
   options: string | RestoreOptions | SharedRestoreOptions,

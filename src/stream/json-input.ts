@@ -1,19 +1,10 @@
 /** Records of the JSON view on their way into a stream. */
 import { invalid } from '../errors/argument-checks.ts';
-import {
-  type AppendOptions,
-  checkRecordObject,
-  type NewRecord,
-  type RecordInput,
-  type RecordOptions,
-} from '../record/record-input.ts';
+import { checkRecordObject, type NewRecord, type RecordInput, type RecordOptions } from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 
-/** One record of `appendMany`. */
-export interface JsonInput<T> extends AppendOptions {
-  /** What is written as JSON, or `TOMBSTONE`; it must not be `undefined`. */
-  readonly value: T;
-}
+/** One record of `appendMany`. Its value is what is written as JSON, or `TOMBSTONE`; it must not be `undefined`. */
+export type JsonInput<T> = NewRecord<T>;
 
 /** Bundles may hold several copies of the library that share one store. */
 const MARK = Symbol.for('millrace.tombstone');

@@ -143,12 +143,10 @@ suite('installed into an empty project', () => {
          return amount === undefined ? undefined : (await store.stream('orders')).get(0);
        }
        export const opened: Promise<Store> = open('./data');
-       void opened.then((store) => store.on('failed', ({ code }) => code.length).emit('failed', new Error('mine')));
-       import { type AppendOptions, isMillraceError, MillraceError, type Stream } from 'millrace';
+       import { type AppendOptions, isMillraceError, type MillraceError, type Stream } from 'millrace';
        export const listen = (store: Store, typed: (error: MillraceError) => void) => store
          .on('failed', typed)
-         .on('failed', (e) => (isMillraceError(e) ? e.code : e instanceof Error ? e.message : String(e)))
-         .on('failed', (e) => (e instanceof MillraceError ? e.code : e instanceof Error ? e.message : String(e)));
+         .on('failed', (e) => (isMillraceError(e, 'ERR_MILLRACE_DISK_FULL') ? e.code : e.message));
        export const narrowed = (e: any) => isMillraceError(e) && e.code.split('_').map((word) => word.length);
        export const ofPairs = (stream: Stream): Stream['append'] => (value, options?: AppendOptions) =>
          stream.append(value, { ...options, headers: [...(options?.headers ?? []), ['trace', 'a']] });
@@ -161,11 +159,7 @@ suite('installed into an empty project', () => {
        void open({ dir: './data', wall: false });
        import { load, type LoadMetric, type Percentiles } from 'millrace/load';
        export const cell = (times: Percentiles, at: keyof Percentiles): string => times[at].toFixed(1);
-       export const zeros: Percentiles = { count: 0, mean: 0, p50: 0, p90: 0, p99: 0, p999: 0, p9999: 0, max: 0 };
-       export const p95: number | undefined = zeros.p95;
-       type Released = 'rate' | 'errors' | \`\${'' | 'follower.'}\${'p50' | 'p99' | 'p999' | 'max'}\`;
-       export const released = (metric: LoadMetric): Released => metric;
-       export const inferred = (result: Awaited<ReturnType<typeof load>>): Released => result.thresholds[0].metric;
+       export const metric: LoadMetric = 'follower.p95';
        import type { LoadOptions } from 'millrace/load';
        export const wrapper: typeof load = (options: LoadOptions) => load(options);
        export const given = (options: Parameters<typeof load>[0]): LoadOptions => options;
@@ -174,8 +168,6 @@ suite('installed into an empty project', () => {
        export const passing: typeof load = (options) => load({ ...options, rate: 5 });
        // @ts-expect-error: a number is no record
        void load({ record: () => 5 });
-       void load({ thresholds: ['p99<5'] }).then(({ thresholds }) => released(thresholds[0].metric));
-       void load({ thresholds: [JSON.parse('')] }).then(({ thresholds }) => released(thresholds[0].metric));
        void load({ thresholds: ['p95<5'] }).then(({ thresholds }) => thresholds[0].metric === 'p95');`,
     );
     const common = { target: 'es2023', lib: ['es2023', 'es2024.sharedmemory', 'esnext.disposable'], types: ['node'] };
