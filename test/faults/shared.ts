@@ -105,7 +105,10 @@ class Client {
       wal: false,
       diskless: { slots: 2, slotBytes: 64 * 1024 },
       compaction: false,
-      objects: { descriptor: { module: 'simulated', options: {} }, open: () => Promise.resolve(this.#openObjects()) },
+      objects: {
+        descriptor: { module: 'simulated:objects', options: {} },
+        open: () => Promise.resolve(this.#openObjects()),
+      },
       coordinator: { open: () => Promise.resolve(coordinatorBehind(coordinator, service)) },
     };
     for (;;) {

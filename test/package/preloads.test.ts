@@ -43,12 +43,12 @@ test("threads keep the environment, the other options and Yarn's resolver", (t) 
 
 test("an application's own object store module still gets its loader", (t) => {
   const run = project(t, {
-    'loader.mjs': `export const resolve = (name, context, next) => next(name === 'alias' ? ${OBJECTS} : name);`,
+    'loader.mjs': `export const resolve = (name, context, next) => next(name === 'app:objects' ? ${OBJECTS} : name);`,
     'app.mjs': `
       import { open } from ${LIBRARY};
-      import { openObjectStore } from 'alias';
+      import { openObjectStore } from 'app:objects';
       import { tour } from ${TOUR};
-      const descriptor = { module: 'alias', options: { root: process.cwd() + '/objects' } };
+      const descriptor = { module: 'app:objects', options: { root: process.cwd() + '/objects' } };
       const objects = { descriptor, open: async () => openObjectStore(descriptor.options) };
       await tour({ open: (options) => open({ ...options, objects }) }, '.');
     `,

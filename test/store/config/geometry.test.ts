@@ -4,8 +4,6 @@ import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSyn
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
-import { SLOT_BYTES_MAX } from '../../../src/limits/limits.ts';
-import { resized } from '../../../src/store/config/geometry.ts';
 import { SESSION_TOKEN } from '../../../src/store/directory/paths.ts';
 import { SINGLE_THREAD } from '../../support/single-thread.ts';
 import { coded, copyOpenStore, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
@@ -189,12 +187,4 @@ test('a crash at any step of the change leaves a store that opens whole, and wit
       await last.close();
     }
   }
-});
-
-test('a spare slot gives way to the largest slot size, unless the option asks for it', () => {
-  const [own, slotBytes] = [{ slots: 5, slotBytes: SLOT }, SLOT_BYTES_MAX];
-  assert.deepEqual(resized(own, { slotBytes }), { slots: 4, slotBytes });
-  assert.deepEqual(resized(own, { slotBytes: 2 * SLOT }), { slots: 5, slotBytes: 2 * SLOT });
-  assert.deepEqual(resized(own, { slots: 5, slotBytes }), { slots: 5, slotBytes });
-  assert.deepEqual(resized({ ...own, slots: 6 }, { slotBytes }), { slots: 6, slotBytes });
 });

@@ -15,22 +15,24 @@ function warningsOf(t: TestContext): string[] {
   return warnings;
 }
 
-test('`readOnly` takes no lock and accepts no change, whatever stands beside it', async (t) => {
+test('`readOnly` takes no lock and accepts no change', async (t) => {
   const site = new Site(t);
-  const warnings = warningsOf(t);
   await fill(site.openPlain());
   await site.openPlain();
+  class Inherited {
+    get readOnly(): boolean {
+      return true;
+    }
+  }
   const viewers = [
     await open(site.dir, { readOnly: true }),
     await openIn(systemEnvironment, site.dir, { readOnly: true }),
-    await open(site.dir, { readOnly: true, colour: 'red' } as OpenOptions),
-    await open(site.dir, { readOnly: true, cacheBytes: -1 }),
+    await open(site.dir, new Inherited()),
   ];
   for (const viewer of viewers) {
     await assert.rejects((await viewer.stream('s')).trim(3), coded('ERR_MILLRACE_READ_ONLY'));
     await viewer.close();
   }
-  assert.match(warnings.join('\n'), /^.* ignores option colour .*\n.* ignores option cacheBytes.*$/);
 });
 
 test('options that say how a store is kept are honoured', async (t) => {
@@ -44,23 +46,16 @@ test('options that say how a store is kept are honoured', async (t) => {
   assert.deepEqual(warnings, []);
 });
 
-test('a store that was created while they were ignored opens as it is, with a warning', async (t) => {
-  const warnings = warningsOf(t);
+test('options that contradict the store are refused, and leave it whole', async (t) => {
+  const site = new Site(t);
+  await fill(site.openPlain());
   const coordinator = { open: () => assert.fail('the store is in its directory') };
-  const objects = new Site(t).objects;
-  for (const options of [
-    { objects },
-    { objects, readOnly: true },
-    { wal: false },
-    { wal: false, coordinator },
-    { dir: objects },
-    'r',
-  ]) {
-    const site = new Site(t);
-    await fill(site.openPlain());
-    await assertWhole(open(site.dir, options as OpenOptions));
-    assert.match(warnings.splice(0).join(), /^millrace ignores /);
-  }
+  const hiding = coded('ERR_MILLRACE_INVALID_ARGUMENT', 'holds a local store', 'millrace restore');
+  await assert.rejects(open(site.dir, { objects: site.objects }), coded('ERR_MILLRACE_OBJECT_NOT_FOUND'));
+  await assert.rejects(open(site.dir, { wal: false }), coded('ERR_MILLRACE_UNSUPPORTED'));
+  await assert.rejects(open(site.dir, { wal: false, coordinator }), hiding);
+  await assert.rejects(open({ dir: site.dir, wal: false, coordinator }), hiding);
+  await assertWhole(site.openPlain());
 });
 
 test('`open` can be passed to `map`', async (t) => {
@@ -71,10 +66,20 @@ test('`open` can be passed to `map`', async (t) => {
   assert.deepEqual(warnings, []);
 });
 
-test('one invalid option leaves the others in force', async (t) => {
+test('an unknown or invalid second argument is refused before anything is created', async (t) => {
   const site = new Site(t);
-  const warnings = warningsOf(t);
-  await fill(open(site.dir, { objects: site.objects, wal: { slotbytes: 1 } } as OpenOptions));
-  assert.equal(site.segments().length, 2);
-  assert.match(warnings.join(), /ignores option wal .*slotbytes/);
+  for (const [first, second, words] of [
+    [site.dir, { readonly: true }, 'no option readonly'],
+    [site.dir, { readOnly: true, cacheBytes: -1 }, 'cacheBytes'],
+    [site.dir, { wal: { slotbytes: 1 } }, 'wal.slotbytes'],
+    [site.dir, { dir: site.objects }, 'no other dir'],
+    [{ dir: site.dir }, { readOnly: true }, 'a directory path'],
+    [site.dir, 'r', 'options object'],
+    [site.dir, true, 'options object'],
+    [site.dir, null, 'options object'],
+    [site.dir, [], 'options object'],
+  ] as const) {
+    await assert.rejects(open(first as string, second as OpenOptions), coded('ERR_MILLRACE_INVALID_ARGUMENT', words));
+  }
+  assert.deepEqual([existsSync(site.dir), existsSync(site.objects)], [false, false]);
 });

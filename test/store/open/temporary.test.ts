@@ -82,7 +82,7 @@ test('a temporary store that cannot open says why, and leaves nothing', async (t
     await assert.rejects(opening, coded('ERR_MILLRACE_INVALID_ARGUMENT', 'temporary'));
   }
   const withDir = Reflect.apply(open, undefined, [{ temporary: true }, { dir: folder.dir }]) as Promise<unknown>;
-  await assert.rejects(withDir, coded('ERR_MILLRACE_INVALID_ARGUMENT', 'temporary'));
+  await assert.rejects(withDir, coded('ERR_MILLRACE_INVALID_ARGUMENT', 'two arguments'));
   const simulated = new SimulatedEnvironment({ fileSystem: new SimulatedDisk() });
   await assert.rejects(openIn(simulated, { temporary: true }), coded('ERR_MILLRACE_UNSUPPORTED'));
   writeFileSync(folder.dir, '');
@@ -92,14 +92,11 @@ test('a temporary store that cannot open says why, and leaves nothing', async (t
   await assert.rejects(open({ temporary: true }), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'TMPDIR'));
 });
 
-test('a directory that the caller names stays locked and stays there', async (t) => {
+test('a directory that the caller names is never taken for a temporary one', async (t) => {
   const { dir } = new StoreFolder(t);
-  const warnings = warningsOf(t, 'MILLRACE_IGNORED_OPTION');
-  const store = await open(dir, { temporary: true });
-  await assert.rejects(open(dir), coded('ERR_MILLRACE_LOCKED'));
-  await store.close();
+  await (await open(dir)).close();
+  await assert.rejects(open(dir, { temporary: true }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'temporary'));
   assert.ok(existsSync(join(dir, 'STORE')));
-  assert.match(warnings().join(), /temporary/);
 });
 
 test(':memory: is a directory, with a warning that names the option', (t) => {

@@ -244,13 +244,6 @@ suite('producers in other threads', () => {
     await assert.rejects(store.producer(), { code: 'ERR_MILLRACE_CLOSED' });
   });
 
-  test('a handle keeps the fields that a thread of release 0.5.0 reads', async () => {
-    const store = await open({ dir: directory() });
-    const { lane } = await store.producer();
-    await store.close();
-    assert.deepEqual([lane.flushInterval, lane.sealsEarly], ['auto', true]);
-  });
-
   test('a handle is taken over once: two writers of one ring would overwrite what was acknowledged', async () => {
     const store = await openSmall(directory());
     const handle = await store.producer();
