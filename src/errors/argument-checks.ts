@@ -33,6 +33,12 @@ export function checkFunction(name: string, value: unknown): void {
   if (value !== undefined && typeof value !== 'function') throw invalid(`option ${name} must be a function`);
 }
 
+/** Whether it is an object literal of any realm, or has no prototype. */
+export function isPlainObject(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  return Reflect.getPrototypeOf(Reflect.getPrototypeOf(value) ?? Object.prototype) === null;
+}
+
 /** The beginning of a URL. One letter before the colon is a disk of Windows. */
 const URL_START = /^[a-z][a-z\d+.-]+:\/\//i;
 

@@ -1,5 +1,5 @@
 /** Every call that takes options refuses those it does not know: a misspelt one must not be lost in silence. */
-import { invalid } from './argument-checks.ts';
+import { invalid, isPlainObject } from './argument-checks.ts';
 
 /**
  * Throws `ERR_MILLRACE_INVALID_ARGUMENT` unless `options` is an object with these names and no others. `subject` is who
@@ -20,6 +20,16 @@ export function checkOptionNames(
     const known = [...names].map((option) => prefix + option).join(', ');
     throw invalid(`${subject} has no option ${prefix}${name}: valid options are ${known}`);
   }
+}
+
+/**
+ * For a call without options whose result one could be meant to change. `surplus` is what follows its arguments: `map`
+ * and `forEach` pass other things there than plain objects.
+ */
+export function refuseOptions(subject: string, surplus: unknown): void {
+  if (!isPlainObject(surplus)) return;
+  const [name] = Object.entries(surplus).find(([, value]) => value !== undefined) ?? [];
+  if (name !== undefined) throw invalid(`${subject} takes no options: remove option ${name}`);
 }
 
 /** As `{ ...options }`, but keeps those of `names` that are inherited, as the getters of a class are. */

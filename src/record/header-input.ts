@@ -1,5 +1,5 @@
 /** Checks the headers that a caller hands in, and encodes them with the record's key. */
-import { invalid, shown } from '../errors/argument-checks.ts';
+import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { HEADER_NAME_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX } from '../limits/limits.ts';
 import {
@@ -18,7 +18,6 @@ import {
   checkRecord,
   isBytes,
   isPlainBytes,
-  isPlainObject,
   keyBytes,
   type NewRecord,
   type RecordValue,

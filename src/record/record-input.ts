@@ -2,7 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { isDate, isUint8Array } from 'node:util/types';
 import { ADVICE } from '../errors/advice.ts';
-import { invalid, shown } from '../errors/argument-checks.ts';
+import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { warnIgnored } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -28,7 +28,7 @@ export interface RecordOptions {
   readonly timestamp?: number | Date;
 }
 
-/** `RecordOptions` in the forms that readers get. */
+/** `RecordOptions` with one form for each, the one that readers get. */
 export interface AppendOptions extends RecordOptions {
   /** Pairs of name and value. */
   readonly headers?: readonly HeaderInput[] | null;
@@ -45,7 +45,7 @@ export interface NewRecord<Value = RecordValue> extends RecordOptions {
 /** A record in any form that `appendMany` takes. */
 export type GivenRecord = RecordValue | NewRecord;
 
-/** A record of `appendMany`: a bare value, or one with options. */
+/** A `GivenRecord` whose options are `AppendOptions`. */
 export type RecordInput =
   | RecordValue
   | ({
@@ -218,12 +218,6 @@ function hasUsualFields(record: object | null): boolean {
 /** Whether an input is a bare value. `checkRecord` refuses views other than bytes. */
 export function isBareValue(input: GivenRecord): input is RecordValue {
   return input === null || typeof input === 'string' || ArrayBuffer.isView(input);
-}
-
-/** Whether it is an object literal of any realm, or has no prototype. */
-export function isPlainObject(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null) return false;
-  return Reflect.getPrototypeOf(Reflect.getPrototypeOf(value) ?? Object.prototype) === null;
 }
 
 /** Whether it is a `Uint8Array` of any realm. */

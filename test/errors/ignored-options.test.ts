@@ -1,11 +1,11 @@
-/** What a call accepts without effect gets one warning, and the call works. Each kind warns once in a process. */
+/** What a call accepts without effect gets one warning in a process. Options where none are taken are refused. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { finished } from 'node:stream/promises';
 import { warnIgnored } from '../../src/errors/ignored-options.ts';
 import { attachProducer, open } from '../../src/index.ts';
-import { collect, openStore, StoreFolder, texts } from '../support/test-store.ts';
+import { coded, collect, openStore, StoreFolder, texts } from '../support/test-store.ts';
 
 /** What the warnings during `work` say is ignored. */
 async function ignoredBy(work: () => unknown): Promise<string[]> {
@@ -76,19 +76,54 @@ test('so do an offset or an epoch alone, and the encoding of written text', asyn
   assert.deepEqual(await texts(stream.read()), ['a', '1', '6869']);
 });
 
-test('options behind the arguments of a call that takes none warn', async (t) => {
+test('options behind the arguments of a call that takes none are refused, and nothing changes', async (t) => {
+  const store = await openStore(t);
+  const feed = await store.feed('f', { prefix: 's' });
+  const stream = await store.stream('s');
+  await stream.append('0');
+  await using producer = await attachProducer(await store.producer());
+  const publishers = [stream.publisher('p'), stream.json().publisher('q')];
+  const calls: [object, string, ...unknown[]][] = [
+    [store, 'deleteStream', 's'],
+    [store, 'deleteFeed', 'f'],
+    [store, 'findStream', 's'],
+    [stream, 'trim', 1],
+  ];
+  for (const method of ['batch', 'feeds']) calls.push([store, method]);
+  for (const method of ['offsets', 'lags', 'info', 'writable', 'json']) calls.push([stream, method]);
+  for (const method of ['offsets', 'info', 'json']) calls.push([feed, method]);
+  for (const view of [stream.json(), feed.json()]) calls.push([view, 'info']);
+  for (const owner of [stream, stream.json(), await producer.stream('held')]) calls.push([owner, 'publisher', 'p']);
+  for (const publisher of publishers)
+    calls.push([publisher, 'skipRefused'], [publisher, 'appendMany', [{ publishingId: 1, value: '1' }]]);
+  for (const [target, method, ...given] of calls) {
+    const call = async () => loosely(target, method, ...given, { dryRun: true });
+    await assert.rejects(call, coded('ERR_MILLRACE_INVALID_ARGUMENT', method, 'dryRun'), method);
+  }
+  await assert.rejects(stream.trim(1, { wait: 'false' as never }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'wait'));
+  assert.deepEqual([await texts(stream.read()), (await store.feeds()).length], [['0'], 1]);
+});
+
+test('ids that were refused for such options do not pass for duplicates', async (t) => {
   const stream = await (await openStore(t)).stream('s');
-  const ignored = await ignoredBy(async () => {
-    await loosely(stream.publisher('p'), 'appendMany', [{ publishingId: 1, value: '1' }], { expectedOffset: 5 });
-    await loosely(stream.json(), 'get', 0, { signal: AbortSignal.abort() });
-    await loosely(stream, 'trim', 1, { durable: true });
-  });
-  assert.deepEqual(ignored, [
-    'option expectedOffset of publisher.appendMany()',
-    'option signal of stream.get()',
-    'option durable of stream.trim()',
-  ]);
-  assert.equal((await stream.info()).firstOffset, 1);
+  const publisher = stream.publisher('p');
+  const records = [1, 2].map((publishingId) => ({ publishingId, value: 'a' }));
+  const invalid = coded('ERR_MILLRACE_INVALID_ARGUMENT');
+  await assert.rejects(async () => loosely(publisher, 'appendMany', records, { expectedOffset: 5 }), invalid);
+  publisher.skipRefused();
+  await publisher.append(3, 'b');
+  await assert.rejects(publisher.appendMany(records.slice(1)), invalid);
+});
+
+test('what map and forEach pass, and an object without a set option, are no options', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('s');
+  await stream.appendMany(['a', 'b']);
+  const trim: (before: number) => Promise<void> = stream.trim.bind(stream);
+  await Promise.all([1].map(trim));
+  await loosely(stream, 'info', { signal: undefined });
+  assert.deepEqual(await texts(stream.read()), ['b']);
+  assert.deepEqual(await Promise.all(['s', 'absent'].map(store.deleteStream.bind(store))), [true, false]);
 });
 
 test('read options that have no effect together warn', async (t) => {
@@ -121,13 +156,12 @@ test('a store warns of options that its mode or its calls do not use', async (t)
     const reader = await open({ dir: folder.dir, readOnly: true, maxRecordBytes: 100, tracking: {} });
     const stream = await reader.stream('s', { compression: 'none', retention: { maxAge: 1 } });
     assert.deepEqual(stream.config.retention, {});
-    await loosely(reader, 'close', { force: true });
+    await reader.close();
     await openStore(t, { wal: false, tracking: { budget: 0.5 } });
   });
   assert.deepEqual(ignored, [
     'option maxRecordBytes of a read-only store',
     'stream option retention in a read-only store',
-    'option force of store.close()',
     'option tracking.budget without a WAL',
   ]);
 });
