@@ -1,6 +1,6 @@
 /**
- * How much may wait for room in a ring. What a memory budget or an early seal withholds of the ring may wait on top of
- * `maxQueuedBytes`, so that neither refuses an append that the whole ring would have taken.
+ * How much may wait for room in a ring. A slot that is sealed early to save memory withholds the rest of its room.
+ * That may wait on top of `maxQueuedBytes`, so that the seal refuses no append that the whole slot would have taken.
  */
 
 /** A waiting call counts with an upper bound of its size, which is at most so many times what it takes in the ring. */

@@ -246,12 +246,12 @@ test('a slot that a killed process has left is flushed for the reason recovery',
   assert.deepEqual(reasons, ['recovery']);
 });
 
-test('in an outage under a budget, four slots and their queue take what five did in 0.5.0', async (t) => {
+test('in an outage under a budget, one more slot may wait for the one that was sealed early', async (t) => {
   const { host, store } = await stalled(t, 16 * MIB, { slotBytes: 4 * MIB });
   const stream = await store.stream('a');
   const burst = (count: number) => Promise.allSettled(numbered(count).map(() => stream.append(Buffer.alloc(MIB))));
   await burst(1);
   await host.pass(5_000);
   void burst(120);
-  assert.equal(Math.round(store.stats().ring!.queuedBytes / MIB), 6 * 4 + 63);
+  assert.equal(Math.round(store.stats().ring!.queuedBytes / MIB), 4 + 63);
 });

@@ -97,7 +97,7 @@ describe('under a memory budget', () => {
     ['short texts', 'x'.repeat(200)],
     ['large values', Buffer.alloc(1_300 * KIB)],
   ] as const) {
-    test(`a burst of ${kind} may wait for a whole ring more`, async (t) => {
+    test(`a burst of ${kind} gets as far under a budget as without one`, async (t) => {
       const accepted = async (budget: number): Promise<number> => {
         // The size of a slot is the store's own, and not given to the opening that counts.
         const folder = new StoreFolder(t, withBudget(budget));
@@ -113,7 +113,7 @@ describe('under a memory budget', () => {
       };
       // The padding of blocks depends on when the WAL worker is idle.
       const ratio = (await accepted(16 * MIB)) / (await accepted(Infinity));
-      assert.ok(ratio > 1.8 && ratio < 2.3, String(ratio));
+      assert.ok(ratio > 0.95 && ratio < 1.6, String(ratio));
     });
   }
 
