@@ -11,7 +11,7 @@ import {
   INDEX_FIELD,
   objectKeyHash,
   RUN_BYTES,
-  SEGMENT_VERSION,
+  SPLIT_RUNS_VERSION,
   type SegmentFacts,
 } from './format.ts';
 import { readRun, writeRun } from './run-entry.ts';
@@ -59,8 +59,6 @@ class EntryTable {
 }
 
 export class FooterBuilder {
-  /** The lowest that allows its runs. */
-  version: number = SEGMENT_VERSION;
   readonly #runs: EntryTable = new EntryTable(RUN_BYTES);
   readonly #chunks: EntryTable = new EntryTable(INDEX_ENTRY_BYTES);
 
@@ -103,7 +101,7 @@ export class FooterBuilder {
     const header = new Uint8Array(FOOTER_HEADER_BYTES);
     const view = viewOf(header);
     view.setUint32(FOOTER_FIELD.magic, FOOTER_MAGIC, true);
-    view.setUint16(FOOTER_FIELD.version, this.version, true);
+    view.setUint16(FOOTER_FIELD.version, SPLIT_RUNS_VERSION, true);
     header.set(facts.storeId, FOOTER_FIELD.storeId);
     view.setBigUint64(FOOTER_FIELD.objectKeyHash, objectKeyHash(facts.objectKey), true);
     writeInt64(view, FOOTER_FIELD.createdAt, facts.createdAt);

@@ -139,7 +139,6 @@ export class SegmentWriter {
       streamId > last.streamId ||
       (streamId === last.streamId && relative === last.relative && (relative || firstOffset >= last.nextOffset));
     assert(follows, 'runs come in the order of stream id and offset');
-    if (relative && streamId === last?.streamId) this.#footer.version = SPLIT_RUNS_VERSION;
     this.#run = new RunTotals(streamId, firstOffset, relative);
     this.#runPosition = this.#output.position;
   }
@@ -333,7 +332,7 @@ function sealTail(tail: Uint8Array, position: number, footer: readonly Uint8Arra
   const view = viewOf(tail);
   writeUint64(view, TAIL_FIELD.footerPosition, position);
   view.setUint32(TAIL_FIELD.footerBytes, built.bytes, true);
-  view.setUint16(TAIL_FIELD.version, built.version, true);
+  view.setUint16(TAIL_FIELD.version, SPLIT_RUNS_VERSION, true);
   view.setUint32(TAIL_FIELD.magic, TAIL_MAGIC, true);
   const checksum = xxh64Parts([...footer, tail.subarray(0, TAIL_CHECKED_TO)]);
   view.setBigUint64(TAIL_FIELD.checksum, checksum, true);

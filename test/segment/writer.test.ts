@@ -271,14 +271,11 @@ describe('the segment writer refuses', () => {
   }
 
   it('several relative runs of a stream in any version but 2', async () => {
-    const write = (second: number) =>
-      writeSegment(async (writer) => {
-        for (const streamId of [5, second]) await addRun(writer, streamId, 0, true);
-      });
-    const footerOf = async (content: Uint8Array) =>
-      (await SegmentReader.open(new MemorySource(content), EXPECTED)).footer;
-    assert.equal((await footerOf((await write(6)).content)).version, 1);
-    const split = Buffer.from((await write(5)).content);
+    const { content } = await writeSegment(async (writer) => {
+      for (const streamId of [5, 5]) await addRun(writer, streamId, 0, true);
+    });
+    const footerOf = async (bytes: Uint8Array) => (await SegmentReader.open(new MemorySource(bytes), EXPECTED)).footer;
+    const split = Buffer.from(content);
     const { version, position } = await footerOf(split);
     assert.deepEqual([version, split.readUInt16LE(split.length - TAIL_BYTES + TAIL_FIELD.version)], [2, 2]);
     split.writeUInt16LE(1, position + FOOTER_FIELD.version);
