@@ -170,9 +170,18 @@ test('blocks behind the size in an outdated header are recovered, and preallocat
   const place = { fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 0 };
   preallocate(place, { ring, geometry }, recovered.fillings);
   for (let slot = 0; slot < geometry.slots; slot += 1) {
-    assert.deepEqual([headerOf(disk, slot).version, sizeOf(disk, slot)], [1, geometry.slotBytes]);
+    assert.deepEqual([headerOf(disk, slot).fileBytes, sizeOf(disk, slot)], [geometry.slotBytes, geometry.slotBytes]);
   }
   assert.equal(await recoveredCount(disk), VALUE_BYTES.length);
+});
+
+test('preallocation does not write to files that have their full size', async () => {
+  const disk = newDisk();
+  await SteppedLane.open(disk, { geometry });
+  const { ring, recovered } = await recover(disk, { geometry });
+  disk.onStep = ({ operation, path }) => assert.fail(`${operation} of ${path}`);
+  const place = { fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 0 };
+  preallocate(place, { ring, geometry }, recovered.fillings);
 });
 
 test('preallocation after a salvage that gave up the end of a filling fills the file', async () => {

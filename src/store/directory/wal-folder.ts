@@ -20,7 +20,6 @@ export async function replaceWalFolder(
   storeId: Uint8Array,
   lane: number,
   geometry: RingGeometry,
-  fileBytes?: number,
 ): Promise<void> {
   if (fileSystem.statSync(paths.wal)?.kind === 'other') {
     const message = `${paths.wal} is a link, so its slots cannot be changed: leave out wal.slots and wal.slotBytes`;
@@ -28,7 +27,7 @@ export async function replaceWalFolder(
   }
   removeFolder(fileSystem, paths.walNew);
   fileSystem.makeDirectorySync(paths.walNew);
-  await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry, fileBytes);
+  await createSlotFiles({ fileSystem, directory: paths.walNew, storeId, lane }, geometry);
   const copyAccess = (from: string, to: string): void => {
     try {
       fileSystem.copyAccessSync?.(join(paths.wal, from), join(paths.walNew, to));

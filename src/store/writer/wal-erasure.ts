@@ -77,11 +77,6 @@ export class WalErasure {
     return this.#isDue;
   }
 
-  /** Makes `close` erase the flushed blocks, even without a deadline. */
-  makeDue(): void {
-    this.#isDue = true;
-  }
-
   /** A stream has this deadline. */
   noteDeadline(deadline: number | undefined): void {
     const wait = Math.max(WAIT_MIN, Math.floor((deadline ?? Infinity) * DEADLINE_SHARE));
