@@ -74,7 +74,7 @@ function tokensIn(marker: string): string[] {
   return readdirSync(marker).flatMap((name) => (name.startsWith(TOKEN_PREFIX) ? [join(marker, name)] : []));
 }
 
-/** Whether `takeToken` could miss a predecessor: a release up to 0.4.0, one on a full disk, or another user. */
+/** Whether `takeToken` could miss a predecessor: one that has no token, as on a full disk, or another user. */
 export function mayEscapeToken(marker: string): boolean {
   const found = identityAt(marker);
   if (found !== 'directory') return found === 'ENOENT' && isNearlyFull(dirname(marker));

@@ -39,7 +39,7 @@ export const SENT_FILE = 'SENT';
 export const SESSIONS_FILE = 'SESSIONS';
 /** Beside the manifest, holds the compaction options of the last writer. */
 export const OPTIONS_FILE = 'COMPACTION-OPTIONS';
-/** Among the WAL files, names the last session. Every release removes a file of this name as it opens and closes. */
+/** Among the WAL files, names the last session. Writing the shutdown marker removes it. */
 export const SESSION_TOKEN = 'lane-000.clean.tmp';
 
 /** Says that a restore into the directory is under way, or was cut short. */

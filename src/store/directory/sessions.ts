@@ -44,7 +44,7 @@ export function readSessions({ fileSystem, paths }: SessionPlace): Sessions | un
   const json = text.slice(CHECKSUM_DIGITS);
   if (text !== withChecksum(json)) return undefined;
   const { history, sessions } = JSON.parse(json) as Sessions;
-  // Earlier releases note no session, but they remove the token.
+  // A directory that a release up to 0.4.0 wrote last has blocks of no session, and lacks the token.
   const token = readText(fileSystem, join(paths.wal, SESSION_TOKEN));
   const last = sessions.slice(-1).map((session) => (session.id === token ? session : { start: session.start }));
   return { history, sessions: [...sessions.slice(0, -1), ...last] };

@@ -25,7 +25,7 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
     caughtBy: test(SUCCESSION, 'a failed open'),
   },
   {
-    name: 'successor does not fence a release',
+    name: 'successor does not fence a writer without a token',
     file: LOCK,
     source: `replaceLockFile(path);`,
     replacement: ``,

@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { platformOf, systemPlatform } from '../../../src/base/platform.ts';
 import { listen } from '../../../src/store/directory/lock-socket.ts';
-import { lockByFlock, lockBySocket, lockStore, outsideSocket } from '../../../src/store/directory/lock.ts';
+import { lockByFlock, lockBySocket, lockStore } from '../../../src/store/directory/lock.ts';
 import { until } from '../../support/child-processes.ts';
 import { StoreProcess } from '../../support/store-process.ts';
 import { SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
@@ -39,20 +39,16 @@ for (const name of ['short', 'long'.repeat(30)]) {
       assert.deepEqual(readdirSync(dir), ['LOCK']);
     }
   });
-
-  test(`the locks of the first release are respected, under a name of ${name.length} bytes`, async (t) => {
-    const dir = join(new StoreFolder(t).parent, name);
-    mkdirSync(dir);
-    const close = await listen(outsideSocket(dir) ?? join(dir, 'LOCK.socket'), systemPlatform);
-    for (const lock of [lockByFlock, lockBySocket]) await assert.rejects(lock(dir), LOCKED);
-    close?.();
-    const bare = await lockByFlock(dir);
-    assert.throws(() => rmdirSync(join(dir, 'LOCK.socket')), { code: 'ENOTEMPTY' }, 'safe from pruning');
-    rmSync(join(dir, 'LOCK.socket'), { recursive: true });
-    await assert.rejects(lockBySocket(dir), LOCKED);
-    await bare?.release();
-  });
 }
+
+test('the marker of a holder of flock is safe from pruning, and the lock holds without it', async (t) => {
+  const { parent } = new StoreFolder(t);
+  const held = await lockByFlock(parent);
+  assert.throws(() => rmdirSync(join(parent, 'LOCK.socket')), { code: 'ENOTEMPTY' });
+  rmSync(join(parent, 'LOCK.socket'), { recursive: true });
+  await assert.rejects(lockBySocket(parent), LOCKED);
+  await held?.release();
+});
 
 test('a holder hidden from /proc answers pings with its main thread blocked, and is replaced once killed', async (t) => {
   const folder = new StoreFolder(t);

@@ -79,16 +79,16 @@ test('a failed open leaves the names that it found, and the predecessor fenced',
   await first.release();
 });
 
-test('the lock file is replaced only for a predecessor without a token, as a release is', async (t) => {
+test('the lock file is replaced only for a predecessor without a token', async (t) => {
   const folder = unlockedFolder(t);
   const [file, marker] = [folder.path('LOCK'), folder.path('LOCK.socket')];
   const descriptor = openSync(file, 'w');
   t.after(() => closeSync(descriptor));
   chmodSync(file, 0o666);
   mkdirSync(marker);
-  const release = new Fence({ directory: folder.dir, lock: [file, marker].map((path) => [path, identityAt(path)]) });
+  const first = new Fence({ directory: folder.dir, lock: [file, marker].map((path) => [path, identityAt(path)]) });
   const second = await lockStore(folder.dir);
-  assert.throws(() => release.check(), fenced);
+  assert.throws(() => first.check(), fenced);
   assert.equal(statSync(file).mode & 0o777, 0o666);
   const identity = identityAt(file);
   const third = await lockStore(folder.dir);

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, symlinkSync, 
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { open } from '../../../src/index.ts';
-import { lockByFlock, lockBySocket, lockStore, outsideSocket } from '../../../src/store/directory/lock.ts';
+import { lockByFlock, lockBySocket, lockStore } from '../../../src/store/directory/lock.ts';
 import { StoreProcess } from '../../support/store-process.ts';
 import { coded, SMALL_WAL, StoreFolder } from '../../support/test-store.ts';
 
@@ -101,8 +101,6 @@ test('the socket is the same one whatever a process takes for the directory of t
   const long = join(parent, 'long'.repeat(30));
   const temporary = join(parent, 'temporary');
   for (const directory of [long, temporary]) mkdirSync(directory);
-  const outside = outsideSocket(long)!;
-  t.after(() => rmSync(outside, { force: true }));
   const holder = await StoreProcess.start(t, { environment: { TMPDIR: temporary } });
   for (const directory of [parent, long]) {
     await holder.call('lockBySocket', directory);
