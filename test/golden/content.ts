@@ -69,12 +69,30 @@ export async function contentOfGolden(name: string, dir: string): Promise<unknow
   if (name === 'manifest') return contentOfManifest(dir);
   const store = name === 'backup' ? `${dir}-restored` : dir;
   if (store !== dir) await restore(dir, store);
-  return [...(await contentOfStore(store)), ...(await contentOfFeeds(store))];
+  const streams = await contentOfStore(store);
+  await using reader = await open({ dir: store, readOnly: true });
+  return [...streams, ...(await contentOfFeeds(reader))];
 }
 
-/** Of a store that was closed. Each record is given as its position, stream, offset and value. */
-async function contentOfFeeds(dir: string): Promise<unknown[]> {
-  const store = await open({ dir, readOnly: true });
+/** Everything expected is there. What a later millrace says beyond that is its own affair. */
+export function assertIncludes(found: unknown, expected: unknown, path: string): void {
+  assertPlainIncludes(JSON.parse(JSON.stringify(found)), expected, path);
+}
+
+function assertPlainIncludes(found: unknown, expected: unknown, path: string): void {
+  if (typeof expected !== 'object' || expected === null) {
+    assert.equal(found, expected, path);
+    return;
+  }
+  assert.ok(typeof found === 'object' && found !== null, path);
+  if (Array.isArray(expected)) assert.equal((found as unknown[]).length, expected.length, `${path}: length`);
+  for (const [key, value] of Object.entries(expected)) {
+    assertPlainIncludes((found as Record<string, unknown>)[key], value, `${path}.${key}`);
+  }
+}
+
+/** Each record is given as its position, stream, offset and value. */
+export async function contentOfFeeds(store: Store): Promise<unknown[]> {
   const feeds: unknown[] = [];
   for (const { name, prefix } of await store.feeds()) {
     const feed = await store.feed(name);
@@ -83,7 +101,6 @@ async function contentOfFeeds(dir: string): Promise<unknown[]> {
     );
     feeds.push({ feed: name, prefix, records, consumers: await feed.offsets() });
   }
-  await store.close();
   return feeds;
 }
 

@@ -10,7 +10,6 @@ export const GOLDEN_REPLICA: string = join(FIXTURES, 'replica-2');
 /** A store with waiting records of `millrace/consume`, whose state has version 1. */
 export const GOLDEN_CONSUMERS: string = join(FIXTURES, 'consumers-1');
 
-/** A store has the highest version among its files. Those that need no later one are still written in this. */
 const FIRST_VERSION = 1;
 
 /** Directory of a golden store: never opened itself, for opening writes. */

@@ -1,19 +1,17 @@
 /**
- * `npm run fixtures`: makes the golden stores of each format version, where there are none.
+ * `npm run fixtures`: makes the golden stores of the newest format version, where there are none.
  * Those that exist never change: they are what users have on their disks.
  */
 import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { makeConsumers } from './consumer-recipe.ts';
 import { contentOfGolden } from './content.ts';
-import { GOLDEN_CONSUMERS, GOLDEN_REPLICA, goldenContentPath, goldenPath } from './fixtures.ts';
-import { RECIPES } from './recipes.ts';
-import { makeReplica } from './replica-recipe.ts';
+import { goldenContentPath, goldenPath } from './fixtures.ts';
+import { NEWEST_VERSION, RECIPES } from './recipes.ts';
 
 const filter = (path: string): boolean => !/^(LOCK|RESERVE)/.test(basename(path));
 
-for (const { name, version, holds, make } of RECIPES) {
+for (const { name, version, holds, make } of RECIPES.filter((recipe) => recipe.version === NEWEST_VERSION)) {
   const dir = goldenPath(name, version);
   if (existsSync(dir)) {
     console.log(`v${version}/${name}: is there already`);
@@ -28,18 +26,5 @@ for (const { name, version, holds, make } of RECIPES) {
   cpSync(made, dir, { recursive: true, filter });
   writeFileSync(goldenContentPath(name, version), `${JSON.stringify(content, undefined, 1)}\n`);
   console.log(`v${version}/${name}: ${holds}`);
-  scratch.remove();
-}
-
-if (!existsSync(GOLDEN_CONSUMERS)) {
-  const scratch = temporaryDirectory();
-  await makeConsumers(scratch.path);
-  cpSync(scratch.path, GOLDEN_CONSUMERS, { recursive: true, filter });
-  scratch.remove();
-}
-
-if (!existsSync(GOLDEN_REPLICA)) {
-  const scratch = temporaryDirectory();
-  await makeReplica(GOLDEN_REPLICA, scratch.path);
   scratch.remove();
 }

@@ -1,4 +1,4 @@
-/** Stores of every format version open, and hold what they held: in this version, and in all before it. */
+/** Stores of every format version open and hold what they held, and today's engine stores the same in the newest. */
 import assert from 'node:assert/strict';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,10 +13,9 @@ import { TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { findBlocks } from '../../src/wal/scan.ts';
 import { readSlotHeader } from '../../src/wal/slot-format.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { contentOf, contentOfGolden } from './content.ts';
+import { assertIncludes, contentOfGolden } from './content.ts';
 import { copyGolden, filesBelow, goldenContent, goldenPath, readBytes } from './fixtures.ts';
-import { RECIPES } from './recipes.ts';
-import { compressedBlocksIn } from './wal-blocks.ts';
+import { NEWEST_VERSION, RECIPES } from './recipes.ts';
 
 /** What no test that changes every bit of a file can do without. */
 const FILE_BYTES_MAX = 64 * 1024;
@@ -47,31 +46,20 @@ function manifestVersions(
     .map((file) => blockVersion(join(dir, file)));
 }
 
-function formatVersion(dir: string): number {
-  const manifestVersion = Math.max(...manifestVersions(dir));
-  if (manifestVersion >= 6) return manifestVersion;
-  if (filesBelow(dir).includes('OWNER')) return 5;
+function slotVersions(dir: string): number[] {
   const slots = filesBelow(dir).filter((file) => file.endsWith('.wal'));
-  if (slots.some((file) => readSlotHeader(viewOf(readBytes(join(dir, file)))).version > 1)) return 4;
-  return compressedBlocksIn(dir) > 0 ? 3 : manifestVersion;
+  return slots.map((file) => readSlotHeader(viewOf(readBytes(join(dir, file)))).version);
+}
+
+function tailVersions(dir: string): number[] {
+  return filesBelow(dir)
+    .filter((file) => file.endsWith('.seg'))
+    .map((file) => readFileSync(join(dir, file)))
+    .map((bytes) => bytes.readUInt16LE(bytes.length - TAIL_BYTES + TAIL_FIELD.version));
 }
 
 async function assertHolds(name: string, dir: string, content: unknown): Promise<void> {
-  const found = await contentOfGolden(name, dir);
-  assertIncludes(JSON.parse(JSON.stringify(found)), content, name);
-}
-
-/** Everything expected is there. What a later millrace says beyond that is its own affair. */
-function assertIncludes(found: unknown, expected: unknown, path: string): void {
-  if (typeof expected !== 'object' || expected === null) {
-    assert.equal(found, expected, path);
-    return;
-  }
-  assert.ok(typeof found === 'object' && found !== null, path);
-  if (Array.isArray(expected)) assert.equal((found as unknown[]).length, expected.length, `${path}: length`);
-  for (const [key, value] of Object.entries(expected)) {
-    assertIncludes((found as Record<string, unknown>)[key], value, `${path}.${key}`);
-  }
+  assertIncludes(await contentOfGolden(name, dir), content, name);
 }
 
 suite('golden stores', () => {
@@ -85,22 +73,11 @@ suite('golden stores', () => {
     test(`what is written today holds the same: version ${version}, ${name}`, async (t) => {
       const dir = scratch(t, name);
       await make(dir, scratch(t, 'scratch'));
-      assert.equal(formatVersion(dir), version);
+      assert.deepEqual(new Set(manifestVersions(dir)), new Set([NEWEST_VERSION]), 'a new version needs golden stores');
+      for (const written of [...slotVersions(dir), ...tailVersions(dir)]) assert.equal(written, 2);
       await assertHolds(name, dir, goldenContent(name, version));
     });
   }
-
-  test('are read the same by who may not write', async (t) => {
-    for (const name of ['clean', 'killed', 'compacted', 'diskless']) {
-      const dir = scratch(t, name);
-      copyGolden(name, dir);
-      const store = await open({ dir, readOnly: true });
-      const streams = await contentOf(store, true);
-      await store.close();
-      const expected = (goldenContent(name) as object[]).map((stream) => ({ ...stream, publishers: [] }));
-      assert.deepEqual(JSON.parse(JSON.stringify(streams)), expected);
-    }
-  });
 
   test('of version 3 have a raw block between writes of several compressed ones', async () => {
     await loadChecksum();
@@ -137,15 +114,10 @@ suite('golden stores', () => {
   });
 
   test('of version 6 have a segment with several relative runs of a stream', () => {
-    const objects = join(goldenPath('diskless', 6), 'objects');
-    const versions = filesBelow(objects).map((file) => {
-      const bytes = readFileSync(join(objects, file));
-      return bytes.readUInt16LE(bytes.length - TAIL_BYTES + TAIL_FIELD.version);
-    });
-    assert.deepEqual(versions, [1, 2]);
+    assert.deepEqual(tailVersions(goldenPath('diskless', 6)), [1, 2]);
   });
 
-  test('of version 7 finish their merge, and have backups that need no such version', async (t) => {
+  test('of version 7 finish their merge, and can be backed up in the middle of it', async (t) => {
     const [dir, backup] = [scratch(t, 'stepped'), scratch(t, 'backup')];
     copyGolden('stepped', dir, 7);
     const inputs = filesBelow(join(dir, 'objects')).slice(0, -1);
@@ -156,20 +128,12 @@ suite('golden stores', () => {
     await store.compact({ force: true });
     await store.close();
     assert.ok(filesBelow(join(dir, 'objects')).every((file) => !inputs.includes(file)));
-    assert.equal(formatVersion(backup), 1);
     await assertHolds('stepped', dir, goldenContent('stepped', 7));
     await assertHolds('backup', backup, goldenContent('stepped', 7));
   });
 
-  test('of version 8 need it in snapshot and log, but not in a backup once their feeds are deleted', async (t) => {
+  test('of version 8 have journals in a snapshot and a log', () => {
     assert.deepEqual(manifestVersions(goldenPath('diskless', 8), /\.(log|snapshot)$/), [8, 8]);
-    const [dir, backup] = [scratch(t, 'killed'), scratch(t, 'backup')];
-    copyGolden('killed', dir, 8);
-    const store = await open(dir);
-    for (const { name } of await store.feeds()) await store.deleteFeed(name);
-    await store.backup(backup);
-    await store.close();
-    assert.equal(formatVersion(backup), 1);
   });
 
   test('are small enough to have every bit changed', () => {

@@ -1,6 +1,7 @@
 /**
  * How the golden stores come about: small stores that have between them everything the formats can hold, made through
  * the public interface as a user would. Each recipe leaves a directory as a closed or a killed process leaves it.
+ * It writes today's format, so only the content of an older golden store can be made again, and not its bytes.
  */
 import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -30,7 +31,7 @@ const RING = { slots: 3, slotBytes: 64 * 1024, flushInterval: NEVER };
 
 export interface Recipe {
   readonly name: string;
-  /** The format version that it needs. */
+  /** The format version of its golden store. */
   readonly version: number;
   /** What the store is there for. */
   readonly holds: string;
@@ -249,6 +250,8 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'timed', version: 10, holds: 'streams with keyCompaction', make: makeTimed },
   { name: 'backup', version: 10, holds: 'a backup with keyCompaction', make: makeTimedBackup },
 ];
+
+export const NEWEST_VERSION: number = Math.max(...RECIPES.map(({ version }) => version));
 
 /** A location that is named is claimed, even in the store's directory, where the fixture keeps it. */
 async function makeClaimed(dir: string): Promise<void> {

@@ -6,7 +6,9 @@ import { play, stepsOf } from '../replica/model.ts';
 import { Scene } from '../replica/scene.ts';
 import { numbered, texts } from '../support/test-store.ts';
 import { GOLDEN_REPLICA } from './fixtures.ts';
-import { REPLICA_STEPS } from './replica-recipe.ts';
+
+/** The model's steps in each point. The target has two terms, segments, a trim, and frames of two lanes in the WAL. */
+const REPLICA_STEPS: readonly number[] = [0, 12, 12, 23];
 
 test('every point of the golden replica is restored, and a new writer continues and prunes it', async (t) => {
   const scene = new Scene(t);
