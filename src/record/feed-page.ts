@@ -14,7 +14,7 @@ export const ENTRY_BYTES_MAX = 24;
 /** What the frame of a page takes besides its entries. */
 export const PAGE_FRAMING_BYTES: number = FRAME_HEADER_BYTES + SPARSE_RECORD_HEADER_BYTES + 4;
 
-/** A quiet gap has its stream id 0 in two bytes, so releases that know only one kind of gap read it as that. */
+/** A quiet gap has its stream id 0 in two bytes, of which this is the first. */
 const PADDING = 0x80;
 const VARINT_SCALE_MAX: number = 2 ** 49;
 

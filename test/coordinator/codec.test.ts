@@ -118,7 +118,7 @@ suite('manifest codecs', () => {
     assert.throws(() => decode(text(2), encode(text(9), 'abc')), PayloadError);
   });
 
-  test('the commit of a range comes back, is the same in slices, and needs version 7', async () => {
+  test('the commit of a range comes back, and is the same in slices', async () => {
     const parents = [{ objectNumber: 1, byteOffset: 64 }];
     const runs = [{ ...sampleRun(3, 0, 5), trackingSnapshot: false, parents }];
     const outputs = [{ objectNumber: 2, bytes: 4096, checksum: '0123456789abcdef', generation: 1, runs }];
@@ -128,7 +128,6 @@ suite('manifest codecs', () => {
     atOnce(writeSliced(stateEvent, writer, event));
     assert.deepEqual(writer.take(0), encode(stateEvent, event));
     assert.deepEqual(atOnce(readSliced(stateEvent, new ByteReader(writer.take(0)))), event);
-    assert.equal(stateEvent.versionOf(event), 7);
   });
 
   test('an unknown event is refused', () => {

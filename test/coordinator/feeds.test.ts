@@ -118,15 +118,4 @@ suite('the index of a feed', () => {
       [3, 1],
     );
   });
-
-  test('needs format version 8 even without a journal', () => {
-    for (const [name, version] of [
-      ['feed/f', 8],
-      ['feed', 1],
-    ] as const) {
-      const stream = { streamId: 1, name, config: PLAIN, firstOffset: 0, nextOffset: 0, epoch: 0 };
-      assert.equal(stateEvent.versionOf({ type: 'streamCreated', ...stream }), version);
-      assert.equal(snapshotRow.versionOf({ type: 'stream', ...stream }), version);
-    }
-  });
 });

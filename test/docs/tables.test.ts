@@ -58,7 +58,7 @@ test('the table of routes has every route', () => {
 test('the table of format versions has every addition, by its name in the source', () => {
   const [, ...additions] = Object.entries(FORMAT_VERSION);
   assert.deepEqual(
-    tableOf('../internals/formats/README.md', 'Versions').map(([version, name]) => [name, Number(version)]),
+    tableOf('../internals/formats/README.md', 'Format versions').map(([version, name]) => [name, Number(version)]),
     additions,
   );
 });

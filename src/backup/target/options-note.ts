@@ -1,6 +1,6 @@
 /**
- * A target keeps the compaction options of its store in notes, because earlier releases refuse a head with another
- * field. Each change adds a note, and the one with the greatest number counts.
+ * A target keeps the compaction options of its store in notes, because the head of a backup has no field for them.
+ * Each change adds a note, and the one with the greatest number counts.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { isSystemError } from '../../base/system-error.ts';

@@ -1,6 +1,6 @@
 /**
  * Where the WAL of a backup ended, if the backup has records that their writer had not flushed. It is an object whose
- * key says it all, because earlier releases refuse a head with another field. See `docs/internals/formats/backup.md`.
+ * key says it all, because the head has no field for it. See `docs/internals/formats/backup.md`.
  */
 import { backupKey, type BackupHead } from './format.ts';
 
