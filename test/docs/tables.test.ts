@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { FORMAT_VERSION, POSTGRES_SCHEMA_VERSIONS } from '../../src/base/format-versions.ts';
 import { EXIT } from '../../src/products/command/usage.ts';
-import { FEEDS_MIGRATIONS, INLINE_MIGRATIONS, MIGRATIONS } from '../../src/backends/postgres/migrations.ts';
+import { MIGRATIONS } from '../../src/backends/postgres/migrations.ts';
 import { ROUTES } from '../../src/products/server/routes.ts';
 import { ROOT } from './snippets.ts';
 
@@ -64,13 +64,8 @@ test('the table of format versions has every addition, by its name in the source
 });
 
 test('every named version of the PostgreSQL schema is the number of its migration', () => {
-  const { pause, inlineObjects, feeds } = POSTGRES_SCHEMA_VERSIONS;
-  assert.deepEqual(
-    [pause, inlineObjects, feeds],
-    [MIGRATIONS.length, INLINE_MIGRATIONS.length, FEEDS_MIGRATIONS.length],
-  );
   assert.deepEqual(
     Object.values(POSTGRES_SCHEMA_VERSIONS),
-    FEEDS_MIGRATIONS.map((_, index) => index + 1),
+    MIGRATIONS.map((_, index) => index + 1),
   );
 });

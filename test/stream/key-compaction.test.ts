@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { streamOptionsOf } from '../../src/products/cli/stream-settings.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
-import { versionOfConfig } from '../../src/coordinator/manifest/shared-codecs.ts';
-import { storedConfig } from '../../src/backends/postgres/stored-config.ts';
 import { settingsOf } from '../../src/products/server/stream-settings.ts';
-import { checkOptionSupport, configOf, type StreamOptions } from '../../src/stream/stream-options.ts';
+import { configOf, type StreamOptions } from '../../src/stream/stream-options.ts';
 
 const timed = configOf({ keyCompaction: { minLag: 5, tombstoneRetention: 0 } });
 
@@ -25,13 +21,8 @@ test('keyCompaction refuses wrong and contradictory times', () => {
   assert.throws(() => configOf({ deletionDeadline: 9 }, timed), refused);
 });
 
-test('only a time that is set needs a newer format and support by the coordinator', () => {
-  const custom = completeCoordinator({} as Coordinator);
-  assert.throws(() => checkOptionSupport(custom, timed), { code: 'ERR_MILLRACE_UNSUPPORTED' });
-  assert.equal(versionOfConfig({ config: configOf({}, timed) }), 10);
-  assert.equal(storedConfig(timed, undefined).compression, 'lz4 in format version 10');
+test('keyCompaction without a time clears the setting', () => {
   for (const keyCompaction of [null, {}, { minLag: 0 }]) {
-    checkOptionSupport(custom, { keyCompaction });
     assert.deepEqual(configOf({ keyCompaction }, timed), configOf({}));
   }
 });

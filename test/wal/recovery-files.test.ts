@@ -32,6 +32,7 @@ function rewriteHeader(slotIndex: number, change: (view: DataView) => void): voi
   const view = viewOf(content);
   change(view);
   view.setBigUint64(SLOT_CHECKED_BYTES, xxh64(content.subarray(0, SLOT_CHECKED_BYTES)), true);
+  view.setBigUint64(56, xxh64(content.subarray(0, 56)), true);
 }
 
 function laneOn(fileSystem: FileSystem): LanePlace {
@@ -150,7 +151,7 @@ describe('a slot file', () => {
 
   it('F6: is damaged when it is shorter or longer than a slot', async () => {
     const content = disk.contentOf(slotPath(0)).slice();
-    for (const size of [48, 4096, content.length - 1, content.length + 1]) {
+    for (const size of [64, 4096, content.length - 1, content.length + 1]) {
       const resized = new Uint8Array(size);
       resized.set(content.subarray(0, size));
       disk.put(slotPath(0), resized);
@@ -234,7 +235,7 @@ describe('the birth of slot files', () => {
     for (let slotIndex = 0; slotIndex < SMALL_RING.slots; slotIndex += 1) {
       const content = disk.contentOf(slotPath(slotIndex, 7));
       assert.equal(content.length, SMALL_RING.slotBytes);
-      assert.ok(content.subarray(48).every((byte) => byte === 0));
+      assert.ok(content.subarray(64).every((byte) => byte === 0));
       const { lane, slotIndex: index, slots, slotBytes, storeId } = readSlotHeader(viewOf(content));
       assert.deepEqual({ lane, index, slots, slotBytes }, { lane: 7, index: slotIndex, slots: 3, slotBytes: 65_536 });
       assert.deepEqual(storeId, STORE_ID);
