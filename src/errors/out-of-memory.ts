@@ -2,7 +2,7 @@
 import { limitedAddressSpace } from '../base/address-space.ts';
 import { isError } from '../base/any-error.ts';
 import { MIB } from '../limits/limits.ts';
-import { isMillraceError, MillraceError } from './millrace-error.ts';
+import { type ErrorDetails, isMillraceError, MillraceError } from './millrace-error.ts';
 
 const CODE = 'ERR_MILLRACE_OUT_OF_MEMORY';
 /** V8 gives these errors no code. */
@@ -37,7 +37,11 @@ export function asOutOfMemory(error: unknown): MillraceError | undefined {
   if (isMillraceError(error, CODE)) return error;
   if (!isError(error)) return undefined;
   // An uncaught error leaves its thread with its properties, but without its class.
-  const { code, details = {} } = error as Partial<MillraceError>;
+  const { code, details = {} } = error as { readonly code?: string; readonly details?: ErrorDetails };
   if (code === CODE) return new MillraceError(CODE, error.message, { details, cause: error.cause });
-  return ALLOCATION_FAILED.test(error.message) ? outOfMemory('memory', error) : asThreadRefused(error);
+  // Node ends a worker that cannot reserve a WebAssembly memory, and blames its heap.
+  const isWorkerRefused = code === 'ERR_WORKER_OUT_OF_MEMORY' && limitedAddressSpace() !== undefined;
+  return isWorkerRefused || ALLOCATION_FAILED.test(error.message)
+    ? outOfMemory('memory', error)
+    : asThreadRefused(error);
 }
