@@ -1,5 +1,5 @@
 /**
- * Compiles the product and the benchmarks into `dist`, copies what they load at run time, and bundles what is published.
+ * Compiles the product and the benchmarks into `dist`, copies what they load at run time, and bundles the package.
  * `node scripts/build.mjs` builds; `ensureBuilt` builds only if a source changed since the last build that succeeded.
  */
 import { createHash } from 'node:crypto';

@@ -53,7 +53,7 @@ test('no system test of the engine or a product is beyond the reach of its sourc
     .filter((path) => path.endsWith('.ts') && !needsEverything(path) && !path.startsWith('src/testing/'));
   const selected = gateFiles(FILES, sources, PLANTED_BUGS);
   const left = FILES.filter((file) => suiteOf(file) === 'system' && !selected.includes(file));
-  assert.deepEqual(new Set(left.map((file) => file.split('/')[2])), new Set(['bench', 'docs', 'support']));
+  assert.deepEqual(new Set(left.map((file) => file.split('/')[1])), new Set(['bench', 'docs', 'support']));
 });
 
 test('a change adds the tests of its product, its backend or backups, and no others', () => {

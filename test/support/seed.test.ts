@@ -7,7 +7,7 @@ import { parseSeed, SEED } from './seed.ts';
 
 function casesOfNewProcess(seed: string) {
   const preload = `--import=${new URL('property-settings.ts', import.meta.url).href}`;
-  const program = 'import * as fc from "fast-check"; console.log((await fc.sample(fc.nat(), 20)).join())';
+  const program = 'import * as fc from "fast-check"; console.log((await fc.sample(fc.nat(), { numRuns: 20 })).join())';
   return execFileSync(process.execPath, [preload, '--input-type=module', '-e', program], {
     cwd: import.meta.dirname,
     env: { ...process.env, MILLRACE_SEED: seed },
@@ -17,7 +17,7 @@ function casesOfNewProcess(seed: string) {
 
 const skip = SAME_WORKERS.length === 0 && 'this file was not started by npm test';
 test('the test runner gives properties the seed of the run', { skip }, async () => {
-  assert.deepEqual(await fc.sample(fc.nat(), 20), await fc.sample(fc.nat(), { numRuns: 20, seed: SEED }));
+  assert.deepEqual(await fc.sample(fc.nat(), { numRuns: 20 }), await fc.sample(fc.nat(), { numRuns: 20, seed: SEED }));
 });
 
 test('every process draws the same cases unless MILLRACE_SEED changes them', () => {

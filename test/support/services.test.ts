@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { whyNoKafkaClients } from '../kafka/clients/programs.ts';
-import { NODE_20, RUNTIMES } from '../package/runtimes.ts';
+import { RUNTIMES } from '../package/runtimes.ts';
 import { whyNoCeph } from './ceph-server.ts';
 import { hasProgram } from './child-processes.ts';
 import { startChromium } from './chromium.ts';
@@ -25,8 +25,7 @@ test('promtool is installed', () => assert.ok(hasProgram('promtool'), 'run scrip
 
 test('the Kafka clients are installed', () => assert.equal(whyNoKafkaClients(), undefined, whyNoKafkaClients()));
 
-for (const { name, missing } of [NODE_20, ...RUNTIMES])
-  test(`${name} is installed`, () => assert.equal(missing, false));
+for (const { name, missing } of RUNTIMES) test(`${name} is installed`, () => assert.equal(missing, false));
 
 test('Chromium starts', async () => {
   const chromium = await startChromium();

@@ -57,8 +57,6 @@ const CALL_BANS: readonly CallBan[] = [
   { callee: 'randomBytes', instead: 'Random of src/base/random.ts', except: RANDOM },
   { callee: 'process.emitWarning', instead: 'warn of src/errors/warnings.ts', except: WARNINGS },
   { callee: 'emitWarning', instead: 'warn of src/errors/warnings.ts', except: WARNINGS },
-  // Some releases of Node skip them without an error.
-  ...['rmSync', 'fs.rmSync', 'rm', 'promises.rm'].map((callee) => ({ callee, instead: 'src/base/remove.ts' })),
 ];
 
 export function textBanViolations(files: readonly TextFile[]): Violation[] {
