@@ -119,9 +119,13 @@ test('a wrapper that drops the filter of streams is refused, and no stream is mi
 });
 
 test('a store claims its object location only if its coordinator has an identity', async (t) => {
-  const without = await storeOn(t, plainObject(await embedded()));
-  const identified = await storeOn(t, { ...plainObject(await embedded()), identity: async () => ({ host: 'a' }) });
-  assert.deepEqual([without.stats().ownership, identified.stats().ownership?.isOwner], [undefined, true]);
+  for (const facts of [undefined, { host: 'a' }]) {
+    const folder = new StoreFolder(t);
+    const coordinator = { open: async () => ({ ...plainObject(await embedded()), identity: async () => facts }) };
+    const store = await folder.open({ wal: false, objects: folder.path('shared'), coordinator });
+    await (await store.stream('s')).append('a');
+    assert.equal(existsSync(folder.path('shared/owners')), facts !== undefined);
+  }
 });
 
 test('without inline objects, their listing is empty and their other calls are refused', async () => {

@@ -106,7 +106,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'consume erases copies only after the deadline is set',
     file: STATES,
-    source: 'this.areKnown || (this.#parts.shared && this.isSupported)',
+    source: 'this.areKnown || this.#parts.shared',
     replacement: 'this.areKnown',
     breaks: 'waiting records obey the deletion deadline',
     caughtBy: test(POSTGRES, 'erases the copies before it sets a deadline'),
