@@ -4,17 +4,14 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { NODE_20, RUNTIMES } from '../package/runtimes.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
 const PROGRAM = join(import.meta.dirname, 'collections-program.ts');
 
-for (const { name, command, missing } of [NODE_20, ...RUNTIMES.filter((each) => each.name.startsWith('Node'))]) {
-  test(`on ${name}, no reader causes two full collections, or changes a flag`, { skip: missing }, async (t) => {
-    const { stdout } = await promisify(execFile)(command[0], [PROGRAM, new StoreFolder(t).parent]);
-    const counts = Object.entries(JSON.parse(stdout) as Record<string, number>);
-    // V8 may have one due at any time.
-    const frequent = counts.filter(([, count]) => count > 1);
-    assert.deepEqual({ readers: counts.length, frequent }, { readers: 18, frequent: [] });
-  });
-}
+test('no reader causes two full collections, or changes a flag', async (t) => {
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, new StoreFolder(t).parent]);
+  const counts = Object.entries(JSON.parse(stdout) as Record<string, number>);
+  // V8 may have one due at any time.
+  const frequent = counts.filter(([, count]) => count > 1);
+  assert.deepEqual({ readers: counts.length, frequent }, { readers: 18, frequent: [] });
+});

@@ -28,6 +28,7 @@ async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns
     segments,
     coordinator: {
       findRuns: () => Promise.resolve(found(run, refreshes)),
+      streams: async () => [],
       findTrackingRuns: () => Promise.resolve(found(run, refreshes).runs),
       trackedOffsets: () => Promise.resolve({ offsets: new Map([['consumer', 0]]), firstOffset: 0, nextOffset: 2 }),
       streamTotals: () => Promise.resolve({ firstOffset: 1, nextOffset: 2, epoch: 0, records: 2 }),
