@@ -18,6 +18,9 @@ export async function verifyFeeds(session: Session, { feeds, feed_pages, streams
     FROM ${streams} LEFT JOIN ${feeds} USING (stream_id) WHERE CASE WHEN starts_with(name, '${INDEX_NAME_PREFIX}')
       THEN prefix IS DISTINCT FROM (config ->> 'metadata')::json ->> 'prefix' END
     UNION ALL
+    SELECT format('feed %s: has no index', stream_id) FROM ${feeds} LEFT JOIN ${streams} USING (stream_id)
+    WHERE name IS NULL
+    UNION ALL
     SELECT format('feed %s: ends at %s, its pages at %s', stream_id, feed.next_position, coalesce(last, next_offset))
     FROM ${feeds} AS feed JOIN ${streams} USING (stream_id),
       LATERAL (SELECT max(next_position) AS last FROM ${feed_pages} WHERE stream_id = feed.stream_id) AS pages

@@ -1,12 +1,10 @@
-/** Feeds in PostgreSQL: the upgrade, the locks, and servers that lack what a reader has seen. */
+/** Feeds in PostgreSQL: the locks, and servers that lack what a reader has seen. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import pg from 'pg';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import type { FeedCoordinator } from '../../../src/coordinator/feeds.ts';
-import { FEEDS_MIGRATIONS } from '../../../src/backends/postgres/migrations.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
-import { tablesOf } from '../../../src/backends/postgres/tables.ts';
 import { FEEDS_PER_STREAM_MAX } from '../../../src/limits/limits.ts';
 import { readEntries } from '../../../src/record/feed-page.ts';
 import {
@@ -19,6 +17,7 @@ import {
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
+import { turnBack } from '../../support/postgres-old-schemas.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
@@ -89,23 +88,22 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
   });
   after(() => server.stop());
 
-  test('only a declaration upgrades the schema; it obeys migrate and keeps the rights of other roles', async (t) => {
+  test('a role that may only use the tables declares a feed, and deletes it with its journal', async (t) => {
     const { schema, join, first } = await prepare(t);
     await server.script(`CREATE ROLE ${schema} LOGIN PASSWORD 'word'; GRANT USAGE ON SCHEMA ${schema} TO ${schema};
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${schema}`);
     const [role, careful] = [await join({ user: schema, password: 'word' }), await join({ migrate: false })];
-    await assert.rejects(declare(role), { code: 'ERR_MILLRACE_REFUSED', message: /must declare the first feed/ });
-    await assert.rejects(declare(careful), { code: 'ERR_MILLRACE_REFUSED', message: /a feed needs 5/ });
     await assert.rejects(declare(first, 'f', '\ud83d'), { code: 'ERR_MILLRACE_INVALID_ARGUMENT' });
     await assert.rejects(first.feedJournal(1, 0, 1), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
     assert.deepEqual([await first.journalSizes(), await first.streams({ prefix: 'feed/' })], [[], []]);
-    assert.equal((await server.query(`TABLE ${schema}.schema_versions`)).length, 3);
     assert.deepEqual(await Promise.all([first, await join()].map((process) => declare(process))), [4, 4]);
     await server.script(`CREATE PUBLICATION ${schema} FOR TABLE ${schema}.feeds, ${schema}.feed_pages`);
     await append(role, [1, 3]);
     assert.deepEqual(await journalOf(careful, 4), ['1:0']);
     assert.deepEqual(await journalOf(role, await declare(role, 'all', '')), ['1:0', '3:0']);
     assert.equal(await role.deleteStream(4), true);
+    for (const table of ['feeds', 'feed_pages'])
+      assert.deepEqual(await server.query(`SELECT FROM ${schema}.${table} WHERE stream_id = 4`), []);
     assert.deepEqual([(await first.stats()).streams, await first.verify()], [3, []]);
   });
 
@@ -125,16 +123,14 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
     assert.deepEqual(await second.verify(), []);
   });
 
-  test('a prepared commit that waited for the upgrade sees the feed', async (t) => {
-    const { schema, hold, first } = await prepare(t);
+  test('a prepared commit that waited for the lock of a migration sees the feed', async (t) => {
+    const { hold, first } = await prepare(t);
     await append(first, [3]);
     const key = await reserveKey(first);
     const release = await hold('LOCK schema_versions');
     const appended = append(first, [1], key);
     await waiting(1);
-    const steps = FEEDS_MIGRATIONS.slice(3).map((step) => step(tablesOf(schema)));
-    await release(`${steps.join('')} INSERT INTO schema_versions VALUES (4), (5);
-      INSERT INTO feeds VALUES (2, 'a', 1, 0, NULL, 1)`);
+    await release(`INSERT INTO feeds VALUES (2, 'a', 1, 0, NULL, 1)`);
     await appended;
     assert.deepEqual(await journalOf(first, 2), ['1:0']);
   });
@@ -245,14 +241,16 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
     );
   });
 
-  test('verify finds damaged and missing pages, and a changed prefix', async (t) => {
+  test('verify finds damaged and missing pages, a changed prefix and a feed without an index', async (t) => {
     const { schema, first } = await prepare(t);
     await declare(first);
     for (let count = 0; count < 4; count += 1) await append(first, [1]);
     await server.script(`SET search_path = ${schema}; DELETE FROM feed_pages WHERE next_position IN (2, 4);
-      UPDATE feed_pages SET entries = 'x' WHERE next_position = 1; UPDATE feeds SET prefix = 'b'`);
+      UPDATE feed_pages SET entries = 'x' WHERE next_position = 1; UPDATE feeds SET prefix = 'b';
+      INSERT INTO feeds VALUES (9, 'z', 1, 0, NULL, 1)`);
     assert.deepEqual(await first.verify(), [
       'stream 4: is an index without a feed of its prefix',
+      'feed 9: has no index',
       'feed 4: ends at 4, its pages at 3',
       'feed 4: its journal does not cover the positions 0 to 1',
       'feed 4: its journal does not cover the positions 1 to 3',
@@ -290,15 +288,16 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
   test('a standby that lacks a position, or the upgrade, is an outage', async (t) => {
     const [grown, upgraded] = [await prepare(t), await prepare(t)];
     const feed = await declare(grown.first);
+    await server.script(turnBack(upgraded.schema, 3));
     const standby = await server.startStandby();
     atEnd(t, () => standby.stop());
     await standby.script('SELECT pg_wal_replay_pause()');
     const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
     await until('the pause', async () => (await standby.query(paused)).length > 0);
-    await declare(upgraded.first);
+    await declare(await upgraded.join());
     const readers: Process[] = [];
-    for (const { first, join } of [grown, upgraded]) {
-      await append(first, [1]);
+    for (const { join } of [grown, upgraded]) {
+      await append(await join(), [1]);
       const address = new PostgresProxy(server.options.port);
       await address.listen();
       atEnd(t, () => address.close());
