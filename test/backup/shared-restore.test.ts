@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
+import { RESTORING_VERSION } from '../../src/backends/postgres/schema-version.ts';
 import { open, restore, type SharedRestoreOptions, type Store } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { postgres, type PostgresOptions } from '../../src/postgres.ts';
@@ -17,6 +18,7 @@ import { copyGolden, goldenPath } from '../golden/fixtures.ts';
 import { Subject } from '../kafka/commits/subject.ts';
 import { atEnd } from '../support/at-end.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
+import { turnBack } from '../support/postgres-old-schemas.ts';
 import { PostgresProxy } from '../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { SINGLE_THREAD } from '../support/single-thread.ts';
@@ -190,7 +192,7 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     await move.openAs(local);
   });
 
-  test('leaves out a feed that was still being declared, and the schema version that it would need', async (t) => {
+  test('leaves out a feed that was still being declared', async (t) => {
     const move = new Move(t);
     const local = await move.folder.open();
     await (await local.stream('orders')).append('first');
@@ -201,7 +203,7 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     await assert.rejects(local.feed('all', { prefix: '' }), /stopped/);
     mock.restore();
     await move.restore();
-    assert.deepEqual(await database.query(`SELECT max(version) FROM ${move.schema}.schema_versions`), [{ max: 3 }]);
+    assert.deepEqual(await database.query(`TABLE ${move.schema}.feeds`), []);
     const feed = await (await move.openAs(local)).feed('all', { prefix: '' });
     assert.deepEqual(await texts(feed.read()), ['first']);
   });
@@ -319,13 +321,18 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
     await assert.rejects(move.restore({ objects: `${move.objects}-elsewhere` }), HOLDS_STORE);
   });
 
-  test('refuses the empty store of a writer that has left nothing but its claim', async (t) => {
-    const move = new Move(t);
-    await move.fill();
-    const { coordinator, objects } = move.place();
-    const writer = await open({ objects, wal: false, coordinator: { open: (times) => coordinator.open(times) } });
-    atEnd(t, () => writer.close());
-    await assert.rejects(move.restore(), HOLDS_STORE);
+  test('fills the schema that a reader or an unfinished restore of an older release has left', async (t) => {
+    for (const isBegun of [false, true]) {
+      const move = new Move(t);
+      const local = await move.folder.open();
+      await (await local.stream('orders')).append('first');
+      await local.backup(move.target);
+      await (await move.place().coordinator.open(undefined, { readOnly: true })).close();
+      await database.script(turnBack(move.schema, 3, ['changes']));
+      if (isBegun) await database.query(`INSERT INTO ${move.schema}.schema_versions VALUES (${RESTORING_VERSION})`);
+      await move.restore();
+      assert.deepEqual(await texts((await (await move.open()).stream('orders')).read()), ['first']);
+    }
   });
 
   test('succeeds once when two run at the same time', async (t) => {
@@ -359,18 +366,12 @@ suite('a restore as a shared store', { skip: 'missing' in programs && programs.m
   test('is named when option coordinator is added to a local store', async (t) => {
     const move = new Move(t);
     const { dir } = move.folder;
-    const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
     const options = { ...move.place(), wal: false, readOnly: true } as const;
     await (await open({ dir, ...options })).close();
     await (await move.folder.open()).close();
-    assert.equal(mock.callCount(), 0);
-    await (await open({ dir, ...options })).close();
-    await (await open(dir, options)).close();
-    const warnings = mock.calls.map(({ arguments: [text, more] }) => [String(text).includes('millrace restore'), more]);
-    assert.deepEqual(warnings, [
-      [true, { code: 'MILLRACE_LOCAL_STORE_HIDDEN' }],
-      [true, { code: 'MILLRACE_IGNORED_OPTION' }],
-    ]);
+    const named = coded('ERR_MILLRACE_INVALID_ARGUMENT', 'holds a local store', 'millrace restore');
+    await assert.rejects(open({ dir, ...options }), named);
+    await assert.rejects(open(dir, options), named);
     await assert.rejects(open({ dir, ...move.place() }), coded('ERR_MILLRACE_UNSUPPORTED', 'millrace restore'));
   });
 });

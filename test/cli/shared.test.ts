@@ -9,7 +9,7 @@ import { LOOK_INTERVAL } from '../../src/base/stall-watch.ts';
 import { noteFailures, taskNotes } from '../../src/products/cli/failure-notes.ts';
 import { problemLine } from '../../src/products/cli/verify.ts';
 import { checkPostgresOptions } from '../../src/backends/postgres/options.ts';
-import { FEEDS_VERSION, INLINE_VERSION, SCHEMA_VERSION } from '../../src/backends/postgres/schema-version.ts';
+import { SCHEMA_VERSION } from '../../src/backends/postgres/schema-version.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
@@ -17,6 +17,7 @@ import { verifyObjects } from '../../src/store/maintenance/verify.ts';
 import type { StoreEvents } from '../../src/store/store-events.ts';
 import { stagedOf } from '../support/staged-records.ts';
 import { atEnd } from '../support/at-end.ts';
+import { turnBack } from '../support/postgres-old-schemas.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CliHost, type CliProcess, finished, MAIN, nextLines, runCli, startCli, succeed } from './cli-process.ts';
@@ -65,7 +66,7 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/missing required argument 'dir'/, 'restore', 'backups');
   await refused(/both --coordinator and --objects/, 'ls', '--coordinator', url);
   await refused(/missing required argument 'stream'/, 'read', ...place);
-  await refused(/at least one setting/, 'configure', 's', '--inline', ...place);
+  await refused(/at least one setting/, 'configure', 's', ...place);
   await refused(/--inline requires --coordinator/, 'serve', 'data', '--inline');
   await refused(/unknown option '--cordinator=/, 'ls', `--cordinator=${url}`);
   await refused(/unknown option/, `--coordinator=${url}`, 'ls');
@@ -164,22 +165,13 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
   });
 
-  test('a restore creates the optional tables, and a command that writes adds them', async () => {
+  test('a restore makes a schema of this version, with the compaction options', async () => {
     const [place, local, target] = [placeOf('whole'), join(objects.path, 'local'), join(objects.path, 'backups')];
-    const optional = `SELECT FROM pg_tables WHERE schemaname = 'whole' AND tablename IN ('changes', 'consumer_stamps')`;
-    const tablesAfter = async (...args: string[]): Promise<number> => {
-      assert.equal((await host.run([...args, ...place])).code, 0);
-      return (await database.query(optional)).length;
-    };
     await host.run(['ingest', local, 's'], 'a\n');
     await host.run(['compact', local, '--compaction', 'minAge=1h']);
     await host.run(['backup', local, target]);
-    assert.equal(await tablesAfter('restore', target), 2);
+    assert.equal((await host.run(['restore', target, ...place])).code, 0);
     assert.match((await host.run(['info', 's', '--json', ...place])).stdout, /"minAge":3600000/);
-    for (const args of [['ingest', 's'], ['compact']]) {
-      await database.script('DROP TABLE whole.changes, whole.consumer_stamps');
-      assert.deepEqual([await tablesAfter('ls'), await tablesAfter(...args)], [0, 2]);
-    }
     assert.equal(await versionOf('whole'), SCHEMA_VERSION);
   });
 
@@ -239,13 +231,21 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.match(stderr, /a second Ctrl-C exits/);
   });
 
-  test('declaring a feed upgrades an existing schema, and listing feeds does not', async () => {
+  test('a command that writes upgrades an old schema, and one that reads says so', async () => {
     const place = placeOf('upgraded');
     await host.run(['ingest', ...place, 's'], 'a\n');
-    await host.succeed(['feeds', ...place]);
+    await database.script(turnBack('upgraded', 3));
+    for (const line of ['ls', 'feeds', 'read s', 'verify', 'objects', 'gc --dry-run', 'serve --read-only']) {
+      const { stderr } = await host.run([...line.split(' '), ...place]);
+      assert.match(stderr, /REFUSED: schema upgraded has version 3, .*"millrace compact"/, line);
+    }
+    assert.equal(await versionOf('upgraded'), 3);
+    await host.run(['compact', ...place]);
     assert.equal(await versionOf('upgraded'), SCHEMA_VERSION);
-    await host.succeed(['feeds', 'f', '--prefix', 's', ...place]);
-    assert.equal(await versionOf('upgraded'), FEEDS_VERSION);
+    await database.script(turnBack('upgraded', 3));
+    const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'astray'))], 'lost\n');
+    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);
+    assert.equal(await host.succeed(['read', 's', ...place]), 'a\n');
   });
 
   test('a feed is declared, followed, tracked and deleted', async (t) => {
@@ -269,16 +269,14 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.doesNotMatch(stdout + stderr, /hunter2/);
   });
 
-  test('the everyday commands work, and only an append with --inline upgrades the schema', async (t) => {
+  test('the everyday commands work', async (t) => {
     const place = placeOf('everyday');
     const output = (line: string): Promise<string> => host.succeed([...line.split(' '), ...place]);
     assert.match((await runCli(['ingest', ...place, 's'], 'a\nb\n')).stderr, /schema everyday: created a new one/);
-    assert.match((await host.run(['trim', 's', '1', '--inline', ...place])).stderr, /--inline is ignored/);
-    assert.equal(await versionOf('everyday'), SCHEMA_VERSION);
+    await output('trim s 1');
     const follower = started(t, 'read', 's', '--follow', ...place);
     assert.deepEqual(await nextLines(follower, 1), ['b']);
     assert.match(await succeed(['batch', '--inline', ...place], BATCH), /first offsets: 2/);
-    assert.equal(await versionOf('everyday'), INLINE_VERSION);
     assert.equal((await database.query('SELECT FROM everyday.inline_objects')).length, 1);
     assert.deepEqual(await nextLines(follower, 1), ['c']);
     for (const streams of ['s', '--prefix=s']) {
@@ -298,9 +296,10 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
 
   test('a role that may not upgrade the schema is told who may', async () => {
     await host.run(['ingest', 's', ...placeOf('owned')], '');
+    await database.script(turnBack('owned', 3));
     await database.query(`CREATE ROLE app LOGIN PASSWORD 'app' IN ROLE pg_read_all_data, pg_write_all_data`);
-    const { stderr } = await runCli(['ingest', 's', '--inline', ...placeOf('owned', 'app:app')], '');
-    assert.match(stderr, /REFUSED: .*the owner of the schema and its tables must open the store once/);
+    const { stderr } = await runCli(['ingest', 's', ...placeOf('owned', 'app:app')], '');
+    assert.match(stderr, /REFUSED: .*open the store once as a role that owns its tables/);
   });
 
   test('a server counts inline objects, and is not ready after lost commits', async (t) => {

@@ -18,7 +18,7 @@ test('each advice is replaced, and no replacement spoils another', () => {
 
 test('an old schema is not blamed on an option that commands lack', () => {
   assert.throws(
-    () => checkVersion(undefined, 'events'),
-    ({ message }: Error) => forShell(message).includes('commands never migrate it'),
+    () => checkVersion({ version: 3 }, 'events'),
+    ({ message }: Error) => forShell(message).includes('"millrace compact"'),
   );
 });

@@ -90,9 +90,8 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
 
   test('a process that was open before, without the option, reads and moves them', async () => {
     const plain = await openPlain();
-    assert.equal(await count('schema_versions'), 3);
     await appendEach(await openStore(), numbers(100));
-    assert.deepEqual([await count('schema_versions'), await count('inline_objects'), segments()], [4, 100, []]);
+    assert.deepEqual([await count('inline_objects'), segments()], [100, []]);
     assert.deepEqual(await valuesOf(plain), numbers(100));
     assert.equal((await plain.compact()).inputs, 100);
     assert.deepEqual([await count('inline_objects'), segments().length], [0, 1]);
@@ -296,7 +295,6 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
   test('a new store does not open with a location that takes no claim', async () => {
     writeFileSync(join(directory.path, 'owners'), '');
     await assert.rejects(openStore(), { code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE' });
-    assert.equal(await count('schema_versions'), 3);
   });
 
   test('while the table is full, appends go to the object store', async () => {
@@ -332,13 +330,11 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     assert.deepEqual(await valuesOf(await openPlain()), numbers(4));
   });
 
-  test('the upgrade obeys migrate, and keeps the rights of other roles', async () => {
+  test('a role that may only use the tables commits inline', async () => {
     await openPlain();
     await server.script(`CREATE ROLE ${schema} LOGIN PASSWORD 'word'; GRANT USAGE ON SCHEMA ${schema} TO ${schema};
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${schema}`);
     const role = { user: schema, password: 'word', migrate: false };
-    await assert.rejects(openStore({}, role), { code: 'ERR_MILLRACE_REFUSED', message: /diskless.inline needs 4/ });
-    await Promise.all([openStore(), openStore()]);
     await appendEach(await openStore({}, role), ['0']);
     assert.equal(await count('inline_objects'), 1);
   });

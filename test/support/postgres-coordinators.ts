@@ -50,18 +50,9 @@ class TestSchema {
   }
 
   async empty(): Promise<void> {
-    const {
-      counters,
-      clock,
-      store,
-      schema_versions,
-      wall_clock,
-      inline_objects,
-      feeds,
-      feed_pages,
-      changes_place_seq,
-      ...filled
-    } = tablesOf(this.name);
+    const { counters, clock, store, schema_versions, wall_clock, change_notes_place_seq, ...filled } = tablesOf(
+      this.name,
+    );
     const emptying = Object.values(filled)
       .reverse()
       .map((table) => `DELETE FROM ${table};`);

@@ -32,7 +32,7 @@ describe('batches in PostgreSQL', { skip }, () => {
       const batches = ids.map((streamId, run) => [{ streamId, run, expectedOffset: 0, offsets: new Map([['c', 0]]) }]);
       const commit = sampleBatches(await reserveKey(coordinator), runs, batches);
       mock.resetCalls();
-      await coordinator.commitBatches?.(commit);
+      await coordinator.commitBatches(commit);
       return mock.callCount();
     };
     const ofOne = await roundTrips(1);

@@ -8,7 +8,7 @@ import { shortOrLong } from '../../support/length.ts';
 import { overtakenContract } from '../../support/overtaken-contract.ts';
 import { openForContract } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
-import { optionalCalls } from '../optional-calls.ts';
+import { beyondContract } from '../beyond-contract.ts';
 import { streamFilters } from '../stream-filters.ts';
 
 /** A step of a history takes a hundred times longer here than in memory. */
@@ -53,7 +53,7 @@ if ('missing' in postgres) {
           mock.restoreAll();
         });
         coordinatorContract('PostgreSQL', (clock, times) => openForContract(server, clock, times));
-        optionalCalls((clock, times) => openForContract(server, clock, times));
+        beyondContract((clock, times) => openForContract(server, clock, times));
       });
     }
     streamFilters((clock, times) => openForContract(server, clock, times));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
 import { inspect } from 'node:util';
+import pg from 'pg';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { postgresError } from '../../../src/backends/postgres/postgres-errors.ts';
@@ -74,6 +75,21 @@ describe('options of the PostgreSQL coordinator', () => {
       );
     });
   }
+});
+
+test('a driver that cannot pipeline is refused before it connects', async (t) => {
+  class OldClient extends pg.Client {
+    constructor(config: pg.ClientConfig) {
+      super({ ...config, pipeline: false });
+    }
+  }
+  const { mock } = t.mock.method(OldClient.prototype, 'connect', () => assert.fail('it has connected'));
+  t.mock.property(pg, 'Client', OldClient as typeof pg.Client);
+  await assert.rejects(describeCoordinator({ host: '127.0.0.1', port: 1 }).open(), {
+    code: 'ERR_MILLRACE_UNSUPPORTED',
+    message: /pg must be version 8\.23 or later/,
+  });
+  assert.equal(mock.callCount(), 0);
 });
 
 const found = findPostgres();

@@ -169,7 +169,7 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
       await coordinator.dueStreams('runs'),
       await coordinator.dueStreams('records'),
       await coordinator.oversizedStreams(),
-      (await coordinator.cutBlocks()).map(({ from, stamp }) => [from, stamp]),
+      (await coordinator.cutStamps()).map(({ from, stamp }) => [from, stamp]),
       await coordinator.shortestDeadline(),
       await coordinator.findManyRuns(questions, ONE_RUN),
     ];
@@ -229,11 +229,11 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.deepEqual([await list(), await list()], [2, 0]);
   });
 
-  test('changes show whose notes were overwritten, too large, or could not be written', async (t) => {
+  test('changes show whose notes were overwritten or too large', async (t) => {
     const schema = newSchema();
     const coordinator = await openCoordinator(t, schema);
     const counted = async (): Promise<number> => (await coordinator.stats()).objects.reserved;
-    await admin.query(`ALTER SEQUENCE ${schema}.changes_place_seq MAXVALUE 2`);
+    await admin.query(`ALTER SEQUENCE ${schema}.change_notes_place_seq MAXVALUE 2`);
     assert.equal(await counted(), 0);
     for (let count = 0; count < 4; count += 1) await coordinator.reserveObjects(BLOCK);
     assert.equal(await counted(), 4 * BLOCK);
@@ -244,9 +244,6 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.equal(await counted(), 4 * BLOCK + NOTE_BLOCKS_MAX + 1);
     await coordinator.expire();
     assert.equal(await counted(), 4 * BLOCK);
-    await admin.query(`DROP TABLE ${schema}.changes`);
-    await coordinator.reserveObjects(BLOCK);
-    assert.equal(await counted(), 5 * BLOCK);
   });
 
   test("an application's table named changes is left alone", async (t) => {
@@ -258,44 +255,29 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.equal((await coordinator.stats()).streams, 1);
   });
 
-  test('the table of notes belongs to the owner of the others, whoever adds it', async (t) => {
-    const schema = newSchema();
-    await openCoordinator(t, schema);
-    await admin.query(`DROP TABLE ${schema}.changes;
-      CREATE ROLE "The owner"; ALTER TABLE ${schema}.clock OWNER TO "The owner"`);
-    await openCoordinator(t, schema);
-    const text = `SELECT tableowner FROM pg_tables WHERE schemaname = '${schema}' AND tablename = 'changes'`;
-    assert.deepEqual((await admin.query(text)).rows, [{ tableowner: 'The owner' }]);
-  });
-
-  test('table privileges suffice to write notes, and a role that is denied the sequence still commits', async (t) => {
+  test('table privileges suffice to write notes', async (t) => {
     const schema = newSchema();
     const owner = await openCoordinator(t, schema);
     await admin.query(`CREATE ROLE ${schema} LOGIN PASSWORD 'word'; GRANT USAGE ON SCHEMA ${schema} TO ${schema};
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${schema}`);
     const role = await openOn(server, { schema, user: schema, password: 'word', migrate: false });
     atEnd(t, () => role.close());
-    const create = async (name: string): Promise<unknown[]> => {
-      await makeStream(role, name);
-      const notes = await admin.query(`SELECT FROM ${schema}.changes WHERE created <> '{}'`);
-      return [(await owner.stats()).streams, notes.rowCount];
-    };
-    assert.deepEqual(await create('a'), [1, 1]);
-    await admin.query(`REVOKE ALL ON ALL SEQUENCES IN SCHEMA ${schema} FROM PUBLIC`);
-    assert.deepEqual(await create('b'), [2, 1]);
+    await makeStream(role, 'a');
+    const notes = await admin.query(`SELECT FROM ${schema}.change_notes WHERE created <> '{}'`);
+    assert.deepEqual([(await owner.stats()).streams, notes.rowCount], [1, 1]);
   });
 
   test('a standby that has replayed the creation of the table takes notes once it is promoted', async (t) => {
     const [schema, standby] = [newSchema(), await server.startStandby()];
     atEnd(t, () => standby.stop());
     await openCoordinator(t, schema);
-    const replayed = `SELECT WHERE to_regclass('${schema}.changes') IS NOT NULL`;
+    const replayed = `SELECT WHERE to_regclass('${schema}.change_notes') IS NOT NULL`;
     await until('the replay', async () => (await standby.query(replayed)).length === 1);
     await standby.promote();
     const coordinator = await openOn(standby, { schema });
     atEnd(t, () => coordinator.close());
     await makeStream(coordinator, 's');
-    assert.equal((await standby.query(`SELECT FROM ${schema}.changes WHERE created <> '{}'`)).length, 1);
+    assert.equal((await standby.query(`SELECT FROM ${schema}.change_notes WHERE created <> '{}'`)).length, 1);
   });
 
   test('a note does not skip the change for whose row of the clock it has waited', async (t) => {
@@ -307,11 +289,11 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     const reserving = coordinator.reserveObjects(1);
     await until('the wait', async () => (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1);
     await Promise.all([admin.query('COMMIT'), reserving]);
-    const text = `SELECT (previous & 4294967295)::text AS writer FROM ${schema}.changes ORDER BY place DESC LIMIT 1`;
+    const text = `SELECT (previous & 4294967295)::text AS writer FROM ${schema}.change_notes ORDER BY place DESC LIMIT 1`;
     assert.deepEqual((await admin.query(text)).rows, held);
   });
 
-  test('the change of an earlier release shows, also behind one that leaves the streams alone', async (t) => {
+  test('a change without a note shows, also behind one that leaves the streams alone', async (t) => {
     const schema = newSchema();
     const coordinator = await openCoordinator(t, schema);
     const ids = await Promise.all(numbered(20).map((name) => makeStream(coordinator, name)));

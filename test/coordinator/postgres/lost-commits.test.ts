@@ -28,8 +28,8 @@ const ROLLED_BACK = { code: 'ERR_MILLRACE_REFUSED', details: { reason: 'rolled b
 const LIMITS = { maxRuns: 1, maxBytes: 1 };
 const LOOKS: readonly ((coordinator: Coordinator) => unknown)[] = [
   (coordinator) => coordinator.findRuns(1, 0, LIMITS),
-  (coordinator) => coordinator.findRunsBefore?.(1, 1, 1),
-  (coordinator) => coordinator.findManyRuns?.([{ streamId: 1, fromOffset: 0 }], LIMITS),
+  (coordinator) => coordinator.findRunsBefore(1, 1, 1),
+  (coordinator) => coordinator.findManyRuns([{ streamId: 1, fromOffset: 0 }], LIMITS),
   (coordinator) => coordinator.streamTotals(1),
   (coordinator) => coordinator.trackedOffsets(1),
   (coordinator) => coordinator.publisherMark(1, 'p'),
@@ -215,9 +215,9 @@ describe('PostgreSQL that loses commits', { skip }, () => {
     const restore = await backUp();
     const questions = Array.from({ length: count }, (_, index) => ({ streamId: index + 1, fromOffset: 0 }));
     const [early, late] = [await join(), await join()];
-    await early.findManyRuns?.(questions, LIMITS);
+    await early.findManyRuns(questions, LIMITS);
     await append(first);
-    await late.findManyRuns?.(questions, LIMITS);
+    await late.findManyRuns(questions, LIMITS);
     await restore();
     await append(early);
     await assert.rejects(late.streamTotals(1), ROLLED_BACK);

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkConfig } from '../../../src/coordinator/commands/checks.ts';
 import type { StreamConfig } from '../../../src/record/stream-config.ts';
 import { commitRuns, makeStream, PLAIN, sampleRun } from '../../../src/testing/coordinator/samples.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -21,11 +20,6 @@ test('metadata in the config column', { skip: 'missing' in postgres && postgres.
   const streamId = await makeStream(coordinator, 'orders', { metadata: { owner: 'billing' } });
   const column = async (): Promise<StreamConfig> =>
     (await client.query<{ config: StreamConfig }>(`SELECT config FROM ${schema}.streams`)).rows[0]!.config;
-
-  await t.test('is refused by the check that a process without metadata applies to every row', async () => {
-    const stored = await column();
-    assert.throws(() => checkConfig(stored), /compression lz4 in format version 6 is unknown/);
-  });
 
   await t.test('is not written again by a commit', async () => {
     await client.query(`

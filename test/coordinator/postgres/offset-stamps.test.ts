@@ -1,8 +1,6 @@
 /** The processes of a shared store keep a consumer's offsets in the order of their calls. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import { STATE_TABLES, tablesOf } from '../../../src/backends/postgres/tables.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
@@ -29,8 +27,8 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     atEnd(t, () => (systemClock.monotonic = monotonic));
     const [folder, schema, admin] = [new StoreFolder(t), newSchema(), await server.connect()];
     atEnd(t, () => admin.end());
-    const join = async (migrate = true) => {
-      const coordinator = coordinatorOf({ ...server.options, schema, migrate });
+    const join = async () => {
+      const coordinator = coordinatorOf({ ...server.options, schema });
       const [objects, tracking] = [folder.path('objects'), { maxInterval: 600_000 }];
       const store = await folder.open({ wal: false, diskless: { interval: 1 }, objects, coordinator, tracking });
       const stream = await store.stream('s');
@@ -152,49 +150,5 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     assert.equal(await count(), 2);
     await one.store.deleteStream('s');
     assert.equal(await count(), 0);
-  });
-
-  test('no optional table keeps an earlier dump from dropping the others, also after release 0.5.0', async (t) => {
-    const { one, other, join, admin, stamps } = await twoProcesses(t);
-    // The queries of an open store could deadlock with the drop.
-    await Promise.all([one.store.close(), other.store.close()]);
-    const visit = async (migrate = true) => (await join(migrate)).store.close();
-    const tables = tablesOf(stamps.split('.')[0]!);
-    const dumped = [...STATE_TABLES, 'clock', 'store', 'schema_versions'] as const;
-    const drop = () =>
-      admin
-        .query(`BEGIN; DROP TABLE ${dumped.map((name) => tables[name]).join()}`)
-        .finally(() => admin.query('ROLLBACK'));
-    await drop();
-    await admin.query(`ALTER TABLE ${stamps} ADD FOREIGN KEY (stream_id) REFERENCES ${tables.streams}`);
-    await visit(false);
-    await assert.rejects(drop(), /depend on/);
-    await admin.query(`BEGIN; SELECT FROM ${stamps}`);
-    const [[warning]] = await Promise.all([once(process, 'warning') as Promise<Error[]>, visit()]);
-    await admin.query('ROLLBACK');
-    assert.match(String(warning), /DROP CONSTRAINT/);
-    await visit();
-    await drop();
-  });
-
-  test('a schema of an earlier release works with a warning, until an open adds the table', async (t) => {
-    const { one, other, join, admin, stamps } = await twoProcesses(t);
-    await admin.query(`DROP TABLE ${stamps}`);
-    const { store, stream } = await join(false);
-    const warned = once(process, 'warning');
-    await stream.storeOffset('c', 1);
-    await store.flush();
-    assert.equal(((await warned)[0] as { code: string }).code, 'MILLRACE_OFFSETS_UNORDERED');
-    await admin.query('CREATE PUBLICATION everything FOR ALL TABLES');
-    await join();
-    const published = await admin.query(
-      `SELECT FROM pg_publication_tables WHERE schemaname || '.' || tablename = '${stamps}'`,
-    );
-    await admin.query('DROP PUBLICATION everything');
-    assert.equal(published.rowCount, 0);
-    await one.stream.storeOffset('c', 2);
-    await other.stream.storeOffset('c', 3, DURABLE);
-    await one.store.flush();
-    assert.equal(await stream.queryOffset('c'), 3);
   });
 });

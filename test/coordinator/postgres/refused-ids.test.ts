@@ -208,15 +208,4 @@ describe('a resend through another process after a conflict', { skip }, () => {
     await store.deleteStream('s');
     assert.deepEqual(await notes(), []);
   });
-
-  test('is a duplicate without the table, of which the conflict warns', async (t) => {
-    const { one, other, admin, stamps } = await twoProcesses(t);
-    await admin.query(`DROP TABLE ${stamps}`);
-    await send(other, 2);
-    const warned = once(process, 'warning');
-    await assert.rejects(send(one, 1), CONFLICT);
-    assert.match(String((await warned)[0]), /refused ids of publisher "p" .* is missing or not writable/);
-    assert.equal((await send(other, 1))[0]?.duplicate, true);
-    assert.equal(await one.append('goes on'), 2);
-  });
 });

@@ -147,7 +147,7 @@ describe('PostgreSQL with a synchronous standby', { skip }, () => {
     const calls = prepared.map(({ ask }) => ask());
     for (const [index, { what, schema }] of prepared.entries()) await assertWaits(schema, calls[index]!, what);
     await Promise.all([idle.expire(), idle.enforceRetention(streamId), idle.confirmDeleted([]), idle.findStream('a')]);
-    await Promise.all([idle.objectsToDelete(10), idle.listObjects({ state: 'deleting' }), idle.correctClock?.()]);
+    await Promise.all([idle.objectsToDelete(10), idle.listObjects({ state: 'deleting' }), idle.correctClock()]);
     assert.equal(await idle.publisherMark(streamId, 'p'), undefined);
     await standby.restart();
     await Promise.all(calls);

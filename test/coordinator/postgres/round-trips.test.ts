@@ -215,7 +215,7 @@ describe('the round trips of a commit', { skip: 'missing' in found && found.miss
     assert.deepEqual(await other.coordinator.verify(), []);
   });
 
-  test('a feed that another process declares, with the upgrade of the schema, misses no record', async (t) => {
+  test('a feed that another process declares misses no record', async (t) => {
     const { one, other } = await start(t);
     await repeat(2, () => one.append(1));
     const feed = (await other.coordinator.declareFeed('feed', 'a')).streamId;
@@ -223,10 +223,9 @@ describe('the round trips of a commit', { skip: 'missing' in found && found.miss
     assert.equal((await other.coordinator.feedJournal(feed, 0, 0)).nextPosition, QUIET_COMMITS + 4);
   });
 
-  test('a commit goes on after an optional table was dropped, and is refused by a newer schema', async (t) => {
+  test('a commit from memory is refused by a newer schema', async (t) => {
     const { schema, one } = await start(t);
     await repeat(2, () => one.append(1, 2));
-    await server.script(`DROP TABLE ${schema}.changes`);
     await one.append(1);
     assert.equal(await one.append(2), 1);
     const commit = sampleCommit(await reserveKey(one.coordinator), [sampleRun(2, 0, 1)], { relative: true });

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { after, afterEach, before, beforeEach, describe, test } from 'node:test';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { MIGRATIONS } from '../../../src/backends/postgres/migrations.ts';
 import { tablesOf } from '../../../src/backends/postgres/tables.ts';
@@ -54,7 +53,9 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
       await server.script(`CREATE SCHEMA ${schema};
         CREATE TABLE ${tables.schema_versions} (version integer PRIMARY KEY, applied_at timestamptz DEFAULT now())`);
       for (const [index, migration] of MIGRATIONS.slice(0, from).entries()) {
-        await server.script(`${migration(tables)}; INSERT INTO ${tables.schema_versions} VALUES (${index + 1})`);
+        await server.script(
+          `${migration(tables, schema)}; INSERT INTO ${tables.schema_versions} VALUES (${index + 1})`,
+        );
       }
       await server.query(`INSERT INTO ${tables.lanes} VALUES (3, 14, 15)`);
       const coordinator = await open();
@@ -134,8 +135,7 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
   });
 
   test('the page on the schema names every table and every column, and no other', async () => {
-    const coordinator = await open();
-    await completeCoordinator(coordinator).declareFeed('all', '');
+    await open();
     const rows = await server.query<{ table: string; column: string }>(
       `SELECT table_name AS table, column_name AS column FROM information_schema.columns WHERE table_schema = $1`,
       [schema],
