@@ -41,10 +41,10 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
     caughtBy: test(SUCCESSION, 'a busy thread pool'),
   },
   {
-    name: 'successor on Windows takes only the pipes of its own spelling',
+    name: 'successor on Windows takes the pipe of its own spelling',
     file: 'src/store/directory/lock-names.ts',
-    source: `[canonical, given]`,
-    replacement: `[given]`,
+    source: `const path = canonical.replace(`,
+    replacement: `const path = given.replace(`,
     breaks: 'a store has one writer',
     caughtBy: test('store/directory/lock-names', 'all spellings'),
   },
