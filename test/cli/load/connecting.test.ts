@@ -32,7 +32,10 @@ async function watched(
     if (url === '/healthz') ping(response);
     else if (url!.includes('/follow')) setTimeout(subscribe, 200);
     else if (method === 'DELETE') response.writeHead(204).end();
-    else response.setHeader('content-type', 'application/json').end('{"config":{},"records":1,"durableOffset":0}');
+    else
+      response
+        .setHeader('content-type', 'application/json')
+        .end('{"feeds":[],"config":{},"records":1,"durableOffset":0}');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   atEnd(t, () => server.close());

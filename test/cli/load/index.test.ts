@@ -170,7 +170,7 @@ test('the headers of a payload file may be an object', async (t) => {
 test('after the signal, a server that has stopped answering does not hold back the result', async (t) => {
   const server = createServer((request, response) => {
     if (request.method === 'POST' || request.method === 'DELETE') return;
-    response.setHeader('content-type', 'application/json').end('{"config":{}}');
+    response.setHeader('content-type', 'application/json').end('{"feeds":[],"config":{}}');
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   atEnd(t, () => server.close());

@@ -20,6 +20,7 @@ async function faultyServer(t: TestContext, fault: (values: string[]) => unknown
   const values: string[] = [];
   const json = (body: object) => ({ headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
   server.script(({ method, url, body }) => {
+    if (url === '/v1/feeds') return json({ feeds: [] });
     if (method === 'PUT') return json({ config: {} });
     if (method === 'POST') {
       const lines = String(body).split('\n').slice(0, -1);
@@ -72,7 +73,10 @@ test('a fault exits with 1 even beside a missed threshold, and is in the text an
 
 test('an answer that counts too few records acknowledges none', async (t) => {
   const server = new ScriptedServer();
-  server.script(() => ({ headers: { 'content-type': 'application/json' }, body: '{"config":{},"records":0}' }));
+  server.script(() => ({
+    headers: { 'content-type': 'application/json' },
+    body: '{"feeds":[],"config":{},"records":0}',
+  }));
   atEnd(t, () => server.close());
   const { failed } = await load({ ...SHORT, verify: false, target: await server.listen() });
   assert.deepEqual(failed, { ERR_MILLRACE_REFUSED: 200 });
