@@ -4,10 +4,8 @@
  * watermark: a commit of an absolute run of the index drops the journal's pages below the new one, and consumer offsets
  * of the index are valid up to the journal's end.
  */
-import { INDEX_NAME_PREFIX } from '../record/feed-definition.ts';
 import type { FeedPage } from '../record/feed-page.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
-import type { Coordinator } from './coordinator.ts';
 
 /** A feed's journal at one moment. */
 export interface FeedJournal {
@@ -41,10 +39,4 @@ export interface FeedCoordinator {
   logStarts(prefix: string, limit: number): Promise<Map<number, number>>;
   /** Of the journals that are not empty. */
   journalSizes(): Promise<JournalSize[]>;
-}
-
-/** `stats` does not count the indexes of feeds. */
-export async function hasStreamsOrFeeds(coordinator: Coordinator): Promise<boolean> {
-  if ((await coordinator.stats()).streams > 0) return true;
-  return (await coordinator.streams({ prefix: INDEX_NAME_PREFIX, limit: 1 })).length > 0;
 }

@@ -260,7 +260,7 @@ suite('the move of a journal', () => {
 
   test('is refused to a location that the store does not own', async (t) => {
     const { feed, open, pages } = await shared(t);
-    const mistyped = await open(undefined, 'objcets');
+    const mistyped = await open(undefined, 'objcets', { salvage: true });
     mistyped.on('deletionFailed', () => undefined);
     await assert.rejects(mistyped.compact(), coded('ERR_MILLRACE_NOT_OWNER', 'journals of feeds'));
     assert.deepEqual([await pages(), await listed(feed)], [2, '0:a1 1:a2']);

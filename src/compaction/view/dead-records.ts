@@ -3,7 +3,7 @@
  * each block of streams, and a block is read again only when one of its streams has changed.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
-import type { CutStamp } from '../../coordinator/complete/change-queries.ts';
+import type { CutStamp } from '../../coordinator/job.ts';
 import type { CutRun } from '../../coordinator/coordinator.ts';
 import { CHUNK_HEADER_BYTES } from '../../segment/chunk-format.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';

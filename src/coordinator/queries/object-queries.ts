@@ -1,6 +1,5 @@
 /** Questions about objects and jobs, and the totals of the store. */
 import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
-import type { CutStamp } from '../complete/change-queries.ts';
 import type {
   CoordinatorStats,
   CoordinatorTimes,
@@ -10,7 +9,7 @@ import type {
   ObjectDescription,
   ObjectFilter,
 } from '../coordinator.ts';
-import type { JobDescription, StreamRange } from '../job.ts';
+import type { CutStamp, JobDescription, StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
 import { pageOfRows, rowsOfSliced } from '../state/object-rows.ts';
 import type { ObjectRow, StreamRow } from '../state/rows.ts';

@@ -8,7 +8,7 @@ import type { FileSystem } from '../../base/file-system.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { readFileAtSync, TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { openEmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import { hasStreamsOrFeeds } from '../../coordinator/feeds.ts';
+import { hasStreamsOrFeeds } from '../../coordinator/select-streams.ts';
 import {
   BLOCK_FIELD,
   BLOCK_HEADER_BYTES,

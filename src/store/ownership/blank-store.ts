@@ -1,6 +1,6 @@
 /** A store that has stored nothing yet: it inherits no object, so it may be the first to claim its location. */
 import type { Coordinator } from '../../coordinator/coordinator.ts';
-import { hasStreamsOrFeeds } from '../../coordinator/feeds.ts';
+import { hasStreamsOrFeeds } from '../../coordinator/select-streams.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { isSegmentOf } from './segment-origin.ts';
 

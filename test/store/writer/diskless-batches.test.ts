@@ -215,7 +215,7 @@ suite('batches without a WAL', () => {
       (await ended).filter((told) => typeof told === 'string'),
       ['OFFSET_CONFLICT 10'],
     );
-    for (const of of [stream, other]) assert.deepEqual(await offsetsIn(of), [2, 2, 1, 3, 4]);
+    for (const handle of [stream, other]) assert.deepEqual(await offsetsIn(handle), [2, 2, 1, 3, 4]);
     assert.equal(await other.queryOffset('durable'), 3);
   });
 
