@@ -31,6 +31,7 @@ interface Entry extends Sighting {
 
 export const SIGHTINGS_MAX = 16_384;
 const SERVERS_MAX = 32;
+const UNDEFINED_TABLE = '42P01';
 /** Plain SQL cannot raise an error, but asking for a setting that does not exist does, and names it. */
 const UNCHECKED = 'millrace.server_has_changed';
 
@@ -65,7 +66,9 @@ export class History {
     session.guard = this.#guard(this.#sequence === 0 ? undefined : this.#checkedNames());
     let lag: StandbyLag | undefined;
     const answer = await work(session).catch(async (error: unknown) => {
-      if (!isUnchecked(error)) throw error;
+      // A standby runs the statements behind the guard, which fail if it has yet to replay the upgrade.
+      const lacksTable = this.#sequence > 0 && (Object(error) as { readonly code?: unknown }).code === UNDEFINED_TABLE;
+      if (!isUnchecked(error) && !lacksTable) throw error;
       lag = await this.#examine(session);
       return work(session).catch((again: unknown) => {
         throw isUnchecked(again) ? new Error('the server changed again while it was examined') : again;

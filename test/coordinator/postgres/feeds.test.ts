@@ -193,7 +193,7 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
     await append(first, [3]);
     await first.storeOffsets(feed, new Map([['c', 0]]));
     await assert.rejects(first.storeOffsets(feed, new Map([['c', 1]])), { code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE' });
-    await release(`DELETE FROM streams WHERE stream_id = ${feed}`);
+    await release(`DELETE FROM streams WHERE stream_id = ${feed}; DELETE FROM feeds`);
     await appended;
     assert.deepEqual([(await first.streamTotals(2)).nextOffset, await first.journalSizes()], [1, []]);
   });
