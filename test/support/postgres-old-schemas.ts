@@ -15,12 +15,13 @@ const ADDITIONS = {
       writer bigint NOT NULL, refused_ids bigint[], PRIMARY KEY (stream_id, reference)) WITH (fillfactor = 70)`,
   /** Of 0.5.0. It needs `stamps`. */
   stampsKey: 'ALTER TABLE consumer_stamps ADD FOREIGN KEY (stream_id) REFERENCES streams ON DELETE CASCADE',
-  emptied: `CREATE INDEX streams_emptied ON streams (((config ->> 'deleteAfter')::bigint)) WHERE config ? 'deleteAfter'`,
+  emptied: `CREATE INDEX streams_emptied ON streams (((config ->> 'deleteAfter')::bigint))
+    WHERE config ? 'deleteAfter'`,
 } as const;
 
 export type Addition = keyof typeof ADDITIONS;
 
-/** SQL that turns a schema of version 6 into an older one. Below 5 it must have no feed, and below 4 no inline object. */
+/** SQL that turns a schema of version 6 into an older one, which must be able to hold its contents. */
 export function turnBack(schema: string, version: 3 | 4 | 5, additions: readonly Addition[] = []): string {
   return [
     `SET LOCAL search_path = ${schema}`,

@@ -1,7 +1,6 @@
 /** Questions about objects and jobs, and the totals of the store. */
 import { mapped } from '../../base/slices.ts';
 import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
-import type { CutStamp } from '../../coordinator/complete/change-queries.ts';
 import type {
   CoordinatorStats,
   CoordinatorTimes,
@@ -12,7 +11,7 @@ import type {
   ObjectFilter,
   ObjectState,
 } from '../../coordinator/coordinator.ts';
-import type { JobDescription, StreamRange } from '../../coordinator/job.ts';
+import type { CutStamp, JobDescription, StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './keep-time.ts';

@@ -84,7 +84,7 @@ test('a driver that cannot pipeline is refused before it connects', async (t) =>
     }
   }
   const { mock } = t.mock.method(OldClient.prototype, 'connect', () => assert.fail('it has connected'));
-  t.mock.property(pg, 'Client', OldClient as typeof pg.Client);
+  t.mock.property(pg, 'Client', OldClient);
   await assert.rejects(describeCoordinator({ host: '127.0.0.1', port: 1 }).open(), {
     code: 'ERR_MILLRACE_UNSUPPORTED',
     message: /pg must be version 8\.23 or later/,

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import pg from 'pg';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import type { FeedCoordinator } from '../../../src/coordinator/feeds.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { FEEDS_PER_STREAM_MAX } from '../../../src/limits/limits.ts';
 import { readEntries } from '../../../src/record/feed-page.ts';
@@ -21,7 +20,7 @@ import { turnBack } from '../../support/postgres-old-schemas.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 
-type Process = Coordinator & FeedCoordinator;
+type Process = Coordinator;
 
 const programs = findPostgres();
 const ROLLED_BACK = { code: 'ERR_MILLRACE_REFUSED', details: { reason: 'rolled back' } };
@@ -64,7 +63,7 @@ async function prepare(t: TestContext) {
   const join = async (options?: PostgresOptions): Promise<Process> => {
     const process = await openOn(server, { schema, maxConnections: 1, ...PATIENT, ...options });
     atEnd(t, () => process.close());
-    return process as Process;
+    return process;
   };
   /** Returns the commit of a transaction that has run `text`. */
   const hold = async (text: string): Promise<(last?: string) => Promise<unknown>> => {

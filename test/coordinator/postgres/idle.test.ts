@@ -289,7 +289,8 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     const reserving = coordinator.reserveObjects(1);
     await until('the wait', async () => (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount === 1);
     await Promise.all([admin.query('COMMIT'), reserving]);
-    const text = `SELECT (previous & 4294967295)::text AS writer FROM ${schema}.change_notes ORDER BY place DESC LIMIT 1`;
+    const text = `SELECT (previous & 4294967295)::text AS writer FROM ${schema}.change_notes
+      ORDER BY place DESC LIMIT 1`;
     assert.deepEqual((await admin.query(text)).rows, held);
   });
 

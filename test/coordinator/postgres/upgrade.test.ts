@@ -239,7 +239,8 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
     const giving = tables.map(({ name }) => `ALTER TABLE ${schema}.${name} OWNER TO "The owner"`);
     await server.script(`CREATE ROLE "The owner"; ALTER SCHEMA ${schema} OWNER TO "The owner"; ${giving.join(';')}`);
     await site.open();
-    const owners = `SELECT DISTINCT relowner::regrole::text FROM pg_class WHERE relnamespace = '${schema}'::regnamespace`;
+    const owners = `SELECT DISTINCT relowner::regrole::text FROM pg_class
+      WHERE relnamespace = '${schema}'::regnamespace`;
     assert.deepEqual(await server.query(owners), [{ relowner: '"The owner"' }]);
     await useAll(await site.open(INLINE, { ...user, migrate: false }));
   });
