@@ -10,7 +10,7 @@ const NAMES = {
     following following-sync group-commit invariants manifest-page manifest-refusals metadata object-deadline
     pending-trims real-files run-structures run-times stream-index stream-limit`,
   flush: `held-fillings inline-flushes logged-pieces run-writer scheduler segment-message stream-frames`,
-  golden: `consumers earlier-releases golden newer replica`,
+  golden: `consumers golden newer replica`,
   limits: `heap`,
   memtable: `followed memtable recent-frames stream-index`,
   read: `backward-cost batch-cache batch-cursor batch-iterator caught-up ended-followers followers info lost-objects

@@ -83,6 +83,7 @@ export const LONG = [
   'deletion/postgres.',
   'faults/campaign.',
   'golden/golden.',
+  'golden/upgrade.',
   'kill/faults.',
   'kill/kill.',
   'kill/steps.',

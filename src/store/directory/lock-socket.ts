@@ -16,7 +16,7 @@ const GUARD_PAUSE = 10;
 const GUARD_ATTEMPTS = 200;
 
 /** Not `os.tmpdir()`, which may be long and differs between processes. */
-export const SHARED_TEMPORARY: string = join(sep, 'tmp');
+const SHARED_TEMPORARY: string = join(sep, 'tmp');
 
 export type Release = () => void;
 
