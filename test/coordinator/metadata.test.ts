@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
+import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { ByteReader, PayloadError } from '../../src/coordinator/manifest/byte-reader.ts';
 import { streamMetadata } from '../../src/coordinator/manifest/shared-codecs.ts';
 import { State } from '../../src/coordinator/state/state.ts';

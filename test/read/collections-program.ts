@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage, request } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { constants, type PerformanceNodeEntry, PerformanceObserver } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cachedDataVersionTag } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -194,7 +194,7 @@ async function countCollections(dir: string): Promise<void> {
   collectGarbage();
   let collections = 0;
   new PerformanceObserver((list) => {
-    const kinds = list.getEntries().map(({ detail }) => (detail as NodeGCPerformanceDetail).kind);
+    const kinds = list.getEntries().map((entry) => ((entry as PerformanceNodeEntry).detail as { kind: number }).kind);
     collections += kinds.filter((kind) => kind === constants.NODE_PERFORMANCE_GC_MAJOR).length;
   }).observe({ entryTypes: ['gc'] });
   const counts: Record<string, number> = {};

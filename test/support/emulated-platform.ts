@@ -75,7 +75,7 @@ function unlinkSync(path: string): void {
   else real.unlinkSync(path);
 }
 
-function lstatSync(path: string, options: fs.StatSyncOptions): unknown {
+function lstatSync(path: string, options: fs.StatOptions): unknown {
   refuseIf(deletePending.has(path), path);
   return real.lstatSync(path, options);
 }

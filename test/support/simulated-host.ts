@@ -25,7 +25,7 @@ export class SimulatedHost {
     this.#t = t;
   }
 
-  async open(options: OpenOptions<number | 'auto'> = {}): Promise<Store> {
+  async open(options: OpenOptions = {}): Promise<Store> {
     this.#opened += 1;
     const environment = new SimulatedEnvironment({ fileSystem: this.disk, time: this.time, seed: this.#opened });
     const store = await openIn(environment, { dir: DIR, wal: { slots: 2, slotBytes: 1 << 20 }, ...options });

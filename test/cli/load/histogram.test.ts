@@ -16,7 +16,7 @@ suite('histograms of times', () => {
         const near = (found: number, wanted: number): boolean => Math.abs(found - wanted) <= wanted * 0.002 + 0.001;
         assert.equal(count, samples.length);
         assert.ok(near(p50, exact(0.5)), `${p50} for ${exact(0.5)}`);
-        assert.ok(near(histogram.percentiles().p95 as number, exact(0.95)));
+        assert.ok(near(histogram.percentiles().p95, exact(0.95)));
         assert.ok(near(p99, exact(0.99)));
         assert.ok(p99 <= max);
         assert.ok(near(max, exact(1)));

@@ -4,12 +4,7 @@ import { suite, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { attachProducer, type OpenOptions, type Store, type Stream } from '../../../src/index.ts';
-import {
-  openIn,
-  SimulatedDisk,
-  SimulatedEnvironment,
-  SimulatedTime,
-} from '../../../src/testing/index.ts';
+import { openIn, SimulatedDisk, SimulatedEnvironment, SimulatedTime } from '../../../src/testing/index.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { openStreamsOf } from '../../support/open-streams.ts';

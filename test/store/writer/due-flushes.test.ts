@@ -29,7 +29,7 @@ interface Fleet {
 async function fleet(
   t: TestContext,
   config: StreamOptions = {},
-  options: OpenOptions<number | 'auto'> = {},
+  options: OpenOptions = {},
 ): Promise<Fleet> {
   const host = new SimulatedHost(t);
   const store = await host.open({ wal: WAL, ...options });
