@@ -5,6 +5,7 @@
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { TEMPORARY_SUFFIX } from '../../src/base/whole-file.ts';
 import { xxh64 } from '../../src/codec/checksum.ts';
+import { SESSION_TOKEN } from '../../src/store/directory/paths.ts';
 import { digestOfFile, digestOfName, digestOfPages } from '../../src/testing/disk/digest.ts';
 import { type DirectoryNode, type DiskNode, type Nodes, ROOT } from '../../src/testing/disk/nodes.ts';
 import type { DiskReads } from '../../src/testing/disk/reads.ts';
@@ -103,6 +104,7 @@ export class Footprint implements DiskReads {
   readonly #log: ReadonlySet<number>;
   readonly #manifest: ReadonlySet<number>;
   readonly #manifestFolder: number | undefined;
+  readonly #sessionToken: number | undefined;
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
@@ -111,6 +113,7 @@ export class Footprint implements DiskReads {
     this.#log = new Set(isBorn ? filesIn(nodes, LOG).values() : []);
     this.#manifest = new Set(isBorn ? filesIn(nodes, MANIFEST).values() : []);
     this.#manifestFolder = numberOf(nodes, MANIFEST);
+    this.#sessionToken = filesIn(nodes, LOG).get(SESSION_TOKEN);
   }
 
   name(directory: number, name: string): void {
@@ -145,6 +148,8 @@ export class Footprint implements DiskReads {
 
   /** Asks for what the part of the store recovers to that the file belongs to. */
   #isOfPart(file: number): boolean {
+    // It has the name of a leftover, so no question tells whether it is there. It has no say in the records.
+    if (file === this.#sessionToken) return true;
     // What the log gives depends on how far the manifest has come.
     const isOfLog = this.#log.has(file) && this.#asked.has('manifest');
     if (!isOfLog && !this.#manifest.has(file)) return false;
