@@ -436,5 +436,5 @@ export function isReservationEnded(error: unknown): boolean {
 
 /** The worker is gone, by no fault of the disk: whatever it left lies under a name that is never used again. */
 function isWorkerEnded(error: unknown): boolean {
-  return isMillraceError(error, 'ERR_MILLRACE_WORKER_DIED') && error.details['workerEnded'] === true;
+  return isMillraceError(error) && error.details['workerEnded'] === true;
 }

@@ -19,6 +19,7 @@ const FILES = {
     let step = 'open';
     try {
       const store = await open(options);
+      store.on('flushFailed', () => (step = 'flush, repeated'));
       step = 'append';
       await (await store.stream('s')).append('a'.repeat(5_000));
       step = 'flush';
@@ -67,6 +68,7 @@ suite('an address-space limit', { skip }, () => {
       const run = project(t, FILES);
       const output = run(limited(gib, 'write.mjs', 'store'));
       assert.match(output, new RegExp(`ERR_MILLRACE_OUT_OF_MEMORY .*address space is limited to ${gib * 1024} MiB`));
+      assert.doesNotMatch(output, /^flush ERR/, 'a worker that ends is replaced before the store gives up');
       const kept = run([process.execPath, 'read.mjs', 'store']);
       assert.equal(kept, output.startsWith('flush') ? '5000\n' : '');
     });
