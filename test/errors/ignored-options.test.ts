@@ -93,6 +93,8 @@ test('options behind the arguments of a call that takes none are refused, and no
   for (const method of ['offsets', 'lags', 'info', 'writable', 'json']) calls.push([stream, method]);
   for (const method of ['offsets', 'info', 'json']) calls.push([feed, method]);
   for (const view of [stream.json(), feed.json()]) calls.push([view, 'info']);
+  for (const view of [stream, stream.json()]) calls.push([view, 'get', 0]);
+  for (const view of [stream, stream.json(), feed, feed.json()]) calls.push([view, 'queryOffset', 'c']);
   for (const owner of [stream, stream.json(), await producer.stream('held')]) calls.push([owner, 'publisher', 'p']);
   for (const publisher of publishers)
     calls.push([publisher, 'skipRefused'], [publisher, 'appendMany', [{ publishingId: 1, value: '1' }]]);
