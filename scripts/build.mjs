@@ -13,7 +13,7 @@ import { runNode } from './run-command.mjs';
 /** Holds the fingerprint of the sources of the last build that succeeded. */
 const STAMP = 'dist/.fingerprint';
 /** The benchmarks and the bundled programs of tests import helpers from `test`, but no test file. */
-const SOURCE_FOLDERS = ['src', 'workers', 'wasm', 'bench', 'test/kill', 'test/support'];
+const SOURCE_FOLDERS = ['src', 'workers', 'wasm', 'bench', 'test/docs', 'test/kill', 'test/support'];
 /** Everything outside the source folders that decides what tsc emits. */
 const CONFIGURATION = [
   'tsconfig.json',

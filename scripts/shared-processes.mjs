@@ -72,10 +72,7 @@ function processesOf(files) {
 export function preloadsOf(file, text) {
   const names = ['untracked-promises'];
   const hasThreads = isListed(file, REAL_THREADS) || NEEDS_THREADS.test(text) || PATCHES_NODE.test(text);
-  if (!hasThreads || isListed(file, NO_THREADS)) {
-    names.push('single-thread-default');
-    if (!MEASURES_PROCESS.test(text)) names.push('rare-collections');
-  }
+  if (!hasThreads || isListed(file, NO_THREADS)) names.push('single-thread-default');
   return names.map((name) => `test/support/${name}.ts`);
 }
 

@@ -125,9 +125,7 @@ suite('installed into an empty project', () => {
     assert.match(stdout, /^chunk\.wasm$/m, stderr);
   });
 
-  const { require_module: canRequire } = process.features as { require_module?: boolean };
-  const why = canRequire === true ? false : `${process.version} does not offer require() of ES modules`;
-  test('a CommonJS module requires it', { skip: why }, () => {
+  test('a CommonJS module requires it', () => {
     write('app.cjs', `const { open } = require('millrace');(async () => {${BODY}})();`);
     expectOutput('--no-warnings', 'app.cjs', 'data-cjs');
   });

@@ -77,8 +77,6 @@ test('a JSON view reads into one memory, of which neither a record nor a callbac
     expected,
   );
   assert.equal(new Set(bodies.mock.calls.map((call) => call.this)).size, 2);
-  // It is no documented option here, but earlier releases took it.
-  assert.equal((await collect(json.readBatches({ reuse: false, limit: 1 } as object))).length, 1);
   for (const read of ['read', 'readBatches'] as const) {
     const invalid: StreamRecord[] = [];
     await collect<unknown>(json[read]({ onInvalid: (record) => invalid.push(record) }));

@@ -33,7 +33,7 @@ export interface DisklessOptions {
   readonly maxQueuedBytes?: number;
   /**
    * Commits appends as soon as no other commit is under way, and keeps small objects in PostgreSQL until compaction
-   * moves them. It upgrades the schema, which releases without this option then refuse. Default false.
+   * moves them. Default false.
    */
   readonly inline?: boolean;
 }

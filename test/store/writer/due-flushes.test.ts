@@ -26,11 +26,7 @@ interface Fleet {
   readonly pass: (seconds: number) => Promise<number>;
 }
 
-async function fleet(
-  t: TestContext,
-  config: StreamOptions = {},
-  options: OpenOptions = {},
-): Promise<Fleet> {
+async function fleet(t: TestContext, config: StreamOptions = {}, options: OpenOptions = {}): Promise<Fleet> {
   const host = new SimulatedHost(t);
   const store = await host.open({ wal: WAL, ...options });
   const streams = await Promise.all(NAMES.map((name) => store.stream(name, config)));
