@@ -46,9 +46,15 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
+/** V8 keeps such arrays on its heap. `Buffer.compare` moves them off it, which is slow and can abort Node 26. */
+const ON_HEAP_BYTES_MAX = 64;
+
 /** Whether two byte strings are equal. */
 export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
-  return Buffer.compare(left, right) === 0;
+  if (left.length !== right.length) return false;
+  if (left.length > ON_HEAP_BYTES_MAX) return Buffer.compare(left, right) === 0;
+  for (let at = 0; at < left.length; at += 1) if (left[at] !== right[at]) return false;
+  return true;
 }
 
 /** From here on a call into native code costs less than what `set` loses. */

@@ -3,7 +3,7 @@
  * last of its fields.
  */
 import { Buffer } from 'node:buffer';
-import { writeText } from '../base/write-text.ts';
+import { textBytes, writeText } from '../base/write-text.ts';
 import { KIB } from '../limits/limits.ts';
 import { EncodedKey } from './header-format.ts';
 import { TEXT_BYTES_PER_UNIT } from './record-input.ts';
@@ -91,7 +91,7 @@ export class KeyEncoder {
       this.end += written;
       return written;
     }
-    const bytes = isText ? Buffer.byteLength(content) : content.length;
+    const bytes = isText ? textBytes(content) : content.length;
     if (bytes > limit) return bytes;
     const at = this.add(bytes);
     if (isText) this.bytes.write(content, at);

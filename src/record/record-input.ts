@@ -1,4 +1,5 @@
 /** Records as callers hand them in. */
+import { textBytes } from '../base/write-text.ts';
 import { Buffer } from 'node:buffer';
 import { isDate, isUint8Array } from 'node:util/types';
 import { ADVICE } from '../errors/advice.ts';
@@ -76,13 +77,13 @@ const TEXT_EXACT_FROM = 4_096;
 export function valueRoom(value: RecordValue): number {
   if (value === null) return 0;
   if (typeof value !== 'string') return value.length;
-  if (value.length >= TEXT_EXACT_FROM) return Buffer.byteLength(value);
+  if (value.length >= TEXT_EXACT_FROM) return textBytes(value);
   return value.length * TEXT_BYTES_PER_UNIT;
 }
 
 /** As `valueRoom`, and exact for all text, at the cost of a pass over it. */
 export function exactValueRoom(value: RecordValue): number {
-  return typeof value === 'string' ? Buffer.byteLength(value) : valueRoom(value);
+  return typeof value === 'string' ? textBytes(value) : valueRoom(value);
 }
 
 /** The key as bytes; throws `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`. */
@@ -139,7 +140,7 @@ export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: n
 function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: number): void {
   let bytes = keyLength;
   if (typeof value === 'string') {
-    bytes += Buffer.byteLength(value);
+    bytes += textBytes(value);
   } else if (isBytes(value)) {
     if (value.length === 0) checkAttached(value);
     bytes += value.length;

@@ -1,5 +1,6 @@
 /** One request and its answer, as handlers see them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { textBytes } from '../../base/write-text.ts';
 import { isWorthReleasing, releaseMemory } from '../../base/release-memory.ts';
 import { ClientGone } from './connections.ts';
 import type { ServerContext } from './context.ts';
@@ -95,7 +96,7 @@ export class Exchange {
     this.response.writeHead(status, {
       ...SAFE_HEADERS,
       'content-type': mediaType,
-      'content-length': Buffer.byteLength(body),
+      'content-length': typeof body === 'string' ? textBytes(body) : body.length,
       ...headers,
     });
     this.response.end(body);
