@@ -180,8 +180,9 @@ function textOf(error: unknown, place: Place): string {
 function remedyOf(state: string | undefined, code: ErrorCode): string {
   if (state?.startsWith('28') === true) return '; check user, password and pg_hba.conf';
   if (state === '3D000') return '; create the database, or correct its name';
-  if (state === '42P01' || state?.startsWith('3F') === true) return `; the schema is missing: ${ADVICE.schemaMissing}`;
-  if (state === '42501') return '; grant the role privileges on the schema';
+  if (state === '42P01' || state?.startsWith('3F') === true)
+    return `; restore what is missing, or if the whole schema is missing: ${ADVICE.schemaMissing}`;
+  if (state === '42501') return '; grant the role privileges on the schema, its tables and its sequences';
   if (READ_ONLY.has(state ?? '')) return '; a standby or a read-only server: connect to the primary';
   if (state === '22P05') return '; use other characters, or move the store to a UTF8 database';
   if (state === '53300') return `; ${ADVICE.connections}`;

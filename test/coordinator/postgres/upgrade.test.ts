@@ -263,6 +263,15 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
     for (const name of added) assert.deepEqual(await server.query(`TABLE ${site.schema}.${name}`), []);
   });
 
+  test('a store that is created under such a publication keeps its stamps through a crash', async (t) => {
+    const site = new Site(t);
+    await server.script('CREATE PUBLICATION everything FOR ALL TABLES');
+    atEnd(t, () => server.script('DROP PUBLICATION everything'));
+    await site.open();
+    const text = 'SELECT relpersistence AS kind FROM pg_class WHERE oid = $1::regclass';
+    assert.deepEqual(await server.query(text, [`${site.schema}.consumer_stamps`]), [{ kind: 'p' }]);
+  });
+
   test("an application's table named changes stays, and one with a name that is needed is refused", async (t) => {
     const site = new Site(t);
     const { schema } = site;
