@@ -1,7 +1,7 @@
 /** The built package in Node, Bun and Deno. */
 import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { SMALL_WAL, StoreFolder } from '../support/test-store.ts';
@@ -40,6 +40,10 @@ for (const { name, command, missing } of RUNTIMES) {
       const expected = name === 'Node' ? 'listening' : 'ERR_MILLRACE_UNSUPPORTED: the Kafka listener needs zlib.crc32c';
       const { stdout, stderr } = run(new StoreFolder(t).parent, [PROGRAM, 'serveKafka']);
       assert.ok(stdout.startsWith(expected), stdout + stderr);
+      if (name === 'Node') return;
+      const { parent, dir } = new StoreFolder(t);
+      assert.match(run(parent, [CLI, 'serve', dir, '--port', '0', '--kafka', '0']).stderr, /run it on Node/);
+      assert.equal(existsSync(dir), false);
     });
 
     test('acknowledged records survive a kill', (t) => {

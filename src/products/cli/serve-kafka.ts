@@ -92,6 +92,7 @@ export async function kafkaOptionsOf(
   } catch (error) {
     throw usageError(messageOf(error).replace(/^option (\w+)\S*/, (text, name: string) => FLAGS[name] ?? text));
   }
+  (await import('../kafka/records/crc32c.ts')).checkCrc32c();
   const { allowedBindings } = await import('../kafka/network/acceptor.ts');
   await asUsage(() => allowedBindings(kafkaSettings(options)));
   return options;

@@ -9,7 +9,7 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
   copyOutdated: 'check --objects, copy the store again, or add --salvage to take over without them',
   objectsElsewhere:
     'set --objects to their location, restore a backup, or run ' +
-    '"millrace recover <dir> --salvage" to continue without them',
+    '"millrace recover <dir> --salvage" (for a shared store, "millrace take-over --salvage") to continue without them',
   objectMissing: 'set --objects to the location it was written to',
   walCorrupt: 'run "millrace recover <dir> --salvage" to skip the lost records',
   segmentCorrupt: 'run "millrace verify" on the store to list the affected records',
