@@ -40,7 +40,7 @@ test('a pool worker steps back behind the thread that started it, as far as ther
 
 test('a pool worker loads nothing before it steps back', () => {
   const source = readFileSync(fileURLToPath(ENTRY), 'utf8');
-  const loaded = [...source.matchAll(/^(?:import|export)\b[^;]*?["']([^"']+)["'];/gm)].map(([, name]) => name);
+  const loaded = [...source.matchAll(/^(?:import|export) (?!type )[^;]*?["']([^"']+)["'];/gm)].map(([, name]) => name);
   assert.deepEqual(loaded, ['node:worker_threads', '../src/base/thread-priority.ts']);
 });
 
