@@ -45,7 +45,9 @@ function produce({ store, random, workload, signal }: Cast): Promise<void>[] {
     const streams = producedNames(workload).filter((_name, position) => position % threads === index);
     const workerData: ProducerTask = { seed: random.uint32(), streams, held, options: streamOptions(workload) };
     const handle = await store.producer({ slots: 2, slotBytes: 64 * 1024 });
-    const worker = new Worker(new URL('producer.worker.js', import.meta.url), { workerData });
+    // This program also runs bundled.
+    const file = import.meta.url.endsWith('.ts') ? 'producer.worker.ts' : 'producer.worker.js';
+    const worker = new Worker(new URL(file, import.meta.url), { workerData });
     let failure: MillraceError | undefined;
     worker.once('message', (data: ErrorData) => {
       failure = unpackError(data);
