@@ -1,9 +1,10 @@
 /** The connections of one thread to a bucket: direct, through a forward proxy, or in a tunnel through it for TLS. */
 import http, { type ClientRequest, type OutgoingHttpHeaders } from 'node:http';
 import https, { type RequestOptions } from 'node:https';
-import { isIP, isIPv6 } from 'node:net';
+import { isIP, isIPv6, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, type ConnectionOptions } from 'node:tls';
+import { setImmediate } from '../../base/event-loop.ts';
 import { isExempt, proxyHeaders, type ProxyRules } from './proxy-rules.ts';
 
 /** Any other answer of a proxy says that it cannot reach the server now. */
@@ -89,7 +90,7 @@ class TunnelAgent extends https.Agent {
     request.once('timeout', () => request.destroy(tunnelError('ProxyTimeout')));
     request.once('connect', ({ statusCode = 0 }, socket) => {
       if (statusCode >= 200 && statusCode < 300) {
-        done(null, connect({ ...(options as ConnectionOptions), socket: socket.setTimeout(0) }));
+        done(null, secured(socket.setTimeout(0), options as ConnectionOptions));
         return;
       }
       socket.destroy();
@@ -103,6 +104,16 @@ class TunnelAgent extends https.Agent {
     this.#opening.destroy();
     super.destroy();
   }
+}
+
+/**
+ * Node hangs up if data is waiting when a request gets its socket, even the answer to a handshake. So the tunnel counts
+ * as connecting until then, and the handshake begins afterwards, as on a direct connection.
+ */
+function secured(tunnel: Socket, options: ConnectionOptions): Socket {
+  const socket = Object.assign(tunnel, { connecting: true });
+  setImmediate(() => Object.assign(tunnel, { connecting: false }).destroyed || tunnel.emit('connect'));
+  return connect({ ...options, socket });
 }
 
 function askProxy(proxy: URL, message: Message, agent: http.Agent): ClientRequest {

@@ -98,6 +98,11 @@ test('all threads take the proxy of the option or the environment, unless it is 
 
 const CLIENT = `
   import { s3 } from ${JSON.stringify(new URL('../../../src/s3.ts', import.meta.url))};
+  // As on a busy machine, a server has the time to answer before the request gets its socket.
+  const tls = process.getBuiltinModule('node:tls');
+  const { connect } = tls;
+  tls.connect = (...given) => [connect(...given), Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)][0];
+  process.getBuiltinModule('node:module').syncBuiltinESMExports();
   const credentials = { accessKeyId: 'dummy-id', secretAccessKey: 'dummy-secret' };
   for (const [endpoint, proxy] of JSON.parse(process.argv[1])) {
     const store = await s3({ bucket: 'bucket', endpoint, proxy, credentials }).open();
