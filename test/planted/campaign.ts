@@ -11,7 +11,7 @@ const DAY = 86_400_000;
 
 const USAGE = `usage: npm run test:planted -- [options]
 
-Mutation testing: injects known bugs into a copy of the compiled tree, one at a time, and fails if the tests miss one.
+Mutation testing: injects known bugs into a copy of the sources, one at a time, and fails if the tests miss one.
 
   --only <text>     only bugs whose name contains this text
   --count <number>  run only this many; consecutive seeds rotate through all bugs
