@@ -1,5 +1,6 @@
 /** Every call that takes options refuses those it does not know: a misspelt one must not be lost in silence. */
 import { invalid, isPlainObject } from './argument-checks.ts';
+import { nearestName } from './spelling.ts';
 
 /**
  * Throws `ERR_MILLRACE_INVALID_ARGUMENT` unless `options` is an object with these names and no others. `subject` is who
@@ -17,9 +18,15 @@ export function checkOptionNames(
   }
   for (const name in options) {
     if (names.has(name)) continue;
-    const known = [...names].map((option) => prefix + option).join(', ');
-    throw invalid(`${subject} has no option ${prefix}${name}: valid options are ${known}`);
+    throw invalid(`${subject} has no option ${prefix}${name}: ${rightSpelling(name, names, prefix)}`);
   }
+}
+
+/** What to write instead of the unknown option `given`: the nearest of `names`, or else all of them. */
+export function rightSpelling(given: string, names: ReadonlySet<string>, prefix = ''): string {
+  const nearest = nearestName(given, names);
+  if (nearest !== undefined) return `write ${prefix}${nearest}`;
+  return `valid options are ${[...names].map((name) => prefix + name).join(', ')}`;
 }
 
 /**

@@ -14,7 +14,7 @@ test('a misspelt append option is refused, so that no key is lost in silence', (
     () => {
       checkAppendOptions({ keey: 'k' } as never);
     },
-    isInvalid(/append has no option keey: valid options are key, headers, timestamp/),
+    isInvalid(/append has no option keey: write key/),
   );
   for (const wrong of ['key', null, 5]) {
     assert.throws(

@@ -31,7 +31,7 @@ test('a misspelt option is refused by name, by every call, and nothing is done',
   const stream = await store.stream('a');
   await stream.append('first');
   for (const [name, call] of Object.entries(CALLS)) {
-    await assert.rejects(async () => call(stream, store), refused(name, 'valid options are '), name);
+    await assert.rejects(async () => call(stream, store), refused(`has no option ${name}: `), name);
   }
   assert.deepEqual(await texts(stream.read()), ['first']);
   assert.equal(await stream.publisher('p').lastPublishingId(), undefined);
@@ -47,7 +47,7 @@ test('so it is by open, in every group of options', async (t) => {
     ['compaction.targetByte', { compaction: { targetByte: 1 } }],
     ['diskless.intervl', { wal: false, diskless: { intervl: 1 } }],
   ] as const) {
-    await assert.rejects(folder.open(options as never), refused(name, 'valid options are '), name);
+    await assert.rejects(folder.open(options as never), refused(`has no option ${name}: `), name);
   }
 });
 
