@@ -1,0 +1,69 @@
+/**
+ * Times, durations, sizes and paths in the forms in which programs have them. Each function returns a value of another
+ * type as it is, so that the caller's own check of type and range refuses it.
+ */
+import { fileURLToPath } from 'node:url';
+import { isDate } from 'node:util/types';
+
+import { messageOf } from '../base/any-error.ts';
+import { invalid, shown } from '../errors/argument-checks.ts';
+import { DURATION_UNITS, readDuration, readSize } from './quantities.ts';
+
+/** Milliseconds since the epoch, a `Date`, a `Temporal.Instant` or a `Temporal.ZonedDateTime`. */
+export type TimeInput = number | Date | { readonly epochMilliseconds: number };
+
+/** Milliseconds, text with a unit such as `'7d'`, or a `Temporal.Duration` without months and years. */
+export type DurationInput = number | string | { readonly [Symbol.toStringTag]: 'Temporal.Duration' };
+
+/** Bytes, or text with a unit such as `'1GiB'`. */
+export type SizeInput = number | string;
+
+/** A path, or a `file:` URL. */
+export type PathInput = string | URL;
+
+/** What a function of this file makes of `Given`, of which it converts `Input` to `Output`. */
+type Converted<Given, Input, Output> = Output | Exclude<Given, Input>;
+
+/** In milliseconds since the epoch. */
+export function toTimestamp<T>(value: T): Converted<T, TimeInput, number> {
+  if (typeof value !== 'object' || value === null) return value as number;
+  if (isDate(value)) return value.getTime();
+  return ('epochMilliseconds' in value ? value.epochMilliseconds : value) as number;
+}
+
+/** In whole milliseconds. `name` is the option's. */
+export function toMilliseconds<T>(name: string, value: T): Converted<T, DurationInput, number> {
+  if (typeof value === 'string') return read(name, value, (text) => readDuration(text, 0));
+  if (Object.prototype.toString.call(value) !== '[object Temporal.Duration]') return value as number;
+  const duration = value as Temporal.Duration;
+  if (duration.years !== 0 || duration.months !== 0) {
+    throw invalid(`option ${name} must not have months or years, which vary in length: use days`);
+  }
+  return Math.trunc(duration.with({ weeks: 0 }).total('milliseconds')) + duration.weeks * 7 * DURATION_UNITS.d;
+}
+
+/** In bytes. `name` is the option's. */
+export function toBytes<T>(name: string, value: T): Converted<T, SizeInput, number> {
+  return typeof value === 'string' ? read(name, value, readSize) : (value as number);
+}
+
+/** Takes the text of a file URL too, as `import.meta.resolve` returns it. */
+export function toPath<T>(name: string, value: T): Converted<T, PathInput, string> {
+  const text: unknown = value instanceof URL ? value.href : value;
+  if (typeof text !== 'string' || !text.startsWith('file://')) return text as string;
+  try {
+    return fileURLToPath(text);
+  } catch (error) {
+    throw invalid(`${name} is no URL of a local file: ${messageOf(error)}`);
+  }
+}
+
+/** Digits alone are refused, because they usually come from a variable whose unit nobody has checked. */
+function read(name: string, text: string, parse: (text: string) => number): number {
+  try {
+    if (!/[a-z]/i.test(text)) throw invalid('pass a number, or write the unit');
+    return parse(text);
+  } catch (error) {
+    throw invalid(`option ${name} cannot be ${shown(text)}: ${messageOf(error)}`);
+  }
+}
