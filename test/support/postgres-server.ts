@@ -10,7 +10,10 @@ import type { PostgresOptions } from '../../src/backends/postgres/options.ts';
 import { freePorts, hasProgram, run, ServerProcess, until } from './child-processes.ts';
 import { temporaryDirectory, type TemporaryDirectory } from './temporary-directory.ts';
 
-const DEBIAN_VERSIONS = '/usr/lib/postgresql';
+/** Each has a directory for each version: those of `scripts/install-services`, and Debian's. */
+const INSTALLATIONS = ['/usr/local/lib/millrace-postgres', '/usr/lib/postgresql'];
+/** The major version to use instead of the newest. */
+const VERSION = process.env['MILLRACE_POSTGRES'];
 const START_ATTEMPTS = 3;
 const ROLE = 'postgres';
 const DATABASE = 'postgres';
@@ -24,15 +27,17 @@ const IS_ROOT = process.getuid?.() === 0;
 /** The directory of the programs, or why there can be none on this machine. */
 export function findPostgres(): { bin: string } | { missing: string } {
   const bin = findPrograms();
-  return bin === undefined ? { missing: 'PostgreSQL is not installed: run scripts/install-services' } : { bin };
+  const name = VERSION === undefined ? 'PostgreSQL' : `PostgreSQL ${VERSION}`;
+  return bin === undefined ? { missing: `${name} is not installed: run scripts/install-services` } : { bin };
 }
 
-/** Debian keeps them out of PATH, one directory a version. */
 function findPrograms(): string | undefined {
-  const versions = existsSync(DEBIAN_VERSIONS) ? readdirSync(DEBIAN_VERSIONS) : [];
+  const installed = INSTALLATIONS.filter((root) => existsSync(root));
+  const versions = VERSION === undefined ? installed.flatMap((root) => readdirSync(root)) : [VERSION];
   const newestFirst = versions.sort((left, right) => Number(right) - Number(left));
-  const directories = newestFirst.map((version) => join(DEBIAN_VERSIONS, version, 'bin'));
-  return [...directories, ...(process.env.PATH ?? '').split(delimiter)].find(isComplete);
+  const directories = newestFirst.flatMap((version) => installed.map((root) => join(root, version, 'bin')));
+  const path = VERSION === undefined ? (process.env.PATH ?? '').split(delimiter) : [];
+  return [...directories, ...path].find(isComplete);
 }
 
 function isComplete(bin: string): boolean {
