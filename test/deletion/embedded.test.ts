@@ -28,7 +28,7 @@ test('the same holds when jobs run in small steps and are interrupted', async (t
 });
 
 test('the store rests after key compaction lets records expire, which leaves a run with only tracking', async () => {
-  const unlimited = { deletionDeadline: null, retention: {} };
+  const unlimited = { deletionDeadline: null, retention: null };
   const record = { count: 1, bytes: 16, key: 1, skew: 0 };
   const history: History = {
     by: 'compact',

@@ -165,7 +165,7 @@ suite('settings in a shared store', { skip }, () => {
   test('compaction and retention go by the present ones', async (t) => {
     const { here, held, theirs } = await knownStream(t, { cleanup: 'compact', retention: { maxAge: 3_600_000 } });
     await here.compact();
-    await theirs.configure({ cleanup: 'delete', retention: {} });
+    await theirs.configure({ cleanup: 'delete', retention: null });
     await held.append('old', { key: 'o', timestamp: Date.now() - 7_200_000 });
     await put(held, 'o5');
     await here.compact({ force: true });

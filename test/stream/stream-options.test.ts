@@ -16,13 +16,13 @@ test('a new stream takes the defaults for what is left out', async (t) => {
 test('an existing stream takes over the options given and keeps the others, also after a reopening', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
-  await store.stream('a', { compression: 'none', retention: { maxAge: 1_000 } });
+  await store.stream('a', { cleanup: 'compact', retention: { maxAge: 1_000 } });
   await store.stream('a');
-  const stream = await store.stream('a', { cleanup: 'compact' });
+  const stream = await store.stream('a', { compression: 'none' });
   const expected = { compression: 'none', retention: { maxAge: 1_000 }, cleanup: 'compact' };
   assert.deepEqual(stream.config, expected);
   await stream.configure({ retention: { maxBytes: 7 } });
-  const configured = { ...expected, retention: { maxBytes: 7 } };
+  const configured = { ...expected, retention: { maxBytes: 7, maxAge: 1_000 } };
   assert.deepEqual(stream.config, configured);
   assert.deepEqual((await stream.info()).config, configured);
   await store.close();
@@ -35,14 +35,19 @@ test('options that are given at once are all taken over, and one that is wrong k
   const settled = await Promise.allSettled([
     stream.configure({ compression: 'none' }),
     stream.configure({ cleanup: 'gone' } as unknown as StreamOptions),
-    store.stream('a', { cleanup: 'compact' }),
+    store.stream('a', { deletionDeadline: 9 }),
     stream.configure({ retention: { maxBytes: 7 } }),
   ]);
   assert.deepEqual(
     settled.map(({ status }) => status),
     ['fulfilled', 'rejected', 'fulfilled', 'fulfilled'],
   );
-  assert.deepEqual(stream.config, { compression: 'none', cleanup: 'compact', retention: { maxBytes: 7 } });
+  assert.deepEqual(stream.config, {
+    ...DEFAULTS,
+    compression: 'none',
+    retention: { maxBytes: 7 },
+    deletionDeadline: 9,
+  });
 });
 
 test('the codec may change while records are in the ring, and all of them stay readable', async (t) => {
@@ -73,7 +78,10 @@ test('options that mean nothing are refused by name, and the stream is neither m
     [{ retention: { maxBytes: '1' } }, 'retention.maxBytes'],
     [{ retention: { maxAge: NaN } }, 'retention.maxAge'],
     [{ retention: { maxAge: 1.5 } }, 'retention.maxAge'],
-    [{ retention: null }, 'retention'],
+    [{ retention: Temporal.Duration.from({ days: 7 }) }, 'maxAge'],
+    [{ retention: new Map([['maxAge', 1]]) }, 'plain object'],
+    [{ keyCompaction: '1h' }, 'minLag'],
+    [{ retention: { maxAge: Temporal.Duration.from({ months: 1 }) } }, 'months'],
     [{ retention: 5 }, 'retention'],
     [{ deletionDeadline: -1 }, 'deletionDeadline'],
   ];
@@ -99,4 +107,82 @@ test('an option given as undefined counts as left out', () => {
   const base = configOf({ compression: 'none', retention: { maxBytes: 5 } });
   const options = { compression: undefined, retention: undefined } as unknown as StreamOptions;
   assert.deepEqual(configOf(options, base), base);
+});
+
+test('limits and times change field by field, and null removes one or all', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('a', { retention: { maxAge: '1s', deleteWhenEmpty: true } });
+  await Promise.all([
+    stream.configure({ retention: { maxBytes: '1KiB' }, keyCompaction: { minLag: '1m' } }),
+    stream.configure({ keyCompaction: { maxLag: Temporal.Duration.from({ hours: 1 }) } }),
+  ]);
+  assert.deepEqual(stream.config.retention, { maxBytes: 1_024, maxAge: 1_000, deleteWhenEmpty: true });
+  assert.deepEqual(stream.config.keyCompaction, { minLag: 60_000, maxLag: 3_600_000 });
+  await assert.rejects(stream.configure({ keyCompaction: { maxLag: 1 } }), /minLag \(60000\) must be at most/);
+  await stream.configure({ retention: { maxAge: null }, keyCompaction: { minLag: null } });
+  assert.deepEqual(stream.config, {
+    ...DEFAULTS,
+    retention: { maxBytes: 1_024 },
+    keyCompaction: { maxLag: 3_600_000 },
+  });
+  await stream.configure({ retention: null, keyCompaction: null, deletionDeadline: '2d' });
+  assert.deepEqual(stream.config, { ...DEFAULTS, deletionDeadline: 172_800_000 });
+});
+
+test('an empty object is refused where limits would stay, and a config can still be copied', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('a', { retention: { maxAge: 5 }, keyCompaction: { minLag: 5 } });
+  for (const option of ['retention', 'keyCompaction']) {
+    const refused = coded('ERR_MILLRACE_INVALID_ARGUMENT', `${option}: null`);
+    await assert.rejects(stream.configure({ [option]: {} }), refused);
+    await assert.rejects(
+      store.stream('a', { [option]: { ...(option === 'retention' && { maxAge: undefined }) } }),
+      refused,
+    );
+  }
+  const { config } = await store.stream('plain');
+  for (const round of [1, 2]) assert.deepEqual((await store.stream('copy', config)).config, DEFAULTS, `round ${round}`);
+});
+
+const TABLE = { cleanup: 'compact', keyCompaction: { minLag: '1h', maxLag: '2h' } } as const;
+
+test('opening refuses every option that can remove records, and changes nothing', async (t) => {
+  const store = await openStore(t);
+  const losses: [had: StreamOptions, given: StreamOptions, option: string][] = [
+    [{}, { retention: { maxAge: '7d' } }, 'retention.maxAge'],
+    [{ retention: { maxAge: '90d' } }, { retention: { maxAge: '7d' } }, 'retention.maxAge'],
+    [{ retention: { maxAge: '7d' } }, { retention: { maxAge: '9d', maxBytes: 9 } }, 'retention.maxBytes'],
+    [{ retention: { maxAge: 9 } }, { retention: { maxAge: 9, deleteWhenEmpty: true } }, 'retention.deleteWhenEmpty'],
+    [{}, { cleanup: 'compact' }, 'cleanup'],
+    [{ ...TABLE, retention: { maxBytes: 9 } }, { cleanup: 'delete' }, 'cleanup'],
+    [TABLE, { keyCompaction: null }, 'keyCompaction.minLag'],
+    [TABLE, { keyCompaction: { maxLag: '1h' } }, 'keyCompaction.maxLag'],
+    [TABLE, { keyCompaction: { tombstoneRetention: '23h' } }, 'keyCompaction.tombstoneRetention'],
+  ];
+  for (const [index, [had, given, option]] of losses.entries()) {
+    const stream = await store.stream(`s${index}`, had);
+    const { config } = stream;
+    const refused = {
+      code: 'ERR_MILLRACE_INVALID_ARGUMENT',
+      details: { stream: stream.name, option },
+      message: /ifNew/,
+    };
+    await assert.rejects(store.stream(stream.name, { ...given, compression: 'none' }), refused);
+    assert.deepEqual((await store.stream(stream.name, { ifNew: given })).config, config);
+    await stream.configure(given);
+    assert.equal(await store.stream(stream.name, given), stream);
+  }
+});
+
+test('a restart opens a stream with the same options, or with ones that keep more', async (t) => {
+  const folder = new StoreFolder(t);
+  const options = { ...TABLE, retention: { maxAge: '7d', maxBytes: '1GiB' } };
+  const store = await folder.open();
+  const { config } = await store.stream('a', options);
+  await store.close();
+  const again = await folder.open();
+  assert.deepEqual((await again.stream('a', options)).config, config);
+  const more = { retention: { maxAge: '8d', maxBytes: null }, keyCompaction: { tombstoneRetention: '2d' } };
+  assert.deepEqual((await again.stream('a', more)).config.retention, { maxAge: 8 * 86_400_000 });
+  assert.equal((await again.stream('a', { cleanup: 'delete' })).config.cleanup, 'delete');
 });

@@ -152,7 +152,7 @@ test('limits can be changed and lifted, and survive openings', async (t) => {
   store = await folder.open();
   stream = await store.stream('a');
   assert.deepEqual(stream.config.retention, { maxAge: 5 });
-  await stream.configure({ retention: {} });
+  await stream.configure({ retention: null });
   await fill(store, stream, 3, 1_000);
   await store.compact();
   assert.equal(await firstOffset(stream), 0);
