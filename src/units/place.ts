@@ -1,62 +1,68 @@
 /** Where a read begins and ends, as options and queries give it. Errors are as in `quantities.ts`. */
 import { invalid } from '../errors/argument-checks.ts';
-import { differsFromUtc, readDate } from './dates.ts';
+import { readDate } from './dates.ts';
 
-export interface Place {
-  readonly from: 'first' | 'last' | 'next' | number | { readonly timestamp: number };
-  /** Of a time in digits that were hardly meant as milliseconds: what is wrong, and the fix. */
+interface Remarks {
   readonly doubt?: string;
-  /** Of a date with several readings: the chosen one, and the fix. */
-  readonly reading?: string | undefined;
-  /** Of a date without a zone: the instant that was chosen, if it is not the one in UTC. */
+  readonly reading?: string;
   readonly localInstant?: string;
 }
 
-export interface End extends Omit<Place, 'from'> {
-  readonly to: Exclude<Place['from'], string>;
+export interface Place extends Remarks {
+  readonly from: 'first' | 'last' | 'next' | number | Time;
+}
+
+export interface End extends Remarks {
+  readonly to: number;
 }
 
 /** A bound of a time filter. */
-export interface Time extends Omit<Place, 'from'> {
+export interface Time extends Remarks {
   readonly timestamp: number;
 }
 
 const TIME_HELP = 'use milliseconds since the epoch, or a time such as 2026-01-31T12:00:00Z';
-const END_HELP = 'use an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
+const END_HELP = 'use an offset such as 42; to end at a time, use until (--until on the command line)';
 const HELP = 'use first, last, next, an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
 const WHOLE = /^\d+$/;
 /** Fewer milliseconds are of 1973 or earlier: somebody has a number of seconds in hand, or a year. */
 const SECONDS_BELOW = 1e11;
+const DATE_IN_DIGITS = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/;
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. `mended`: see `readDate`. */
 export function readPlace(text: string, mended: string = text): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
-  const { to: from, ...remarks } = readEnd(text, mended, HELP);
-  return { from, ...remarks };
+  return { from: text.startsWith('@') ? readTime(text, mended) : wholeNumber(text, HELP) };
 }
 
-/** As `readPlace`, but only an offset or a time. */
-export function readEnd(text: string, mended: string = text, help: string = END_HELP): End {
-  if (!text.startsWith('@')) return { to: wholeNumber(text, help) };
-  const { timestamp, ...remarks } = readTime(text, mended, help);
-  return { to: { timestamp }, ...remarks };
+/** An offset. */
+export function readEnd(text: string): End {
+  return { to: wholeNumber(text, END_HELP) };
 }
 
 /** Milliseconds since the epoch or a date, with or without `@`. */
-export function readTime(text: string, mended: string = text, help: string = TIME_HELP): Time {
+export function readTime(text: string, mended: string = text): Time {
   const time = text.replace(/^@/, '');
-  if (!WHOLE.test(time)) return dateTime(time, mended.replace(/^@/, ''));
+  if (!WHOLE.test(time)) return { timestamp: readDate(time, mended.replace(/^@/, '')) };
   // Up to 16 digits need not be exact: such a time only has to be later than every record.
-  const timestamp = time.length > 16 ? wholeNumber(time, help) : Number(time);
-  if (timestamp === 0 || timestamp >= SECONDS_BELOW) return { timestamp };
-  return { timestamp, doubt: `${new Date(timestamp).toISOString()}: use milliseconds, or a date such as @2026-01-31` };
+  const timestamp = time.length > 16 ? wholeNumber(time, TIME_HELP) : Number(time);
+  if (!hasOtherReading(timestamp)) return { timestamp };
+  const [, year, month, day, hours = '00', minutes = '00', seconds = '00'] = DATE_IN_DIGITS.exec(time) ?? [];
+  const fix =
+    year === undefined
+      ? 'use milliseconds, or a date such as @2026-01-31'
+      : `for a date, write @${year}-${month}-${day}T${hours}:${minutes}:${seconds}Z`;
+  throw invalid(`it would be ${new Date(timestamp).toISOString()}: ${fix}`);
 }
 
-function dateTime(text: string, mended: string): Time {
-  let reading: string | undefined;
-  const timestamp = readDate(text, (assumed) => (reading = assumed), mended);
-  const isLocal = differsFromUtc(text, timestamp);
-  return { timestamp, reading, ...(isLocal && { localInstant: new Date(timestamp).toISOString() }) };
+/** The text that `readTime` reads as `timestamp`. */
+export function timeText(timestamp: number): string {
+  return `@${hasOtherReading(timestamp) ? new Date(timestamp).toISOString() : timestamp}`;
+}
+
+/** Whether its digits could as well be seconds, or a date. */
+function hasOtherReading(timestamp: number): boolean {
+  return (timestamp !== 0 && timestamp < SECONDS_BELOW) || DATE_IN_DIGITS.test(String(timestamp));
 }
 
 function wholeNumber(text: string, help: string): number {

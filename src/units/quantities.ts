@@ -42,8 +42,7 @@ const SIZES: Spellings = [
 ];
 
 const SIZE_HELP = 'use a positive number of bytes, or a number with a unit, such as 10GiB, 500MB or 1.5GB';
-const DURATION_HELP =
-  'use a positive number of milliseconds, or a number with ms, s, m, h, d or w, such as 7d, 1.5h or 1h30m';
+const DURATION_HELP = 'use a positive number with the unit ms, s, m, h, d or w, such as 7d, 1.5h or 1h30m';
 /** A number and the letters behind it. */
 const TERM = /(\d*\.\d+|\d+)\s*([a-z]*)\s*/giy;
 const LENGTH_MAX = 100;
@@ -66,12 +65,12 @@ export function readSize(text: string): number {
   return inRange(product(term, lengthOf(term, SIZES, SIZE_HELP), SIZE_HELP), 1, SIZE_HELP);
 }
 
-/** `7d`, `1.5h`, `90 min`, `1h30m` or a bare number, in milliseconds: at least `least`. */
+/** `7d`, `1.5h`, `90 min` or `1h30m`, in milliseconds: at least `least`. Only 0 needs no unit. */
 export function readDuration(text: string, least: number = 1): number {
-  const terms = termsOf(text, DURATION_HELP);
+  if (text === '0') return inRange(0, least, DURATION_HELP);
   let total = 0;
   let previous = Infinity;
-  for (const term of terms) {
+  for (const term of termsOf(text, DURATION_HELP)) {
     const { amount, unit } = term;
     if (unit === 'M' && previous !== HOUR) {
       throw invalid(`M could be minutes or months: use ${amount}m for minutes, or days, such as 30d`);
@@ -79,7 +78,7 @@ export function readDuration(text: string, least: number = 1): number {
     if (/^(mos?|mons?|months?|y|yrs?|years?)$/i.test(unit)) {
       throw invalid('months and years vary in length: use days, such as 30d or 365d');
     }
-    const length = unit === '' && terms.length === 1 ? 1 : lengthOf(term, DURATIONS, DURATION_HELP);
+    const length = lengthOf(term, DURATIONS, DURATION_HELP);
     if (length >= previous) throw invalid(DURATION_HELP);
     total += product(term, length, DURATION_HELP);
     previous = length;
@@ -92,11 +91,11 @@ export function isNoLimit(text: string): boolean {
   return /^(none|unlimited|off)$/i.test(text);
 }
 
-/** What to say of a size that `readSize` accepts, if it has no unit and was hardly meant as bytes. */
-export function bareSizeWarning(name: string, text: string): string | undefined {
-  const value = Number(text);
-  if (Number.isNaN(value) || value >= BARE_BYTES_MIN) return undefined;
-  return `${name} ${value} has no unit and means bytes: write ${value}B, or a unit as in ${value}MB or ${value}GB`;
+/** As `readSize`, for a retention limit. A forgotten unit would remove records there, so a small number needs one. */
+export function readSizeLimit(text: string): number {
+  const size = readSize(text);
+  if (size >= BARE_BYTES_MIN || /[a-z]/i.test(text)) return size;
+  throw invalid(`write the unit, as in ${size}B, ${size}MB or ${size}GB`);
 }
 
 /** The same of a duration. */

@@ -7,6 +7,7 @@ import { isExactNumber } from '../../text/exact-number.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';
 import { DURATION_UNITS, readDuration, readSize } from '../../units/quantities.ts';
+import { toPath } from '../../units/values.ts';
 
 const PORT_MAX = 65_535;
 const WHOLE = /^\d+$/;
@@ -110,22 +111,21 @@ export function parseBytes(text: string): number {
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
 export function parseFrom(text: string): Place {
-  return undoubted(checked(() => readPlace(text)));
+  return checked(() => readPlace(text));
 }
 
-/** An offset, or `@` and a time. */
 export function parseTo(text: string): End {
-  return undoubted(checked(() => readEnd(text)));
+  return checked(() => readEnd(text));
 }
 
 /** Milliseconds since the epoch or a date, with or without `@`. */
 export function parseTime(text: string): Time {
-  return undoubted(checked(() => readTime(text)));
+  return checked(() => readTime(text));
 }
 
-function undoubted<T extends Place | End | Time>(place: T): T {
-  if (place.doubt !== undefined) throw new InvalidArgumentError(`It would be ${place.doubt}.`);
-  return place;
+/** A path, or a file URL. */
+export function parsePath(text: string): string {
+  return checked(() => toPath('it', text));
 }
 
 export function parseLimit(text: string): number {

@@ -1,11 +1,11 @@
 /** `--compaction name=value`, and how `info` shows such options. */
 import { InvalidArgumentError, Option } from 'commander';
 import { duration, size } from '../command/text.ts';
+import { rightSpelling } from '../../errors/option-names.ts';
 import type { CompactionOptions, OpenOptions } from '../../index.ts';
 import { COMPACTION_OPTIONS, type CompactionOptionName, TUNING } from '../../limits/compaction-options.ts';
-import { bareDurationWarning, readDuration, readSize } from '../../units/quantities.ts';
+import { readDuration, readSize } from '../../units/quantities.ts';
 import { checked } from './arguments.ts';
-import { warn } from './output.ts';
 
 type Change = readonly [name: CompactionOptionName, value: number | undefined];
 
@@ -18,7 +18,15 @@ export function compactionOption(): Option {
     '--compaction <name=value>',
     'change a compaction option that the store remembers, as in tombstoneRetention=7d or targetBytes=default; ' +
       'can be repeated',
-  ).argParser((text, before?: readonly Change[]) => [...(before ?? []), parseChange(text)]);
+  ).argParser(addChange);
+}
+
+function addChange(text: string, before: readonly Change[] = []): readonly Change[] {
+  const [name, value] = parseChange(text);
+  if (before.some(([other, its]) => other === name && its !== value)) {
+    throw new InvalidArgumentError(`Give ${name} only one value.`);
+  }
+  return [...before, [name, value]];
 }
 
 export function tuningOf({ compaction = [] }: CompactionFlags): Partial<OpenOptions> {
@@ -28,7 +36,8 @@ export function tuningOf({ compaction = [] }: CompactionFlags): Partial<OpenOpti
 function parseChange(text: string): Change {
   const [, given = '', value = ''] = /^([^=]*)=(.*\S.*)$/.exec(text) ?? [];
   if (!Object.hasOwn(COMPACTION_OPTIONS, given)) {
-    throw new InvalidArgumentError(`Use name=value, with one of ${Object.keys(COMPACTION_OPTIONS).join(', ')}.`);
+    const fix = rightSpelling(given, new Set(Object.keys(COMPACTION_OPTIONS)));
+    throw new InvalidArgumentError(`Use name=value: ${fix}.`);
   }
   const name = given as CompactionOptionName;
   if (value === 'default') return [name, undefined];
@@ -37,8 +46,6 @@ function parseChange(text: string): Change {
   const number = isPlain
     ? Number(value)
     : checked(() => (unit === 'milliseconds' ? readDuration(value, 0) : readSize(value)));
-  const doubt = unit === 'milliseconds' && number > 0 ? bareDurationWarning(name, value) : undefined;
-  if (doubt !== undefined) warn(doubt, process.argv.includes('--json'));
   if (number >= least && number <= most && (unit !== 'count' || Number.isInteger(number))) return [name, number];
   throw new InvalidArgumentError(`Use a value from ${least} to ${most} (${unit}), or default.`);
 }

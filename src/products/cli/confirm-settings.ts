@@ -1,12 +1,10 @@
-/** On a terminal, asks before a limit that seems to lack its unit deletes records that a stream holds. */
-import { openSync } from 'node:fs';
-import { ReadStream } from 'node:tty';
-import { bytes, count, counted, duration, size, time } from '../command/text.ts';
+/** A command removes records with a new limit only if it has `--yes`. */
+import { hash } from 'node:crypto';
+import { count, counted, duration, size } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ReadFrom, StreamInfo } from '../../index.ts';
 import type { TimeOptions } from '../../internal.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
-import { interruptible } from './interruption.ts';
 import type { StreamSettings } from './stream-settings.ts';
 
 interface SeenRecord {
@@ -21,80 +19,53 @@ export type ReadRecords = (
   options: TimeOptions & { readonly from: ReadFrom; readonly limit: number; readonly reverse?: boolean },
 ) => AsyncIterable<SeenRecord>;
 
-export interface Terminal {
-  readonly input: NodeJS.ReadableStream & { readonly isTTY?: boolean };
-  readonly output: NodeJS.WritableStream & { readonly isTTY?: boolean };
+/** What one setting would remove. */
+interface Loss {
+  readonly setting: string;
+  readonly records: number;
+  readonly precision: '' | 'about ' | 'up to ';
 }
 
-/** How much is read to find out what a setting deletes. */
+/** How much is read to find out what a setting removes. */
 const SEARCH_RECORDS_MAX = 100_000;
 
-/**
- * Call before the settings are applied; `info` is `undefined` for a new stream. Rejects with `ERR_MILLRACE_ABORTED`
- * unless the user agrees. Reads nothing and asks nothing with `--yes` or without a terminal.
- */
-export async function confirmSettings(
-  settings: StreamSettings,
-  info: StreamInfo | undefined,
-  read: ReadRecords,
-  terminal: Terminal = { input: process.stdin, output: process.stderr },
-): Promise<void> {
-  if (settings.yes === true || info === undefined || info.records === 0) return;
-  if (terminal.input.isTTY !== true || terminal.output.isTTY !== true) return;
-  const { unitless = [] } = settings;
-  const found = [
-    unitless.includes('max-age') ? await ageLoss(settings, info, read) : undefined,
-    unitless.includes('max-bytes') ? sizeLoss(settings, info) : undefined,
-  ];
-  const losses = found.filter((loss) => loss !== undefined);
+/** Call before the settings are applied. Reads nothing with `--yes`, or if no limit is lower than before. */
+export async function confirmSettings(settings: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<void> {
+  if (settings.yes === true || info.records === 0) return;
+  const found = [await ageLoss(settings, info, read), sizeLoss(settings, info), await keyLoss(settings, info, read)];
+  const losses = found.filter((loss): loss is Loss => loss !== undefined && loss.records > 0);
   if (losses.length === 0) return;
-  const holds = `${info.name} holds ${counted(info.records, 'record')} (${bytes(info.userBytes)}).`;
-  if (await agrees(terminal, [holds, ...losses, 'Deleted records cannot be recovered. Continue? [y/N] '])) return;
+  const removals = losses.map((loss) => `${loss.setting} would remove ${loss.precision}${count(loss.records)}`);
   throw new MillraceError(
-    'ERR_MILLRACE_ABORTED',
-    `not confirmed: the settings and records of ${info.name} are unchanged; --yes skips the question`,
+    'ERR_MILLRACE_INVALID_ARGUMENT',
+    `${removals.join(' and ')} of the ${counted(info.records, 'record')} in ${info.name}: ` +
+      'nothing was changed; add --yes to remove them for good',
+    { details: { stream: info.name, records: Math.max(...losses.map(({ records }) => records)) } },
   );
 }
 
-/** For a command whose standard input is data: asks on the controlling terminal, if that shows all its output. */
 export async function confirmBesideInput(
   settings: StreamSettings,
   info: StreamInfo | undefined,
   read: ReadRecords,
 ): Promise<void> {
-  const input = process.stdin.isTTY || !process.stdout.isTTY ? undefined : controllingTerminal();
-  try {
-    await confirmSettings(settings, info, read, input && { input, output: process.stderr });
-  } finally {
-    input?.destroy();
-  }
+  if (info !== undefined) await confirmSettings(settings, info, read);
 }
 
-function controllingTerminal(): ReadStream | undefined {
-  try {
-    return new ReadStream(openSync('/dev/tty', 'r'));
-  } catch {
-    // The process has none, as under setsid.
-    return undefined;
-  }
-}
-
-async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<string | undefined> {
+async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
   if (typeof maxAge !== 'number' || maxAge >= (info.config.retention.maxAge ?? Infinity)) return undefined;
   const now = Date.now();
   const cutoff = now - maxAge;
-  if (cutoff <= 0) return undefined;
+  if (cutoff <= (info.firstTimestamp ?? 0)) return undefined;
   const oldest = await firstOf(read, 'first');
   if (oldest === undefined) return undefined;
   let kept = await firstOf(read, { timestamp: cutoff });
   const horizon = now + DURATION_UNITS.d;
   if (kept !== undefined && kept.timestamp > horizon) kept = await keptDespiteFuture(read, kept, cutoff, horizon);
-  if (kept !== undefined && kept.offset <= oldest.offset) return undefined;
-  const lost = Math.min((kept?.offset ?? Infinity) - oldest.offset, info.records);
+  const records = Math.min((kept?.offset ?? Infinity) - oldest.offset, info.records);
   // Key compaction leaves offsets without a record.
-  const about = info.records === info.durableOffset - info.firstOffset ? '' : 'up to ';
-  const which = kept === undefined ? 'all' : `${about}${count(lost)}`;
-  return `--max-age ${duration(maxAge)} deletes ${which} of them: it keeps nothing from before ${time(cutoff)}.`;
+  const isExact = kept === undefined || info.records === info.durableOffset - info.firstOffset;
+  return { setting: `--max-age ${duration(maxAge)}`, records, precision: isExact ? '' : 'up to ' };
 }
 
 /** The first record that stays. Those beyond `horizon`, such as `future`, go with a later one that expires. */
@@ -117,26 +88,27 @@ async function firstOf(read: ReadRecords, from: ReadFrom): Promise<SeenRecord | 
   return undefined;
 }
 
-function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes }: StreamInfo): string | undefined {
+/** By the mean size of a record, because an exact count would read all that goes. The newest record stays. */
+function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes, records }: StreamInfo): Loss | undefined {
   if (typeof maxBytes !== 'number' || maxBytes >= Math.min(config.retention.maxBytes ?? Infinity, userBytes)) {
     return undefined;
   }
-  const excess = bytes(userBytes - maxBytes);
-  return `--max-bytes ${size(maxBytes)} deletes the oldest ${excess}: now, or as new records arrive.`;
+  const kept = Math.max(1, Math.floor((records * maxBytes) / userBytes));
+  return { setting: `--max-bytes ${size(maxBytes)}`, records: records - kept, precision: 'about ' };
 }
 
-/** The terminal keeps its own line editing, so Ctrl-C arrives as a signal and Ctrl-D as the end of the input. */
-async function agrees({ input, output }: Terminal, question: readonly string[]): Promise<boolean> {
-  const { createInterface } = await import('node:readline');
-  return interruptible(async (signal) => {
-    const lines = createInterface({ input, terminal: false, signal });
-    output.write(question.join('\n'));
-    try {
-      for await (const line of lines) return /^y(es)?$/i.test(line.trim());
-      output.write('\n');
-      return false;
-    } finally {
-      lines.close();
-    }
-  });
+/** Key compaction removes records that a later one replaces, and in the end tombstones. */
+async function keyLoss({ cleanup }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
+  if (cleanup !== 'compact' || info.config.cleanup === 'compact') return undefined;
+  const setting = '--cleanup compact';
+  if (info.records > SEARCH_RECORDS_MAX) return { setting, records: info.records, precision: 'up to ' };
+  const liveKeys = new Set<string>();
+  let keyed = 0;
+  for await (const { key, value } of read({ from: 'first', limit: SEARCH_RECORDS_MAX })) {
+    if (key === null) continue;
+    keyed += 1;
+    // A key may be long.
+    liveKeys[value === null ? 'delete' : 'add'](hash('sha256', key, 'base64'));
+  }
+  return { setting, records: keyed - liveKeys.size, precision: '' };
 }

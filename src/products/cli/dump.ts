@@ -6,7 +6,7 @@ import { viewOf } from '../../base/bytes.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import { pairs, table } from '../command/text.ts';
-import { EXIT } from '../command/usage.ts';
+import { EXIT, usageError } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { LOCK_FILE } from '../../store/directory/lock.ts';
 import { OPTIONS_FILE } from '../../store/directory/paths.ts';
@@ -18,8 +18,8 @@ import { manifestDumper } from './dump/manifest-dump.ts';
 import { optionsDumper } from './dump/options-dump.ts';
 import { segmentDumper } from './dump/segment-dump.ts';
 import { slotDumper } from './dump/slot-dump.ts';
+import { parsePath } from './arguments.ts';
 import { examples } from './help.ts';
-import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
 
 const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
@@ -31,7 +31,7 @@ export function dumpCommand(): Command {
       'Shows the contents of store files: STORE, a write-ahead log file or its shutdown marker, a segment, or a ' +
         'manifest file. Detects the type from the first bytes. Exit code 1 if a file is corrupt.',
     )
-    .argument('<files...>', 'paths of the files')
+    .argument('<files...>', 'paths of the files', (text, before: string[] = []) => [...before, parsePath(text)])
     .option('--frames', 'for a write-ahead log file, also list the frames of every block')
     .option('--json', 'print one JSON object per file')
     .addHelpText(
@@ -44,30 +44,35 @@ export function dumpCommand(): Command {
     )
     .action(async (files: readonly string[], options: { readonly frames?: true; readonly json?: true }) => {
       const json = options.json === true;
-      const dumpers = new Set<Omit<Dumper, 'magic'>>();
+      if (options.frames === true) await checkFrames(files);
       for (const [index, file] of files.entries()) {
         if (index > 0 && !json) await print('\n');
-        dumpers.add(await dump(file, { frames: options.frames === true }, json));
-      }
-      if (options.frames === true && !dumpers.has(slotDumper)) {
-        warnIgnored('--frames', 'without a write-ahead log file', options.json);
+        await withInput(file, (input) => dump(input, { frames: options.frames === true }, json));
       }
     });
 }
 
-async function dump(path: string, options: DumpOptions, json: boolean): Promise<Omit<Dumper, 'magic'>> {
-  await loadChecksum();
+async function checkFrames(files: readonly string[]): Promise<void> {
+  for (const file of files) if ((await withInput(file, recognize)) === slotDumper) return;
+  throw usageError('--frames requires a write-ahead log file');
+}
+
+async function withInput<T>(path: string, work: (input: InputFile) => Promise<T>): Promise<T> {
   const input = openInput(new NodeFileSystem(), followed(resolve(path)), path);
   try {
-    const dumper = await recognize(input);
-    const found = await dumper.dump(input, options);
-    if (found.problems.length > 0) process.exitCode = EXIT.failed;
-    if (json) await printJson({ file: path, kind: dumper.kind, ...found.json, problems: found.problems });
-    else await printText(path, dumper.kind, found);
-    return dumper;
+    return await work(input);
   } finally {
     input.close();
   }
+}
+
+async function dump(input: InputFile, options: DumpOptions, json: boolean): Promise<void> {
+  await loadChecksum();
+  const dumper = await recognize(input);
+  const found = await dumper.dump(input, options);
+  if (found.problems.length > 0) process.exitCode = EXIT.failed;
+  if (json) await printJson({ file: input.name, kind: dumper.kind, ...found.json, problems: found.problems });
+  else await printText(input.name, dumper.kind, found);
 }
 
 /** Whoever names a link means what it leads to. */

@@ -5,7 +5,7 @@ import { bytes, counted } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { printable } from '../../errors/quote.ts';
 import type { End, Place } from '../../units/place.ts';
-import { parseFrom, parseStreamName, parseTo } from './arguments.ts';
+import { parseFrom, parsePath, parseStreamName, parseTo } from './arguments.ts';
 import { copyRecords, type Exported, type Selection } from './export/copy.ts';
 import { NdjsonEncoder } from './export/ndjson.ts';
 import { type Write, writeOutput } from './export/output-file.ts';
@@ -13,7 +13,7 @@ import { parquetEncoder } from './export/parquet.ts';
 import { examples } from './help.ts';
 import { print, printJson, printRaw, warn } from './output.ts';
 import { objectsOption } from './place.ts';
-import { warnOfRange } from './range-warnings.ts';
+import { checkRange } from './range-checks.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
 import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
@@ -26,9 +26,8 @@ interface ExportOptions extends StoreOptions, TimeFlags {
   readonly to?: End;
 }
 
-const EXTENSIONS = { ndjson: /\.(ndjson|jsonl|json)$/i, parquet: /\.(parquet|parq|pq)$/i } as const;
 const OTHER_EXTENSIONS =
-  /\.([ct]sv|xlsx?|xml|ya?ml|avro|orc|arrow|feather|sql|sqlite|(duck)?db|t?gz|zstd?|bz2|xz|lz4|br|zip|tar)$/i;
+  /\.([ct]sv|xlsx?|xml|ya?ml|parq|pq|avro|orc|arrow|feather|sql|sqlite|(duck)?db|t?gz|zstd?|bz2|xz|lz4|br|zip|tar)$/i;
 
 export function exportCommand(): Command {
   const formats = 'default: parquet if --output ends in .parquet, otherwise ndjson; parquet needs hyparquet-writer';
@@ -41,9 +40,13 @@ export function exportCommand(): Command {
     .argument('[stream]', 'name of the stream; omit it with --prefix', parseStreamName)
     .option('--prefix <text>', 'every stream whose name starts with this text, sorted by name')
     .addOption(new Option('--format <format>', formats).choices(['ndjson', 'parquet']))
-    .option('-o, --output <file>', 'create or replace this file once the export is complete; default: standard output')
+    .option(
+      '-o, --output <file>',
+      'create or replace this file once the export is complete; default: standard output',
+      parsePath,
+    )
     .option('--from <place>', 'first (default), last, an offset, or @time: milliseconds or a date', parseFrom)
-    .option('--to <place>', 'end before this offset or @time', parseTo)
+    .option('--to <offset>', 'end before this offset', parseTo)
     .addOption(sinceOption())
     .addOption(untilOption())
     .addOption(objectsOption())
@@ -76,13 +79,13 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   const { output = '-', format = /\.parquet$/i.test(output) ? 'parquet' : 'ndjson', json = false } = options;
   const isTerminal = output === '-' && process.stdout.isTTY;
   if (isTerminal && format === 'parquet') throw usageError('Parquet is binary: specify --output, or redirect it');
-  warnOfRange(options);
-  warnOfExtension(output, format, json);
+  checkRange(options);
+  if (options.format === undefined && format === 'ndjson') checkExtension(output);
   const encoder = format === 'parquet' ? await parquetEncoder() : new NdjsonEncoder();
   const store = await accessStore(location, 'read', options);
   try {
     const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
-    const directories = [location ?? '', options.objects ?? ''].filter((path) => existsSync(path));
+    const directories = [location ?? '', parsePath(options.objects ?? '')].filter((path) => existsSync(path));
     const { warnings, ...exported } = await (output === '-' ? copy(printRaw) : writeOutput(output, directories, copy));
     for (const warning of warnings) warn(warning, json);
     if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
@@ -92,11 +95,13 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   }
 }
 
-function warnOfExtension(output: string, format: keyof typeof EXTENSIONS, json: boolean): void {
-  const [written, other] =
-    format === 'parquet' ? ['Parquet', EXTENSIONS.ndjson] : ['uncompressed NDJSON', EXTENSIONS.parquet];
-  const [extension] = other.exec(output) ?? OTHER_EXTENSIONS.exec(output) ?? [];
-  if (extension !== undefined) warn(`--output ends in ${extension}, but the file will hold ${written}`, json);
+function checkExtension(output: string): void {
+  const [extension] = OTHER_EXTENSIONS.exec(output) ?? [];
+  if (extension === undefined) return;
+  throw usageError(
+    `--output ends in ${extension}, but the file would hold uncompressed NDJSON: ` +
+      'end its name in .ndjson or .parquet, or specify --format',
+  );
 }
 
 function summary(output: string, exported: Omit<Exported, 'warnings'>): string {

@@ -6,7 +6,7 @@ import { type ErrorCode, type ErrorKind } from '../../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { printable } from '../../errors/quote.ts';
-import { BrokenPipe } from './output.ts';
+import { BrokenPipe, printableLines } from './output.ts';
 import { forShell } from './shell-words.ts';
 
 /** The parser quotes a misplaced argument or a mistyped `--option=value`, and a database's URL may hold a password. */
@@ -36,7 +36,7 @@ export function reportFailure(error: unknown, json: boolean, command?: string): 
   if (error instanceof CommanderError && error.code === 'commander.help') return EXIT.usage;
   const failure = describe(asOutOfMemory(error) ?? asAccessDenied(error) ?? error, command);
   process.stderr.write(json ? asJson(failure) : `millrace: ${failure.code}: ${failure.message}\n`);
-  if (failure.kind === 'bug' && error instanceof Error) process.stderr.write(`${error.stack ?? ''}\n`);
+  if (failure.kind === 'bug' && error instanceof Error) process.stderr.write(printableLines(`${error.stack ?? ''}\n`));
   return failure.exit;
 }
 

@@ -3,9 +3,7 @@ import { Command } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
 import { bytes, counted, time } from '../command/text.ts';
 import type { OrphanOptions, OrphanReport } from '../../index.ts';
-import { bareDurationWarning } from '../../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
-import { warnOfBareNumbers } from './bare-numbers.ts';
 import { judgeDeletion } from './deletion-note.ts';
 import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
@@ -19,7 +17,7 @@ interface GcOptions extends PlaceOptions {
 }
 
 export function gcCommand(): Command {
-  return warnOfBareNumbers(withPlace(new Command('gc')), { 'min-age': bareDurationWarning })
+  return withPlace(new Command('gc'))
     .summary('find and delete orphaned objects')
     .description(
       "Lists all objects and deletes the orphans, which the store's metadata does not reference. A process that " +

@@ -1,17 +1,14 @@
 /** `--lock-timeout`, for the commands that need a directory to themselves. */
 import type { Command } from 'commander';
-import { bareDurationWarning } from '../../units/quantities.ts';
 import { SERVER_URL } from '../command/addresses.ts';
 import { waitForLocks } from '../command/engine.ts';
+import { usageError } from '../command/usage.ts';
 import { parseTimeout } from './arguments.ts';
-import { warnIgnored } from './ignored-options.ts';
 import { interrupted } from './interruption.ts';
-import { warn } from './output.ts';
 
 interface Flags {
   readonly lockTimeout?: number;
   readonly coordinator?: string;
-  readonly json?: true;
 }
 
 const WRITERS: ReadonlySet<string> = new Set(
@@ -21,16 +18,12 @@ const HELP = 'how long to wait for another writer of the directory, or "infinity
 
 /** Adds the flag if the command is one that writes. */
 export function withLockTimeout(command: Command): Command {
-  let text = '';
-  if (WRITERS.has(command.name()))
-    command.option('--lock-timeout <duration>', HELP, (given) => parseTimeout((text = given)));
+  if (WRITERS.has(command.name())) command.option('--lock-timeout <duration>', HELP, parseTimeout);
   return command.hook('preAction', () => {
-    const { lockTimeout = 0, coordinator, json } = command.opts<Flags>();
+    const { lockTimeout = 0, coordinator } = command.opts<Flags>();
+    if (lockTimeout > 0 && (coordinator !== undefined || SERVER_URL.test(command.args[0] ?? ''))) {
+      throw usageError('--lock-timeout must not be used with a URL or --coordinator: only a directory has a lock');
+    }
     waitForLocks(lockTimeout, interrupted);
-    if (lockTimeout === 0) return;
-    const warning = lockTimeout < Infinity ? bareDurationWarning('--lock-timeout', text) : undefined;
-    if (warning !== undefined) warn(warning, json === true);
-    if (coordinator !== undefined || SERVER_URL.test(command.args[0] ?? ''))
-      warnIgnored('--lock-timeout', 'because only a directory has a lock', json);
   });
 }

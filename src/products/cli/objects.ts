@@ -4,7 +4,6 @@ import type { PlaceOptions } from '../command/open-place.ts';
 import { bytes, pairs, table, time } from '../command/text.ts';
 import type { DescribedObject, ObjectDescription, ObjectState } from '../../index.ts';
 import { examples } from './help.ts';
-import { warnIgnored } from './ignored-options.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
 
@@ -32,7 +31,7 @@ export function objectsCommand(): Command {
         'gone',
       ]),
     )
-    .option('--key <key>', 'describe this object')
+    .addOption(new Option('--key <key>', 'describe this object').conflicts('state'))
     .option('--json', 'print a JSON object')
     .addHelpText('after', examples('millrace objects ./data', `millrace objects ${PLACE_EXAMPLE} --state deleting`))
     .action((dir: string | undefined, options: ObjectsOptions) => list(dir, options));
@@ -40,7 +39,6 @@ export function objectsCommand(): Command {
 
 async function list(dir: string | undefined, options: ObjectsOptions): Promise<void> {
   const { state, key, json } = options;
-  if (key !== undefined && state !== undefined) warnIgnored('--state', 'with --key', json);
   const store = await openPlace(placeOf(dir, options), true);
   try {
     if (key !== undefined) {

@@ -11,6 +11,10 @@ export class BrokenPipe extends Error {
 /** Without a listener the first failed write would end the process with a stack trace. Call once, before any output. */
 export function watchOutput(): void {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
+  // Node prints process warnings itself, and they may quote what a client or a service has sent.
+  process.prependListener('warning', (warning) => {
+    warning.message = printableLines(warning.message);
+  });
 }
 
 /** Lines for people. Names and paths in them may hold characters that steer a terminal. */
@@ -18,10 +22,18 @@ export function print(text: string): Promise<void> {
   return printRaw(text.split('\n').map(printable).join('\n'));
 }
 
-/** Resolves when the text was handed to the reader; rejects with `BrokenPipe` when there is none any more. */
+/** Keeps tabs and line ends, and escapes whatever else could steer a terminal. */
+export function printableLines(text: string): string {
+  return text.replaceAll(/(?:[^\t\r\n]+|\r(?!\n))/g, printable);
+}
+
+/**
+ * Records: a pipe or a file gets the exact bytes, and a terminal printable text. Resolves when the text was handed to
+ * the reader; rejects with `BrokenPipe` when there is none any more.
+ */
 export function printRaw(text: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
-    process.stdout.write(text, (error) => {
+    process.stdout.write(process.stdout.isTTY ? printableLines(Buffer.from(text).toString()) : text, (error) => {
       if (error === null || error === undefined) resolve();
       else reject(isGone(error) ? new BrokenPipe() : outputFailure(error));
     });

@@ -2,12 +2,11 @@
 import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { silence } from '../../errors/warnings.ts';
-import { warnOfAddress } from './bare-address.ts';
 import { warnOfParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
-import { warnOfRepeats } from './ignored-options.ts';
 import { withLockTimeout } from './lock-timeout.ts';
 import { applyMemoryBudget } from './memory-budget.ts';
+import { withStrictOptions } from './strict-options.ts';
 import { refuseUnshared } from './unshared-commands.ts';
 
 const DETAILS = `
@@ -81,13 +80,12 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     .configureOutput({ outputError: () => undefined })
     .exitOverride()
     .hook('preAction', applyMemoryBudget)
-    .hook('preAction', (_, command) => warnOfAddress(command))
     .hook('preAction', (_, command) => warnOfParameters(command))
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);
     if (command !== undefined)
-      program.addCommand(warnOfRepeats(refuseUnshared(withLockTimeout(command))).copyInheritedSettings(program));
+      program.addCommand(withStrictOptions(refuseUnshared(withLockTimeout(command)).copyInheritedSettings(program)));
   }
   return program;
 }

@@ -3,6 +3,7 @@
  * that cannot move its cursor.
  */
 import type { Options, Params, SingleBar } from 'cli-progress';
+import { printable } from '../../errors/quote.ts';
 import { bytes } from '../command/text.ts';
 
 export interface Progress {
@@ -32,7 +33,7 @@ export function startProgress(label: string, totalBytes: number | undefined): Pr
     hideCursor: null,
     fps: FRAMES_PER_SECOND,
     format: (_options: Options, params: Params, payload: { text?: string }) =>
-      line(label, params, totalBytes, payload.text ?? ''),
+      line(label, params, totalBytes, printable(payload.text ?? '')),
   });
   bar.start(totalBytes ?? 0, 0);
   return {

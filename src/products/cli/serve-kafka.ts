@@ -9,7 +9,7 @@ import { silence } from '../../errors/warnings.ts';
 import type { Store } from '../../index.ts';
 import type { KafkaBroker, KafkaListenerOptions, KafkaOptions } from '../kafka/index.ts';
 import type { ServeOptions } from '../server/options.ts';
-import { parseBytes, parseLimit, parsePort } from './arguments.ts';
+import { parseBytes, parseLimit, parsePath, parsePort } from './arguments.ts';
 import { note, warn } from './output.ts';
 import type { StoreOptions } from './store-command.ts';
 
@@ -50,8 +50,8 @@ export function withKafkaFlags(command: Command): Command {
     .option('--kafka-partitions <n>', 'partitions of a topic that is created without a count (default: 1)', parseLimit)
     .option('--no-kafka-auto-create', 'do not create topics on first use')
     .option('--kafka-max-message <size>', 'maximum size of a record batch (default: about 1 MiB)', parseBytes)
-    .option('--kafka-tls-cert <file>', 'PEM certificate chain: serve Kafka clients over TLS')
-    .option('--kafka-tls-key <file>', 'PEM private key of that certificate');
+    .option('--kafka-tls-cert <file>', 'PEM certificate chain: serve Kafka clients over TLS', parsePath)
+    .option('--kafka-tls-key <file>', 'PEM private key of that certificate', parsePath);
 }
 
 function addListener(text: string, earlier: readonly KafkaListenerOptions[] = []): KafkaListenerOptions[] {

@@ -1,5 +1,5 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { open } from '../command/engine.ts';
 import { openOrMake } from '../command/open-existing.ts';
@@ -8,14 +8,13 @@ import { asUsage } from '../command/usage.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Store } from '../../index.ts';
 import type { KafkaBroker } from '../kafka/index.ts';
-import type { ServeOptions } from '../server/options.ts';
-import { PORT_DEFAULT } from '../server/options.ts';
+import { listeningAddress } from '../server/listen.ts';
+import { PORT_DEFAULT, type ServeOptions, serverSettings } from '../server/options.ts';
 import { serve } from '../server/server.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
 import { type CompactionFlags, compactionOption, tuningOf } from './compaction-options.ts';
 import { openSharedFor } from './directory-access.ts';
 import { examples } from './help.ts';
-import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
@@ -54,7 +53,12 @@ export function serveCommand(): Command {
     .option('--allow-host <name...>', "additional Host header values to accept, such as a proxy's name")
     .option('--max-body <size>', 'maximum size of the body of an append (default: 1 GiB)', parseBytes)
     .option('--max-followers <n>', 'maximum concurrent followers (default: 256)', parseLimit)
-    .option('--read-only', 'serve reads only; another process may have the store open')
+    .addOption(
+      new Option('--read-only', 'serve reads only; another process may have the store open').conflicts([
+        'maxBody',
+        'inline',
+      ]),
+    )
     .addOption(objectsOption())
     .addOption(compactionOption().conflicts('readOnly'))
     .addOption(requireOwnerOption())
@@ -87,11 +91,11 @@ async function serveStore(
   signal: AbortSignal,
 ): Promise<ServeCommandOptions | undefined> {
   const json = options.json === true;
-  if (options.readOnly === true && options.maxBody !== undefined)
-    warnIgnored('--max-body', 'with --read-only', options.json);
-  if (options.readOnly === true && options.inline === true) warnIgnored('--inline', 'with --read-only', options.json);
   const serveOptions = serveOptionsOf(options);
   const kafka = await kafkaOptionsOf(options, serveOptions);
+  const http = httpOptionsOf(options, serveOptions);
+  // Before a store is created.
+  await asUsage(() => listeningAddress(serverSettings(http)));
   const store = await openFor(dir, options, signal);
   if (store === undefined) return undefined;
   const outdated = new AbortController();
@@ -110,7 +114,7 @@ async function serveStore(
   // Lost commits emit no event unless a write meets them.
   const watch = setInterval(() => store.failure && stopped(store.failure), WATCH_INTERVAL);
   try {
-    const server = await asUsage(() => serve(store, httpOptionsOf(options, serveOptions)));
+    const server = await serve(store, http);
     let broker: KafkaBroker | undefined;
     try {
       broker = kafka && (await listenForKafka(store, kafka, options));

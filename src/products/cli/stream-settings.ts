@@ -1,20 +1,13 @@
 /** The settings of a stream as options of a command, and as lines for people. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Cell, duration, size } from '../command/text.ts';
-import { usageError } from '../command/usage.ts';
-import type {
-  Cleanup,
-  Compression,
-  KeyCompaction,
-  Retention,
-  StreamConfig,
-  StreamMetadata,
-  StreamOptions,
-} from '../../index.ts';
-import { KEY_TIMES } from '../../internal.ts';
-import { bareDurationWarning, bareSizeWarning, isNoLimit } from '../../units/quantities.ts';
-import { parseBytes, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
-import { warnOfBareNumbers } from './bare-numbers.ts';
+import { asUsage, usageError } from '../command/usage.ts';
+import type { Cleanup, Compression, StreamConfig, StreamMetadata, StreamOptions } from '../../index.ts';
+import { configOf, KEY_TIMES } from '../../internal.ts';
+import { isNoLimit, readSizeLimit } from '../../units/quantities.ts';
+import { checked, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
+import { confirmSettings } from './confirm-settings.ts';
+import type { StreamAccess } from './store-access.ts';
 
 /** `none` takes a limit away. */
 type Limit = number | 'none';
@@ -30,10 +23,8 @@ export interface StreamSettings {
   readonly maxCompactionLag?: Limit;
   readonly tombstoneRetention?: Limit;
   readonly metadata?: StreamMetadata;
-  /** No setting itself: the others may delete records without a question. */
+  /** No setting itself: the others may remove records. */
   readonly yes?: true;
-  /** Nor is this: the long names of those that seem to lack their unit. */
-  readonly unitless?: readonly string[];
 }
 
 const TIME_FLAGS = {
@@ -48,15 +39,7 @@ const TIME_LABELS = {
 };
 
 export function withStreamSettings(command: Command): Command {
-  const judges = {
-    'max-bytes': bareSizeWarning,
-    'max-age': bareDurationWarning,
-    'deletion-deadline': bareDurationWarning,
-    'min-compaction-lag': bareDurationWarning,
-    'max-compaction-lag': bareDurationWarning,
-    'tombstone-retention': bareDurationWarning,
-  };
-  return warnOfBareNumbers(command, judges)
+  return command
     .option('--max-bytes <size>', 'retention: key, header and value bytes to keep, such as 10GiB, or none', parseSize)
     .option(
       '--max-age <duration>',
@@ -76,23 +59,38 @@ export function withStreamSettings(command: Command): Command {
       parseAge,
     )
     .option('--metadata <json>', 'a JSON object of at most 16 KiB that replaces the metadata, or none', parseMetadata)
-    .option('-y, --yes', 'do not ask on a terminal before a limit without a unit deletes records');
+    .option('-y, --yes', 'apply the settings even if they remove records that the stream holds');
 }
 
-/** What the settings change in a stream that has `config`: a limit or time that is not named stays. */
-export function streamOptionsOf(settings: StreamSettings, config: StreamConfig | undefined): StreamOptions {
+/** What the settings change in a stream: a limit or time that is not named stays. */
+export function streamOptionsOf(settings: StreamSettings, _config?: StreamConfig): StreamOptions {
   const { maxBytes, maxAge, deleteWhenEmpty, compression, cleanup, deletionDeadline, metadata } = settings;
-  const retention = retentionOf(config?.retention ?? {}, settings);
-  return {
-    ...((maxBytes ?? maxAge ?? deleteWhenEmpty) === undefined ? {} : { retention }),
-    ...(compression === undefined ? {} : { compression }),
-    ...(cleanup === undefined ? {} : { cleanup }),
-    ...keyTimesOf(config?.keyCompaction ?? {}, settings),
-    ...(metadata === undefined ? {} : { metadata }),
-    ...(deletionDeadline === undefined
-      ? {}
-      : { deletionDeadline: deletionDeadline === 'none' ? null : deletionDeadline }),
-  };
+  const retention = given({ maxBytes, maxAge, deleteWhenEmpty });
+  const keyCompaction = given(Object.fromEntries(KEY_TIMES.map((name) => [name, settings[TIME_FLAGS[name]]])));
+  const limits = given({ retention, keyCompaction, cleanup, deletionDeadline, metadata });
+  return { ...limits, ...(compression !== undefined && { compression }) };
+}
+
+/** The fields that are set, with `null` for `none`; `undefined` if there is none. */
+function given(fields: Readonly<Record<string, unknown>>): object | undefined {
+  const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
+  if (entries.length === 0) return undefined;
+  return Object.fromEntries(entries.map(([name, value]) => [name, value === 'none' ? null : value]));
+}
+
+/** Throws for settings that contradict each other or those of `known`, or that would remove its records. */
+export async function checkSettings(settings: StreamSettings, known: StreamAccess | undefined): Promise<void> {
+  if (settings.deleteWhenEmpty === true && typeof (settings.maxAge ?? known?.config.retention.maxAge) !== 'number') {
+    throw usageError('--delete-when-empty needs a stream with a --max-age');
+  }
+  await asUsage(() => configOf(streamOptionsOf(settings), known?.config));
+  if (known !== undefined) await confirmSettings(settings, await known.info(), (range) => known.read(range));
+}
+
+/** Changes the stream by the settings that are given. Call `checkSettings` first. */
+export async function applySettings(settings: StreamSettings, stream: StreamAccess): Promise<void> {
+  const options = streamOptionsOf(settings);
+  if (Object.keys(options).length > 0) await stream.configure(options);
 }
 
 export function describeConfig(config: StreamConfig): readonly (readonly [string, Cell])[] {
@@ -115,29 +113,12 @@ export function describeConfig(config: StreamConfig): readonly (readonly [string
   ];
 }
 
-function retentionOf(before: Retention, { maxBytes, maxAge, deleteWhenEmpty }: StreamSettings): Retention {
-  const kept = { maxBytes: maxBytes ?? before.maxBytes, maxAge: maxAge ?? before.maxAge };
-  const expires = typeof kept.maxAge === 'number';
-  if (deleteWhenEmpty === true && !expires) throw usageError('--delete-when-empty needs a stream with a --max-age');
-  return {
-    ...(typeof kept.maxBytes === 'number' ? { maxBytes: kept.maxBytes } : {}),
-    ...(typeof kept.maxAge === 'number' ? { maxAge: kept.maxAge } : {}),
-    ...(expires && (deleteWhenEmpty ?? before.deleteWhenEmpty) === true ? { deleteWhenEmpty: true } : {}),
-  };
-}
-
-function keyTimesOf(before: KeyCompaction, settings: StreamSettings): StreamOptions {
-  if (KEY_TIMES.every((name) => settings[TIME_FLAGS[name]] === undefined)) return {};
-  const times = KEY_TIMES.map((name) => [name, settings[TIME_FLAGS[name]] ?? before[name]] as const);
-  return { keyCompaction: Object.fromEntries(times.filter(([, time]) => typeof time === 'number')) };
-}
-
 function parseAge(text: string): Limit {
   return isNoLimit(text) ? 'none' : parseDuration(text);
 }
 
 function parseSize(text: string): Limit {
-  return isNoLimit(text) ? 'none' : parseBytes(text);
+  return isNoLimit(text) ? 'none' : checked(() => readSizeLimit(text));
 }
 
 function parseCleanup(text: string): Cleanup {

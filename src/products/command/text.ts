@@ -35,13 +35,13 @@ export function duration(milliseconds: number): string {
   return inUnits(milliseconds, DURATION_UNITS);
 }
 
-/** Bytes, at least 1, in the same way: `10GiB`, `500MB`, `1234567`. */
+/** Bytes, at least 1, in the same way: `10GiB`, `500MB`, `1234567B`. */
 export function size(value: number): string {
   return inUnits(value, BYTE_UNITS);
 }
 
 function inUnits(value: number, units: Readonly<Record<string, number>>): string {
-  const [unit, length] = Object.entries(units).findLast(([, each]) => value % each === 0) ?? ['', 1];
+  const [unit, length] = Object.entries(units).findLast(([, each]) => value % each === 0) ?? ['B', 1];
   return `${value / length}${unit}`;
 }
 

@@ -2,6 +2,7 @@
 import { checkFunction, invalid, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { GIB, LINE_BYTES_DEFAULT } from '../../limits/limits.ts';
+import { type DurationInput, type SizeInput, toBytes, toMilliseconds } from '../../units/values.ts';
 
 /** How a store is served over HTTP. */
 export interface ServeOptions {
@@ -14,29 +15,30 @@ export interface ServeOptions {
   /** Host names that requests may name beside those of this machine, such as that of a proxy. Default none. */
   readonly allowedHosts?: readonly string[];
   /** Bytes of one append's body. Default 1 GiB. */
-  readonly maxBodyBytes?: number;
+  readonly maxBodyBytes?: SizeInput;
   /**
    * Bytes of one line of a body, and of the whole body of a conditional append or a batch. Default 100 MiB: the largest
    * usual record, with every byte escaped.
    */
-  readonly maxLineBytes?: number;
+  readonly maxLineBytes?: SizeInput;
   /** Requests that follow a stream at once. Default 256. */
   readonly maxFollowers?: number;
   /** Connections open at once. Default 4,096. */
   readonly maxConnections?: number;
-  /** Milliseconds in which a request's headers have to arrive. Default 10,000. */
-  readonly headerTimeout?: number;
-  /** Milliseconds without a byte in either direction after which a connection is closed. Default 60,000. */
-  readonly idleTimeout?: number;
-  /** Milliseconds between signs of life to a follower; less than `idleTimeout`. Default 15,000. */
-  readonly heartbeatInterval?: number;
-  /** Milliseconds that `close` leaves requests to finish. Default 10,000. */
-  readonly shutdownGrace?: number;
+  /** The time in which a request's headers have to arrive. Default 10 s. */
+  readonly headerTimeout?: DurationInput;
+  /** The time without a byte in either direction after which a connection is closed. Default 60 s. */
+  readonly idleTimeout?: DurationInput;
+  /** The time between signs of life to a follower; less than `idleTimeout`. Default 15 s. */
+  readonly heartbeatInterval?: DurationInput;
+  /** The time that `close` leaves requests to finish. Default 10 s. */
+  readonly shutdownGrace?: DurationInput;
   /** Told of what is answered as an internal error. Default: nobody is. */
   readonly onError?: (error: unknown) => void;
 }
 
-export type ServerSettings = Required<Omit<ServeOptions, 'token'>> & { readonly token: string | undefined };
+export type ServerSettings = Required<Omit<ServeOptions, 'token' | NumberName>> &
+  Readonly<Record<NumberName, number>> & { readonly token: string | undefined };
 
 export const PORT_DEFAULT = 6455;
 const PORT_MAX = 65_535;
@@ -45,18 +47,26 @@ const TOKEN_CHARACTERS_MIN = 16;
 const TOKEN = /^[\x21-\x7e]+$/;
 const TIMEOUT_MAX: number = 2 ** 31 - 1;
 
-const NUMBERS = {
+interface NumberRule {
+  readonly fallback: number;
+  readonly from: number;
+  readonly to: number;
+  readonly convert?: (name: string, value: DurationInput) => unknown;
+}
+
+const NUMBERS: Readonly<Record<NumberName, NumberRule>> = {
   port: { fallback: PORT_DEFAULT, from: 0, to: PORT_MAX },
-  maxBodyBytes: { fallback: GIB, from: 1, to: Number.MAX_SAFE_INTEGER },
-  maxLineBytes: { fallback: LINE_BYTES_DEFAULT, from: 1, to: GIB },
+  maxBodyBytes: { fallback: GIB, from: 1, to: Number.MAX_SAFE_INTEGER, convert: toBytes },
+  maxLineBytes: { fallback: LINE_BYTES_DEFAULT, from: 1, to: GIB, convert: toBytes },
   maxFollowers: { fallback: 256, from: 0, to: 1_000_000 },
   maxConnections: { fallback: 4_096, from: 1, to: 1_000_000 },
-  headerTimeout: { fallback: 10_000, from: 1, to: TIMEOUT_MAX },
-  idleTimeout: { fallback: 60_000, from: 1, to: TIMEOUT_MAX },
-  heartbeatInterval: { fallback: 15_000, from: 1, to: TIMEOUT_MAX },
-  shutdownGrace: { fallback: 10_000, from: 0, to: TIMEOUT_MAX },
-} as const;
-type NumberName = keyof typeof NUMBERS;
+  headerTimeout: { fallback: 10_000, from: 1, to: TIMEOUT_MAX, convert: toMilliseconds },
+  idleTimeout: { fallback: 60_000, from: 1, to: TIMEOUT_MAX, convert: toMilliseconds },
+  heartbeatInterval: { fallback: 15_000, from: 1, to: TIMEOUT_MAX, convert: toMilliseconds },
+  shutdownGrace: { fallback: 10_000, from: 0, to: TIMEOUT_MAX, convert: toMilliseconds },
+};
+type NumberName = 'port' | `max${'BodyBytes' | 'LineBytes' | 'Followers' | 'Connections'}` | TimeName;
+type TimeName = 'headerTimeout' | 'idleTimeout' | 'heartbeatInterval' | 'shutdownGrace';
 
 const OTHERS = ['host', 'token', 'allowedHosts', 'onError'] as const;
 const NAMES: ReadonlySet<string> = new Set([...Object.keys(NUMBERS), ...OTHERS]);
@@ -103,9 +113,10 @@ function isToken(token: unknown): boolean {
   return typeof token === 'string' && token.length >= TOKEN_CHARACTERS_MIN && TOKEN.test(token);
 }
 
-function numberOf(name: NumberName, value: number | undefined): number {
-  const { fallback, from, to } = NUMBERS[name];
-  if (value === undefined) return fallback;
-  if (Number.isSafeInteger(value) && value >= from && value <= to) return value;
+function numberOf(name: NumberName, given: DurationInput | undefined): number {
+  const { fallback, from, to, convert } = NUMBERS[name];
+  if (given === undefined) return fallback;
+  const value = convert?.(name, given) ?? given;
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= from && value <= to) return value;
   throw invalid(`option ${name} must be an integer from ${from} to ${to}, got ${shown(value)}`);
 }

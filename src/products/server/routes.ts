@@ -31,7 +31,18 @@ const PLACE = ['from', 'to', 'since', 'until', 'consumer', 'onTrimmed', 'limit']
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const HISTORY = [HISTORY_HEADER];
 const FIELDS = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
-const APPEND = ['create', 'format', ...FIELDS, 'raw', 'crlf', 'key', 'timestamp', 'headers', 'expectedOffset'];
+const APPEND = [
+  'create',
+  'format',
+  'jsonPath',
+  ...FIELDS,
+  'raw',
+  'crlf',
+  'key',
+  'timestamp',
+  'headers',
+  'expectedOffset',
+];
 
 const open = (operation: string, path: string, handle: Route['handle']): Route => ({
   method: 'GET',

@@ -9,6 +9,8 @@ import { systemTimers } from '../../base/timers.ts';
 import { lineMemory } from '../../codec/line-memory.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import { rightSpelling } from '../../errors/option-names.ts';
+import { nearestName } from '../../errors/spelling.ts';
 import type { Store } from '../../index.ts';
 import { KIB } from '../../limits/limits.ts';
 import { Access } from './access.ts';
@@ -34,7 +36,6 @@ const LINGER = 2_000;
 /** What one read of a socket gives. */
 const CHUNK_BYTES: number = 64 * KIB;
 const HEADER_BYTES_MAX: number = 16 * 1024;
-const NAME_LENGTH_SHOWN = 100;
 
 /** A server that listens. */
 export class StoreServer implements AsyncDisposable {
@@ -179,8 +180,8 @@ class Handler {
       this.#admit(request, match);
       const given = new URLSearchParams(query);
       checkQuery(given, match.route.query);
+      checkHeaders(request, match.route.headers ?? []);
       const exchange = new Exchange(request, response, this.#context, match.parameters, given);
-      warnOfHeaders(exchange, match.route.headers ?? []);
       if (match.route.method === 'GET') await carryOut(exchange, match.route);
       else await this.#context.connections.writing(request.socket, () => writeInOrder(exchange, match.route));
     } catch (error) {
@@ -251,17 +252,19 @@ function checkQuery(given: URLSearchParams, known: readonly string[]): void {
   for (const name of given.keys()) {
     if (given.getAll(name).length > 1) throw badRequest(400, `duplicate query parameter ${name}`);
     if (known.includes(name)) continue;
-    const hint = known.length === 0 ? 'this route accepts none' : `this route accepts ${known.join(', ')}`;
+    const hint = known.length === 0 ? 'this route accepts none' : rightSpelling(name, new Set(known));
     throw badRequest(400, `unknown query parameter ${JSON.stringify(name)}: ${hint}`);
   }
 }
 
-/** Only the first is named, so that the answer stays within what clients accept. */
-function warnOfHeaders(exchange: Exchange, known: readonly string[]): void {
-  const name = Object.keys(exchange.request.headers).find((key) => key.startsWith('millrace-') && !known.includes(key));
+function checkHeaders({ headers }: IncomingMessage, known: readonly string[]): void {
+  const name = Object.keys(headers).find((key) => key.startsWith('millrace-') && !known.includes(key));
   if (name === undefined) return;
-  const hint = known.length === 0 ? 'no Millrace- header' : `only ${known.join(' and ')}`;
-  exchange.warn(`header ${name.slice(0, NAME_LENGTH_SHOWN)} is ignored: this route takes ${hint}`);
+  const nearest = nearestName(name, known);
+  const taken = known.length === 0 ? 'no Millrace- header' : `only ${known.join(' and ')}`;
+  const fix =
+    nearest === undefined ? 'give options such as key and expectedOffset as query parameters' : `write ${nearest}`;
+  throw badRequest(400, `header ${name} is not taken by this route, which takes ${taken}: ${fix}`);
 }
 
 function split(url: string): [string, string] {

@@ -1,52 +1,51 @@
 /** Settings of a stream in a request body, whose sizes and durations may be strings as on the command line. */
-import { invalid } from '../../errors/argument-checks.ts';
+import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { StreamOptions } from '../../index.ts';
 import { KEY_TIMES } from '../../internal.ts';
-import { bareDurationWarning, bareSizeWarning, isNoLimit, readDuration, readSize } from '../../units/quantities.ts';
+import { DURATION_UNITS, isNoLimit, readDuration, readSizeLimit } from '../../units/quantities.ts';
 
-export interface Settings {
-  /** Not checked yet: the stream does that. */
-  readonly options: StreamOptions;
-  readonly warnings: readonly string[];
-}
+type Readers = Readonly<Record<string, (value: string | number) => number>>;
 
-const SIZE = { read: readSize, judge: bareSizeWarning };
-const DURATION = { read: readDuration, judge: bareDurationWarning };
+const { s: SECOND, m: MINUTE, h: HOUR, d: DAY } = DURATION_UNITS;
 
-export function settingsOf(body: Readonly<Record<string, unknown>>): Settings {
+const LIMITS: Readers = { deletionDeadline: durationOf };
+const GROUPS: Readonly<Record<string, Readers>> = {
+  retention: { maxBytes: (value) => readSizeLimit(String(value)), maxAge: durationOf },
+  keyCompaction: Object.fromEntries(KEY_TIMES.map((name) => [name, durationOf])),
+};
+
+/** Only the limits are checked here: the stream checks the rest. */
+export function settingsOf(body: Readonly<Record<string, unknown>>): StreamOptions {
   if ('ifNew' in body) throw invalid('stream has no option ifNew here: send PUT with If-None-Match: *');
-  const warnings: string[] = [];
-  const limit = (name: string, value: unknown, { read, judge }: typeof SIZE, none?: null): unknown => {
-    if (typeof value !== 'string' && typeof value !== 'number') return value;
-    const text = String(value);
-    if (isNoLimit(text)) return none;
-    const warning = judge(name, text);
-    if (warning !== undefined) warnings.push(warning);
-    try {
-      return typeof value === 'number' ? value : read(text);
-    } catch (error) {
-      throw isMillraceError(error) ? invalid(`option ${name} cannot be ${quote(text)}: ${error.message}`) : error;
-    }
-  };
-  const options = { ...body };
-  if (isObject(body.retention)) {
-    options.retention = {
-      ...body.retention,
-      maxBytes: limit('retention.maxBytes', body.retention.maxBytes, SIZE),
-      maxAge: limit('retention.maxAge', body.retention.maxAge, DURATION),
-    };
+  const options = withNumbers(body, LIMITS, '');
+  for (const [name, readers] of Object.entries(GROUPS)) {
+    const group = body[name];
+    if (isPlainObject(group)) options[name] = withNumbers(group, readers, `${name}.`);
   }
-  if (isObject(body.keyCompaction)) {
-    const times = { ...body.keyCompaction };
-    for (const name of KEY_TIMES) times[name] = limit(`keyCompaction.${name}`, times[name], DURATION);
-    options.keyCompaction = times;
-  }
-  options.deletionDeadline = limit('deletionDeadline', body.deletionDeadline, DURATION, null);
-  return { options, warnings };
+  return options;
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+function withNumbers(fields: object, readers: Readers, prefix: string): Record<string, unknown> {
+  const options: Record<string, unknown> = { ...fields };
+  for (const [name, read] of Object.entries(readers)) {
+    const value = options[name];
+    if (typeof value !== 'string' && typeof value !== 'number') continue;
+    try {
+      options[name] = isNoLimit(String(value)) ? null : read(value);
+    } catch (error) {
+      if (!isMillraceError(error)) throw error;
+      throw invalid(`option ${prefix}${name} cannot be ${quote(String(value))}: ${error.message}`);
+    }
+  }
+  return options;
+}
+
+/** A number is milliseconds, as in responses. One that a client could as well mean as seconds or days is refused. */
+function durationOf(value: string | number): number {
+  if (typeof value === 'string') return readDuration(value);
+  const isWholeDaysInSeconds = value % (DAY / SECOND) === 0;
+  if (value % HOUR === 0 || (!isWholeDaysInSeconds && (value % MINUTE === 0 || value >= DAY))) return value;
+  throw invalid(`write the unit, as in "${value}ms", "${value}s" or "${value}d"`);
 }

@@ -1,5 +1,6 @@
 /** Streams over HTTP: list, tell, make, configure, delete, trim. */
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { checkOptionNames } from '../../errors/option-names.ts';
 import type { Stream, StreamDescription } from '../../index.ts';
 import { namingWayOut, streamPages } from '../../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
@@ -15,6 +16,7 @@ const LIST_DEFAULT = 100;
 const LIST_MAX = 1_000;
 /** Counts cost a look at each stream. */
 const DETAILS_MAX = 100;
+const TRIM_NAMES: ReadonlySet<string> = new Set(['before', 'wait']);
 
 /** `prefix`, `after`, `contains`: which names. `details`: with counts, and what consumers have left to read. */
 export async function listStreams(exchange: Exchange): Promise<void> {
@@ -72,32 +74,44 @@ export async function getStream(exchange: Exchange): Promise<void> {
   });
 }
 
-/** Makes a stream, or changes the options that are given of one there is. */
+/** As `store.stream`: makes a stream, or changes one there is in ways that remove no record. */
 export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
   const body = await objectOf(exchange);
-  const { options, warnings } = settingsOf(body);
+  const options = settingsOf(body);
+  if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
+    throw new MillraceError(
+      'ERR_MILLRACE_READ_ONLY',
+      "the store is served read-only: send settings to its writer's server",
+    );
+  }
   const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
   await conditionally(exchange, exists, async () => {
     const status = (await exists()) ? 200 : 201;
-    const stream = await store.stream(name, options);
-    if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
-      exchange.warn('the settings are ignored: the store is served read-only');
-    }
-    answerConfig(exchange, stream, warnings, status);
+    answerConfig(exchange, await store.stream(name, options).catch(refuseRemoval), status);
   });
 }
 
-export async function patchStream(exchange: Exchange): Promise<void> {
-  const { options, warnings } = settingsOf(await objectOf(exchange));
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  await stream.configure(options);
-  answerConfig(exchange, stream, warnings, 200);
+/** Words the refusal of `store.stream` for a client. */
+function refuseRemoval(error: unknown): never {
+  if (!isMillraceError(error, 'ERR_MILLRACE_INVALID_ARGUMENT') || error.details['option'] === undefined) throw error;
+  const { code, details } = error;
+  const message =
+    `PUT never removes records, but option ${String(details['option'])} could remove some of this existing stream: ` +
+    'send PATCH to change it, or PUT with If-None-Match: * for a default';
+  throw new MillraceError(code, message, { details, cause: error });
 }
 
-function answerConfig(exchange: Exchange, { name, config }: Stream, warnings: readonly string[], status: number): void {
-  exchange.json({ name, config, ...(warnings.length === 0 ? {} : { warnings }) }, status);
+export async function patchStream(exchange: Exchange): Promise<void> {
+  const options = settingsOf(await objectOf(exchange));
+  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
+  await stream.configure(options);
+  answerConfig(exchange, stream, 200);
+}
+
+function answerConfig(exchange: Exchange, { name, config }: Stream, status: number): void {
+  exchange.json({ name, config }, status);
 }
 
 export async function deleteStream(exchange: Exchange): Promise<void> {
@@ -120,7 +134,8 @@ export async function trimStream(exchange: Exchange): Promise<void> {
   if ((await body.catch(() => undefined))?.['wait'] !== false) await namingWayOut(earlier);
   if (!(await routePasses(exchange))) return;
   const { before, wait = true, ...others } = await body;
-  if (typeof before !== 'number' || typeof wait !== 'boolean' || Object.keys(others).length > 0) {
+  checkOptionNames(others, TRIM_NAMES, 'the request body');
+  if (typeof before !== 'number' || typeof wait !== 'boolean') {
     const message = 'request body must be {"before": <offset>}, and may have "wait": true or false';
     throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message);
   }
