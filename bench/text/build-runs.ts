@@ -39,10 +39,11 @@ export class BuildRuns {
     this.#fields = ['--key-field', corpus.keyField, '--timestamp-field', corpus.timestampField];
   }
 
-  ingest(file: 'csv' | 'oddCsv' | 'json', hasFields: boolean, name: string = 'ingested'): Cost {
+  ingest(file: 'csv' | 'oddCsv' | 'json' | 'array', hasFields: boolean, name: string = 'ingested'): Cost {
     const store = join(this.#dir, name);
     rmSync(store, { recursive: true, force: true });
-    const flags = [...(file === 'json' ? [] : ['--csv']), ...(hasFields ? this.#fields : [])];
+    const format = { csv: ['--csv'], oddCsv: ['--csv'], json: [], array: ['--format', 'json'] }[file];
+    const flags = [...format, ...(hasFields ? this.#fields : [])];
     const cost = commandCost(process.execPath, [
       this.#cli,
       'ingest',

@@ -1,4 +1,4 @@
-/** The files of `npm run bench:text`: the same rows as CSV, as JSON lines, as records and in lines of about 1 KiB. */
+/** The files of `npm run bench:text`: the same rows as CSV, JSON lines, a JSON array, records and lines of about 1 KiB. */
 import { closeSync, existsSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
@@ -18,7 +18,7 @@ export interface Corpus {
   rows(): (index: number) => Row;
 }
 
-export interface Inputs extends Readonly<Record<'csv' | 'oddCsv' | 'json' | 'records' | 'large', string>> {
+export interface Inputs extends Readonly<Record<'csv' | 'oddCsv' | 'json' | 'array' | 'records' | 'large', string>> {
   readonly rows: number;
   readonly largeLines: number;
 }
@@ -107,6 +107,9 @@ export function inputsOf(dir: string, corpus: Corpus, rows: number): Inputs {
     },
     get json() {
       return write('rows.ndjson', '', (row) => `${JSON.stringify(row)}\n`);
+    },
+    get array() {
+      return write('rows.json', '[', (row, index) => JSON.stringify(row) + (index + 1 === rows ? ']' : ','));
     },
     get records() {
       return write('records.ndjson', '', (row) => `${recordOf(row)}\n`);

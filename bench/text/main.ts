@@ -19,7 +19,8 @@ const RATIO_COLUMNS = [2, 7];
 const HELP = `usage: npm run bench:text -- [options]
 
 Measures CSV, JSON lines, Parquet and LZ4 batches of Kafka on their way in and out, on generated events and on real
-flights from vega-datasets. Runs on Linux. Exits with 1 if a ratio to release 0.7.0 is above its limit.
+flights from vega-datasets. Runs on Linux. Exits with 1 if a ratio to release 0.7.0 is above its limit. A JSON array
+is compared with the same rows as JSON lines on this build.
 
 Commands count with their start and their flush. A server is warmed up by one pass, and counts until it is idle again.
 The peers fill a table of typed columns from the same files, and export it. Subjects take turns in rotating order.
@@ -34,6 +35,8 @@ The peers fill a table of typed columns from the same files, and export it. Subj
 interface Case {
   readonly name: string;
   run(build: BuildRuns): Cost | Promise<Cost>;
+  /** Runs on this build, and takes the place of the release. */
+  readonly beside?: (build: BuildRuns) => Cost;
   /** Of the ratios to `BASELINE`. The default for the CPU time is `LIMIT`. */
   readonly limits?: Readonly<Partial<Record<keyof Cost, number>>>;
   /** It has `LONG_FACTOR` times the rows. */
@@ -50,6 +53,12 @@ const CASES: readonly Case[] = [
   { name: 'ingest CSV, fields', run: (build) => build.ingest('csv', true) },
   { name: 'ingest CSV, odd rows', run: (build) => build.ingest('oddCsv', false) },
   { name: 'ingest JSON, fields', run: (build) => build.ingest('json', true), peers: 'json' },
+  {
+    name: 'JSON array to lines',
+    run: (build) => build.ingest('array', false),
+    beside: (build) => build.ingest('json', false),
+    limits: { cpu: 2 },
+  },
   { name: 'HTTP append', run: (build) => build.post(), records: each },
   { name: 'HTTP read', run: (build) => build.get(), records: each },
   { name: 'read --json', run: (build) => build.read() },
@@ -124,12 +133,14 @@ async function measureCorpus(
   say(`\n${count.toLocaleString('en-US')} ${corpus.name}`);
   print('', 'CPU time', RELEASE, 'ratio', 'limit', 'wall time', 'best peer', 'its wall', 'ratio', 'target');
   for (const given of cases) {
-    const { name, peers: task, needs } = given;
+    const { name, peers: task, needs, beside } = given;
     if (needs !== undefined && spawnSync(needs, ['-V']).status !== 0) {
       say(`${name} is left out: ${needs} is not installed`);
       continue;
     }
     const groups: Subject[][] = [builds.map(([subject, build]) => [subject, () => given.run(build)])];
+    const [, own] = builds[0]!;
+    if (beside !== undefined) groups[0] = [groups[0]![0]!, [RELEASE, () => beside(own)]];
     for (const peer of PEERS) {
       if (task !== undefined && peer.isInstalled) {
         groups.push([[peer.name, () => peerCost(peer, task, join(dir, peer.name), corpus, inputs)]]);

@@ -2,11 +2,12 @@
  * The time in a field of a JSON line. Unlike a date that a user types, it is stored, so nothing is guessed and nothing
  * depends on the time zone of the process.
  */
+import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { DATE_ORDERS, type DateOrder, reasonOf } from '../units/calendar-day.ts';
-import { type ExactDate, readExactDate } from '../units/dates.ts';
-import type { OptionNames, Warn } from './input-forms.ts';
+import { readExactDate } from '../units/dates.ts';
+import type { OptionNames } from './input-forms.ts';
 import type { ValueReader } from './json-field.ts';
 import { QUOTE } from './json-scanner.ts';
 import { stringBytes } from './json-values.ts';
@@ -18,12 +19,9 @@ export const TIMESTAMP_UNITS: readonly TimestampUnit[] = ['s', 'ms', 'us', 'ns']
 export interface EventTimeOptions {
   /** Of numbers, which are refused without it. */
   readonly timestampUnit?: TimestampUnit | undefined;
-  /** Of dates such as `01/02/2016`, which are refused without it. */
+  /** Of dates such as `01/02/2016` and `20160201`, which are refused without it. */
   readonly dateOrder?: DateOrder | undefined;
   readonly names: OptionNames;
-  /** A program appends the lines, so warnings say nothing of commands. */
-  readonly isEmbedded?: boolean;
-  readonly warn: Warn;
 }
 
 /** The power of ten that makes milliseconds of each. */
@@ -33,6 +31,9 @@ const EARLIEST: number = Date.parse('0000-01-01T00:00:00Z');
 const LATEST: number = Date.parse('9999-12-31T23:59:59.999Z');
 /** Too small a unit puts every time of this century into 1970. */
 const END_OF_1970: number = Date.UTC(1971, 0);
+/** As seconds, September 2001. A smaller number may count from the start of a measurement. */
+const EPOCH_NUMBER_MIN = 1e9;
+const DIGITS = /^(\d{8})(?:(\d\d)(?:(\d\d)(?:(\d\d)(?:\.?(\d{3})|\.(\d+))?)?)?)?$/;
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d{1,3}))?$/i;
 const CLOCK = String.raw`(\d\d):?([0-5]\d)(?::?([0-5]\d|60)(?:[.,](\d+))?)?`;
 /** Java and Temporal add the name of the zone in brackets. */
@@ -41,77 +42,58 @@ const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${
 /** A time without seconds, and a minus before what may be a later time. */
 const PERIOD = /([ t])(\d\d?):(\d\d) ?-(\d\d):(\d\d)$/i;
 const ZONE_WEST_MINUTES_MAX: number = 12 * 60;
-const ZONE_EAST_MINUTES_MAX: number = 14 * 60;
-const OFFSET = /(?::\d\d|[t ]\d{4,6})(?:[.,]\d+)? ?([+-])(\d\d):?(\d\d)?$/i;
-const PERIOD_ADVICE = 'of a period, give only the start';
 const FORMS = 'must be an ISO 8601 date such as 2026-01-31T12:00:00Z, another unambiguous date, or a number since 1970';
-const LOCAL_FLAGS = ', although --since, --until, --from and --to read such a time as local';
-const ASSUMPTIONS = {
-  UTC: (instant: string, contrast: string) =>
-    `has no time zone, and is read as UTC (${instant})${contrast}: add Z or an offset such as +01:00`,
-  CST: () => 'is read as -06:00, as RFC 2822 defines CST: if it is the time of China, write +0800',
-} as const;
 
-/** Gives milliseconds since 1970, rounded down. Warns once of each kind of doubt. */
+/** Gives milliseconds since 1970, rounded down. A time without a zone is UTC. */
 export function eventTimeReader(options: EventTimeOptions): ValueReader<number> {
-  const { timestampUnit, dateOrder, names, warn } = options;
-  const warned = { ofUnit: false, ofPeriod: false, ofOffset: false, UTC: false, CST: false };
-  const ofNumber = (parts: RegExpExecArray, line: number): number | string => {
-    if (timestampUnit === undefined) return `is the number ${parts[0]}: set ${names.unit} to s, ms, us or ns`;
-    const time = epochTime(parts, timestampUnit);
-    if (time < EARLIEST || time > LATEST) {
-      return `is ${parts[0]} ${timestampUnit}, which is outside the years 0 to 9999: check ${names.unit}`;
-    }
-    if (time > 0 && time < END_OF_1970 && !warned.ofUnit) {
-      warned.ofUnit = true;
-      warn(`line ${line}: ${parts[0]} ${timestampUnit} is ${new Date(time).toISOString()}: check ${names.unit}`);
-    }
-    return time;
-  };
-  return (json, start, end, line) => {
+  const { timestampUnit, dateOrder, names } = options;
+  if (dateOrder === 'ymd' && timestampUnit !== undefined) {
+    throw invalid(`${names.order} ymd reads numbers as dates, and must not be combined with ${names.unit}`);
+  }
+  return (json, start, end) => {
     if (end - start > TEXT_BYTES_MAX) return `${FORMS}, not a value of ${end - start} bytes`;
     const text = textOf(json, start, end);
     const number = NUMBER.exec(text);
-    if (number !== null) return ofNumber(number, line);
-    const date = dateOrProblem(text, dateOrder);
-    if (typeof date === 'string') return date + orderAdvice(text, dateOrder, names.order);
-    const period = periodIn(text);
-    if (period === 'sure') return `is ${quote(text)}, but no time zone has that offset: ${PERIOD_ADVICE}`;
-    const { timestamp, assumedZone } = date;
-    if (assumedZone !== undefined && !warned[assumedZone]) {
-      warned[assumedZone] = true;
-      const assumption = ASSUMPTIONS[assumedZone](
-        new Date(timestamp).toISOString(),
-        options.isEmbedded === true ? '' : LOCAL_FLAGS,
-      );
-      warn(`line ${line}: ${quote(text)} ${assumption}`);
-    }
-    if (!warned.ofPeriod && period === 'possible') {
-      warned.ofPeriod = true;
-      const instant = new Date(timestamp).toISOString();
-      warn(`line ${line}: ${quote(text)} is read as a time with an offset (${instant}): ${PERIOD_ADVICE}`);
-    }
-    if (!warned.ofOffset && hasOffsetOfNoZone(text)) {
-      warned.ofOffset = true;
-      warn(`line ${line}: ${quote(text)} is read as ${new Date(timestamp).toISOString()}, but no zone has that offset`);
-    }
-    return timestamp;
+    if (number !== null) return timeOfNumber(number, options);
+    const time = dateOrProblem(text, dateOrder);
+    if (typeof time === 'string') return time + orderAdvice(text, dateOrder, names.order);
+    if (!mayBePeriod(text)) return time;
+    return `is ${quote(text)}, which may be a period: give only its start, or add seconds to a time with an offset`;
   };
 }
 
-function hasOffsetOfNoZone(text: string): boolean {
-  const [, sign, hours = 0, minutes = 0] = OFFSET.exec(text) ?? [];
-  return 60 * Number(hours) + Number(minutes) > (sign === '+' ? ZONE_EAST_MINUTES_MAX : ZONE_WEST_MINUTES_MAX);
+function timeOfNumber(parts: RegExpExecArray, { timestampUnit, dateOrder, names }: EventTimeOptions): number | string {
+  const [text] = parts;
+  if (dateOrder === 'ymd') return dateInDigits(text) ?? `is ${text}, which is no date such as 20260131 or 202601311200`;
+  if (timestampUnit === undefined) {
+    const units = `${names.unit} to s, ms, us or ns`;
+    const date = /^(?:18|19|20)/.test(text) ? dateInDigits(text) : undefined;
+    if (date === undefined) return `is the number ${text}: set ${units}`;
+    const order = `${names.order}${names.order.startsWith('-') ? ' ' : '='}ymd`;
+    const instant = new Date(date).toISOString();
+    return `is ${text}: add ${order} if that is ${instant}, or set ${units} if it counts from 1970`;
+  }
+  const time = epochTime(parts, timestampUnit);
+  if (time < EARLIEST || time > LATEST) {
+    return `is ${text} ${timestampUnit}, which is outside the years 0 to 9999: check ${names.unit}`;
+  }
+  if (time >= END_OF_1970 || time < EPOCH_NUMBER_MIN / 10 ** -POWERS[timestampUnit]) return time;
+  return `is ${text} ${timestampUnit}, which is ${new Date(time).toISOString()}: set ${names.unit} to a larger unit`;
 }
 
-/** Whether the offset is rather the end of a period. Behind the T of ISO 8601, one that a zone has is not doubted. */
-function periodIn(text: string): 'sure' | 'possible' | undefined {
+/** Of year, month and day, with hours, minutes, seconds and their fraction as far as they go. */
+function dateInDigits(text: string): number | undefined {
+  const [, day, hours = '00', minutes = '00', seconds = '00', short = '0', fraction = short] = DIGITS.exec(text) ?? [];
+  const parts = ISO.exec(`${day}T${hours}${minutes}${seconds}.${fraction}`);
+  return parts === null ? undefined : isoTime(parts);
+}
+
+/** Whether the offset may be the end of a period. Behind the T of ISO 8601, one that a zone has is not doubted. */
+function mayBePeriod(text: string): boolean {
   const parts = PERIOD.exec(text);
-  if (parts === null) return undefined;
+  if (parts === null) return false;
   const end = 60 * Number(parts[4]) + Number(parts[5]);
-  if (end <= 60 * Number(parts[2]) + Number(parts[3])) return undefined;
-  if (end > ZONE_WEST_MINUTES_MAX) return 'sure';
-  return parts[1] === ' ' ? 'possible' : undefined;
+  return end > 60 * Number(parts[2]) + Number(parts[3]) && (end > ZONE_WEST_MINUTES_MAX || parts[1] === ' ');
 }
 
 /** For a text that was refused. Names the option only if it would help. */
@@ -122,18 +104,13 @@ function orderAdvice(text: string, given: DateOrder | undefined, option: string)
 }
 
 /** ISO 8601 is the usual form, and takes one pattern instead of a dozen. */
-function dateOrProblem(text: string, order: DateOrder | undefined): ExactDate | string {
+function dateOrProblem(text: string, order: DateOrder | undefined): number | string {
   const parts = ISO.exec(text);
-  if (parts !== null) {
-    const timestamp = isoTime(parts);
-    if (timestamp === undefined) return `is ${quote(text)}, but there is no such date or time`;
-    const { 4: hours, 8: zone } = parts;
-    return { timestamp, assumedZone: hours !== undefined && zone === undefined ? 'UTC' : undefined };
-  }
+  if (parts !== null) return isoTime(parts) ?? `is ${quote(text)}, but there is no such date or time`;
   try {
-    const date = readExactDate(text, order);
-    const isInRange = date.timestamp >= EARLIEST && date.timestamp <= LATEST;
-    return isInRange ? date : `is ${quote(text)}, which is outside the years 0 to 9999`;
+    const { timestamp } = readExactDate(text, order);
+    const isInRange = timestamp >= EARLIEST && timestamp <= LATEST;
+    return isInRange ? timestamp : `is ${quote(text)}, which is outside the years 0 to 9999`;
   } catch (error) {
     if (!isMillraceError(error)) throw error;
     const reason = reasonOf(error);

@@ -7,6 +7,7 @@ import { OPEN_BRACE, OPEN_BRACKET, QUOTE } from './json-scanner.ts';
 import { scalarText, stringBytes } from './json-values.ts';
 
 const KINDS = 'the key must be a string, a number or a boolean';
+const INTEGER = /^-?[1-9]\d*$/;
 
 export function keyOrProblem(json: Buffer, start: number, end: number): Buffer | string {
   const first = json[start];
@@ -15,10 +16,10 @@ export function keyOrProblem(json: Buffer, start: number, end: number): Buffer |
   if (first === OPEN_BRACE || first === OPEN_BRACKET) return `is an array or an object: ${KINDS}`;
   const text = scalarText(json, start, end);
   if (text === 'null') return `is null: ${KINDS}`;
-  if (text === 'true' || text === 'false') return json.subarray(start, end);
+  if (text === 'true' || text === 'false' || INTEGER.test(text)) return json.subarray(start, end);
   const number = Number(text);
   // Also those beyond 2^53 that happen to be exact: their neighbours are not.
   const isExact = (Number.isSafeInteger(number) || !Number.isInteger(number)) && isExactNumber(text);
-  if (!isExact) return 'is a number that would be rounded: make it a string';
+  if (!isExact) return 'is a number that would be rounded: make it a string, or an integer in digits';
   return String(number) === text ? json.subarray(start, end) : Buffer.from(String(number));
 }

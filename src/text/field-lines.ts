@@ -3,7 +3,6 @@ import { piecesOf } from '../append/line-group.ts';
 import type { StagedRecords } from '../append/staged-records.ts';
 import { required } from '../base/assert.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
-import { warn } from '../errors/warnings.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { TIMESTAMP_UNITS } from './event-time.ts';
 import { PARAMETER_NAMES } from './input-forms.ts';
@@ -19,8 +18,8 @@ export interface LineFields {
   readonly timestampField?: string | undefined;
   /** The unit of numbers in that field, which are refused without it. */
   readonly timestampUnit?: 's' | 'ms' | 'us' | 'ns' | undefined;
-  /** Whether a date such as `01/02/2016` in that field has the day or the month first. */
-  readonly dateOrder?: 'dmy' | 'mdy' | undefined;
+  /** Whether a date such as `01/02/2016` in that field has the day or the month first. `ymd` reads `20160201`. */
+  readonly dateOrder?: 'dmy' | 'mdy' | 'ymd' | undefined;
 }
 
 export const LINE_FIELDS: readonly (keyof LineFields)[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
@@ -32,7 +31,7 @@ interface Readers {
   readonly kernel: KernelReader | undefined;
 }
 
-/** By their settings. They last from call to call, so that each warning comes once however many streams there are. */
+/** By their settings. They last from call to call, because making them costs more than reading a few lines. */
 const recent = new Map<string, Readers>();
 const RECENT_MAX = 256;
 
@@ -89,14 +88,7 @@ function readersOf(settings: Settings): Readers {
   const name = JSON.stringify(settings);
   let readers = recent.get(name);
   if (readers === undefined) {
-    const tell = (warning: string): void => warn('MILLRACE_ASSUMED_TIME', `appendLines: ${warning}`);
-    const options: ReaderOptions = {
-      ...settings,
-      format: 'lines',
-      names: PARAMETER_NAMES,
-      isEmbedded: true,
-      warn: tell,
-    };
+    const options: ReaderOptions = { ...settings, format: 'lines', names: PARAMETER_NAMES, warn: () => undefined };
     readers = { reader: required(lineReader(options), 'fields need a reader'), kernel: KernelReader.of(options) };
     if (recent.size === RECENT_MAX) recent.clear();
     recent.set(name, readers);

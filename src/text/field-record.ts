@@ -4,7 +4,7 @@ import { eventTimeReader, type EventTimeOptions, textOf } from './event-time.ts'
 import { keyOrProblem } from './field-key.ts';
 import { JsonField, type ValueReader } from './json-field.ts';
 import { refuse, scanLine } from './json-line.ts';
-import { type MemberVisitor, OPEN_BRACE } from './json-scanner.ts';
+import { type MemberVisitor, OPEN_BRACE, OPEN_BRACKET } from './json-scanner.ts';
 import type { LineRecord } from './record-line.ts';
 
 export interface FieldOptions extends EventTimeOptions {
@@ -29,7 +29,7 @@ export function fieldRecordReader(options: FieldOptions): (value: Buffer, line: 
       keys?.see(value, nameStart, nameEnd, start, end);
       times?.see(value, nameStart, nameEnd, start, end);
     };
-    scanLine(value, line, visit, line === 1 && value[0] !== OPEN_BRACE ? advice : '');
+    scanLine(value, line, visit, line === 1 && value[0] !== OPEN_BRACE && value[0] !== OPEN_BRACKET ? advice : '');
     const key = keys?.valueIn(value, line) ?? null;
     if (times === undefined) return { value, key };
     return { value, key, timestamp: times.valueIn(value, line, joined?.bind(undefined, value, line)) };
@@ -61,7 +61,7 @@ function joinedTime(field: string, readTime: ValueReader<number>): (value: Buffe
     for (const part of parts) part.reset();
     scanLine(value, line, (...member) => parts.forEach((part) => part.see(value, ...member)), '');
     const json = Buffer.from(JSON.stringify(parts.flatMap((part) => part.valueIn(value, line)).join(' ')));
-    const time = readTime(json, 0, json.length, line);
+    const time = readTime(json, 0, json.length);
     if (typeof time === 'string') throw refuse(line, `field ${quote(field)} ${time}`);
     return time;
   };

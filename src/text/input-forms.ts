@@ -1,11 +1,14 @@
-/** Forms of input that are not one record per line, or not meant as values, and what to do about each. */
+/** Forms of JSON that are not one value per line, and the options that read them. */
+import { quote } from '../errors/quote.ts';
 import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, scanJson } from './json-scanner.ts';
 
 /** How the user spells options: as flags or as query parameters. */
 export interface OptionNames {
   readonly raw: string;
   readonly lines: string;
+  readonly json: string;
   readonly records: string;
+  readonly path: string;
   readonly unit: string;
   readonly order: string;
   /** Absent where CSV cannot be read. */
@@ -16,7 +19,9 @@ export interface OptionNames {
 export const PARAMETER_NAMES: OptionNames = {
   raw: 'raw=true',
   lines: 'format=lines',
+  json: 'format=json',
   records: 'format=records',
+  path: 'jsonPath',
   unit: 'timestampUnit',
   order: 'dateOrder',
 };
@@ -24,45 +29,98 @@ export const PARAMETER_NAMES: OptionNames = {
 /** What is wrong with an input whose records are stored all the same. */
 export type Warn = (warning: string) => void;
 
-const JSON_ARRAY = "the input looks like a JSON array: jq -c '.[]' puts each element on a line";
-const FEATURES = "jq -c '.features[]' puts each feature on a line";
-const GEOJSON: string = `the input looks like GeoJSON: ${FEATURES}`;
-const PRETTY_JSON: string =
-  'the input looks like pretty-printed JSON: jq -c . puts each object on a line, or for GeoJSON ' + FEATURES;
-const CR_REMEDY = "if they end lines, convert it with tr '\\r' '\\n'";
-const CR_LINES = `the input has a line with CRs in it: ${CR_REMEDY}`;
+/** What the first line says about an input. */
+export interface JsonForm {
+  /** What the input is, and the option that reads it. */
+  readonly advice: string;
+  /** `whole`: only if no other line follows, because JSON lines can have such values too. */
+  readonly kind: 'spanning' | 'whole array' | 'whole object';
+}
+
+/** An array of objects that is a member of an object. */
+interface Wrapped {
+  readonly name: string;
+  /** Whether the object is hardly a record itself, as an order with its items is. */
+  readonly isPlain: boolean;
+}
 
 const HEAD_BYTES = 300;
-const CARRIAGE_RETURN = 13;
-const CLOSE_BRACE = 0x7d;
-const ARRAY_START = /^\s*\[\s*(?:[[{"]|[-\d.]+\s*,)/;
+/** An array with more elements is neither a row nor a part of one record. */
+const ROW_LENGTH_MAX = 100;
+const LIST_START = /^\s*\[\s*(?:[[\]{]|$)/;
+const OPEN_END = /[[{,]\s*$/;
+const NEXT_OBJECT = /^\[?\s*\{\s*"/;
 const COLLECTION = /^\s*\{[^{]*"type":\s*"FeatureCollection"/;
-const READ_OUTPUT = /^\s*\{\s*"offset":\s*\d+,\s*"timestamp":\s*-?\d+,\s*"key":/;
-/** By the head of a line. Binary records might begin so too, so these are not refused. */
-const SUSPECTS: readonly (readonly [signature: RegExp, form: string])[] = [
-  [/^(?:[ -~]\0{3}){2}/, 'UTF-32 without a byte order mark: convert it with iconv -f UTF-32LE -t UTF-8'],
-  [/^(?:\0{3}[ -~]){2}/, 'UTF-32 without a byte order mark: convert it with iconv -f UTF-32BE -t UTF-8'],
-  [/^(?:[ -~]\0){4}|^(?:[ -~\r]\0)+$/, 'UTF-16 without a byte order mark: convert it with iconv -f UTF-16LE -t UTF-8'],
-  [
-    /^(?:\0[ -~]){4}|^(?:\0[ -~\r])+\0$/,
-    'UTF-16 without a byte order mark: convert it with iconv -f UTF-16BE -t UTF-8',
-  ],
-  [/^BZh[1-9]1AY&SY/, 'bzip2: convert it with bzip2 -dc'],
-  [/^.{257}ustar[ \0] ?\0?/s, 'a tar archive: convert it with tar -xO'],
-];
+const PLAIN_NAME = /^[\w.-]+$/;
 
-/** The form that a line which is no JSON object suggests, with its remedy. */
-export function formOf(line: Buffer): string | undefined {
-  return listForm(line) ?? spanningForm(line) ?? soleLineForm(line);
+/** `undefined` for text that is no JSON, and for a usual JSON line. */
+export function jsonFormOf(line: Buffer, names: OptionNames): JsonForm | undefined {
+  const first = line[afterSpace(line, 0)];
+  if (first !== OPEN_BRACE && first !== OPEN_BRACKET) return undefined;
+  const isList = LIST_START.test(line.toString('latin1', 0, HEAD_BYTES));
+  const ofArray = `the input is a JSON array: use ${names.json}`;
+  let length = 0;
+  try {
+    if (!scanJson(line, undefined, undefined, () => (length += 1))) {
+      return isList || length > ROW_LENGTH_MAX ? { kind: 'whole array', advice: ofArray } : undefined;
+    }
+  } catch (error) {
+    if (!(error instanceof JsonProblem)) throw error;
+    // Such an array may also be cut off inside a string, or have too many values for a line.
+    if (isList && error.position === Infinity) return { kind: 'spanning', advice: ofArray };
+    const advice = spanningAdvice(line, error, names);
+    return advice === undefined ? undefined : { kind: 'spanning', advice };
+  }
+  const wrapped = wrappedIn(line);
+  if (wrapped?.isPlain !== true) return undefined;
+  return { kind: 'whole object', advice: `the input wraps its records in an array: use ${pathOption(wrapped, names)}` };
 }
 
-/** Needs only the beginning of a line, however long it is. */
-export function listForm(line: Buffer): string | undefined {
-  return ARRAY_START.test(headOf(line)) ? JSON_ARRAY : featureForm(line);
+function spanningAdvice(line: Buffer, { isUnfinished, position }: JsonProblem, names: OptionNames): string | undefined {
+  if (isUnfinished) {
+    if (!OPEN_END.test(line.toString('latin1', Math.max(0, line.length - HEAD_BYTES)))) return undefined;
+    return `the input is JSON that spans lines: ${generalAdvice(names)}`;
+  }
+  const value = line.subarray(0, position);
+  if (!NEXT_OBJECT.test(line.toString('latin1', position, position + HEAD_BYTES))) return undefined;
+  // A log line may begin with a number in brackets, and go on with an object.
+  if (!NEXT_OBJECT.test(value.toString('latin1', 0, HEAD_BYTES).trimStart()) || !isJson(value)) return undefined;
+  const wrapped = wrappedIn(value);
+  const option = wrapped?.isPlain === true ? pathOption(wrapped, names) : names.json;
+  return `the input has several JSON values on a line: use ${option}`;
 }
 
-function featureForm(line: Buffer): string | undefined {
-  return COLLECTION.test(headOf(line)) ? GEOJSON : undefined;
+/** For JSON of which only the beginning is known. */
+export function generalAdvice({ json, path }: OptionNames): string {
+  return `use ${json}, with ${path} if the records are in an array inside an object`;
+}
+
+/** For a first value that is doubted or refused as a record: the option that reads the records inside it, if any. */
+export function innerAdvice(value: Buffer, names: OptionNames, mustBePlain: boolean): string | undefined {
+  const wrapped = isJson(value) ? wrappedIn(value) : undefined;
+  if (wrapped === undefined || (mustBePlain && !wrapped.isPlain)) return undefined;
+  return `if the records are the elements of its array, use ${pathOption(wrapped, names)}`;
+}
+
+function pathOption({ name }: Wrapped, { path }: OptionNames): string {
+  return `${path}${path.startsWith('-') ? ' ' : '='}${PLAIN_NAME.test(name) ? name : quote(name)}`;
+}
+
+/** The longest, in a value that was scanned. */
+function wrappedIn(json: Buffer): Wrapped | undefined {
+  let members = 0;
+  let [name, list] = [json, json.subarray(0, 0)];
+  scanJson(json, (nameStart, nameEnd, start, end) => {
+    members += 1;
+    if (json[start] !== OPEN_BRACKET || json[afterSpace(json, start + 1)] !== OPEN_BRACE) return;
+    if (end - start <= list.length || nameEnd - nameStart > HEAD_BYTES) return;
+    [name, list] = [json.subarray(nameStart, nameEnd), json.subarray(start, end)];
+  });
+  if (list.length === 0) return undefined;
+  let length = 0;
+  scanJson(list, undefined, undefined, () => (length += 1));
+  const isPlain = members === 1 || length > ROW_LENGTH_MAX || COLLECTION.test(json.toString('latin1', 0, HEAD_BYTES));
+  return { name: JSON.parse(name.toString()) as string, isPlain };
 }
 
 export function isJson(text: Buffer): boolean {
@@ -73,76 +131,4 @@ export function isJson(text: Buffer): boolean {
     if (error instanceof JsonProblem) return false;
     throw error;
   }
-}
-
-/** Watches lines that are stored as values for a sign that they were meant otherwise. */
-export class FormWatch {
-  readonly #names: OptionNames;
-  readonly #warn: Warn;
-  #lines = 0;
-  /** What to say if no second line comes: in many lines, an array or a CR is nothing odd. */
-  #ofSoleLine: string | undefined;
-
-  constructor(names: OptionNames, warn: Warn) {
-    this.#names = names;
-    this.#warn = warn;
-  }
-
-  /** Whether it needs no more lines. */
-  get isDone(): boolean {
-    return this.#lines > 1;
-  }
-
-  see(line: Buffer): void {
-    if (afterSpace(line, 0) === line.length) return;
-    this.#lines += 1;
-    this.#ofSoleLine = undefined;
-    if (this.#lines > 1) return;
-    const form = READ_OUTPUT.test(headOf(line))
-      ? `the input looks like the output of a read: ${this.#names.records} copies its keys, timestamps and values`
-      : spanningForm(line);
-    if (form !== undefined) this.#say(form);
-    else this.#ofSoleLine = soleLineForm(line);
-  }
-
-  /** `keepsReturns`: the input had CRs and no LF, and was stored as one line. */
-  end(keepsReturns = false): void {
-    if (keepsReturns) this.#warn(`the input has no LF, and is kept as one line with CRs in it: ${CR_REMEDY}`);
-    else if (this.#ofSoleLine !== undefined) this.#say(this.#ofSoleLine);
-  }
-
-  #say(form: string): void {
-    this.#warn(`each line is stored as a value, but ${form}`);
-  }
-}
-
-/** Of forms that make nonsense of each line. */
-function spanningForm(line: Buffer): string | undefined {
-  const head = headOf(line);
-  const suspect = SUSPECTS.find(([signature]) => signature.test(head));
-  if (suspect !== undefined) return `the input looks like ${suspect[1]}`;
-  if (jsonShapeOf(line) !== 'unfinished') return undefined;
-  return line[afterSpace(line, 0)] === OPEN_BRACKET ? JSON_ARRAY : (featureForm(line) ?? PRETTY_JSON);
-}
-
-/** Of forms that put all records on one line. */
-function soleLineForm(line: Buffer): string | undefined {
-  if (jsonShapeOf(line) === 'array') return JSON_ARRAY;
-  const firstReturn = line.indexOf(CARRIAGE_RETURN);
-  return firstReturn >= 0 && firstReturn < line.length - 1 && !line.includes(0) ? CR_LINES : featureForm(line);
-}
-
-function jsonShapeOf(line: Buffer): 'array' | 'unfinished' | 'other' {
-  const first = line[afterSpace(line, 0)];
-  // A usual line of NDJSON is not worth a scan.
-  if (first !== OPEN_BRACKET && (first !== OPEN_BRACE || line.at(-1) === CLOSE_BRACE)) return 'other';
-  try {
-    return scanJson(line) ? 'other' : 'array';
-  } catch (error) {
-    return error instanceof JsonProblem && error.isUnfinished ? 'unfinished' : 'other';
-  }
-}
-
-function headOf(line: Buffer): string {
-  return line.toString('latin1', 0, HEAD_BYTES);
 }

@@ -10,19 +10,16 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 const UNPAIRED = 'contains an unpaired surrogate, which UTF-8 cannot encode';
 const PAIRS = 'must be an array of pairs, such as [["name","value"]]';
 
-/** Is told what was accepted and has no effect, as a clause. */
-export type Ignored = (what: string) => void;
-
 /** Text, nothing, or bytes in base64. */
-export function contentOrProblem(json: Buffer, start: number, end: number, ignored?: Ignored): Buffer | null | string {
+export function contentOrProblem(json: Buffer, start: number, end: number): Buffer | null | string {
   if (json[start] === QUOTE) return stringBytes(json, start, end) ?? UNPAIRED;
-  const bytes = json[start] === OPEN_BRACE ? base64Of(json.subarray(start, end), ignored) : undefined;
+  const bytes = json[start] === OPEN_BRACE ? base64Of(json.subarray(start, end)) : undefined;
   if (bytes !== undefined) return bytes;
   return scalarText(json, start, end) === 'null' ? null : 'must be a string, null or {"base64":"<valid base64>"}';
 }
 
 /** Pairs of a name and a content; `null` for none. Their limits are not checked. */
-export function headersOrProblem(json: Buffer, start: number, end: number, ignored?: Ignored): LineHeaders | string {
+export function headersOrProblem(json: Buffer, start: number, end: number): LineHeaders | string {
   if (json[start] !== OPEN_BRACKET) return scalarText(json, start, end) === 'null' ? [] : PAIRS;
   const headers: [string, Buffer | null][] = [];
   for (const pair of elementsOf(json.subarray(start, end))) {
@@ -30,24 +27,24 @@ export function headersOrProblem(json: Buffer, start: number, end: number, ignor
     if (name?.[0] !== QUOTE || content === undefined || third !== undefined) return PAIRS;
     const nameBytes = stringBytes(name, 0, name.length);
     if (nameBytes === undefined) return `have a name that ${UNPAIRED}`;
-    const value = contentOrProblem(content, 0, content.length, ignored);
+    const value = contentOrProblem(content, 0, content.length);
     if (typeof value === 'string') return `have a value that ${value}`;
     headers.push([nameBytes.toString(), value]);
   }
   return headers;
 }
 
-function base64Of(object: Buffer, ignored: Ignored | undefined): Buffer | undefined {
+function base64Of(object: Buffer): Buffer | undefined {
   let start = 0;
   let end = 0;
   let hasOthers = false as boolean;
   scanJson(object, (nameStart, nameEnd, valueStart, valueEnd) => {
-    if (isString(object, nameStart, nameEnd, BASE64_NAME)) {
+    if (start === 0 && isString(object, nameStart, nameEnd, BASE64_NAME)) {
       start = valueStart;
       end = valueEnd;
     } else hasOthers = true;
   });
-  if (hasOthers && start > 0) ignored?.('fields beside base64 are ignored');
+  if (hasOthers) return undefined;
   // Node keeps a long Latin-1 string outside the heap.
   const text = object[start] === QUOTE ? stringBytes(object, start, end)?.toString('latin1') : undefined;
   return text !== undefined && text.length % 4 === 0 && BASE64.test(text) ? Buffer.from(text, 'base64') : undefined;

@@ -8,7 +8,7 @@ import { BACKSLASH, scanJson } from './json-scanner.ts';
 import { stringBytes } from './json-values.ts';
 
 /** What the value from `start` to `end` means, or what is wrong with it. */
-export type ValueReader<T> = (json: Buffer, start: number, end: number, line: number) => T | string;
+export type ValueReader<T> = (json: Buffer, start: number, end: number) => T | string;
 
 const DOT = 0x2e;
 /** Each level scans its part of the line again. */
@@ -52,7 +52,7 @@ export class JsonField<T> {
       json = json.subarray(this.#start, this.#end);
       this.#enter(json);
     }
-    const value = this.#read(json, this.#start, this.#end, line);
+    const value = this.#read(json, this.#start, this.#end);
     if (typeof value === 'string') throw this.#refusal(line, value);
     return value;
   }

@@ -2,13 +2,12 @@
 import { isUtf8 } from 'node:buffer';
 import type { ErrorCode } from '../errors/codes.ts';
 import { type ErrorDetails, MillraceError } from '../errors/millrace-error.ts';
-import { formOf } from './input-forms.ts';
 import { type JsonLimits, JsonProblem, type MemberVisitor, scanJson } from './json-scanner.ts';
 
 /** For errors: the number of a line, from 1, or the path of a value in a document, such as `appends[0]`. */
 export type Where = number | string;
 
-/** Visits its members. `advice` is for a line in no form that has a remedy of its own. */
+/** Visits its members. `advice` ends errors. */
 export function scanLine(bytes: Buffer, line: Where, visit: MemberVisitor, advice = '', limits?: JsonLimits): void {
   let problem = 'invalid UTF-8';
   try {
@@ -20,8 +19,7 @@ export function scanLine(bytes: Buffer, line: Where, visit: MemberVisitor, advic
     if (!(error instanceof JsonProblem)) throw error;
     problem = error.message;
   }
-  const form = formOf(bytes);
-  throw refuse(line, form === undefined ? `${problem}${advice}` : `${problem}; ${form}`);
+  throw refuse(line, problem + advice);
 }
 
 export function refuse(

@@ -16,7 +16,7 @@ import { type LastId, parsesLines, type ReaderOptions } from './line-reader.ts';
 import type { TableShape } from './table-shape.ts';
 
 const FORM = { values: 0, fields: 1, records: 2, csv: 3 } as const;
-const DATE_ORDER = { none: 0, dmy: 1, mdy: 2 } as const;
+const DATE_ORDER = { none: 0, dmy: 1, mdy: 2, ymd: 3 } as const;
 const NO_UNIT = 100;
 const NOTHING: Buffer = Buffer.alloc(0);
 

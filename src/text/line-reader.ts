@@ -3,6 +3,7 @@ import { isMillraceError } from '../errors/millrace-error.ts';
 import { expiredWarning } from '../errors/expired-warning.ts';
 import { checkRecordLimits } from '../record/header-input.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
+import type { Warn } from './input-forms.ts';
 import type { LineHeaders } from './json-content.ts';
 import { refuse, type Where } from './json-line.ts';
 import { afterSpace } from './json-scanner.ts';
@@ -14,15 +15,18 @@ export type LineFormat =
   /** An object with `value`, and maybe `key`, `timestamp` and `headers`. */
   | 'records'
   /** The value itself. */
-  | 'lines';
+  | 'lines'
+  /** The value itself, as `JsonSplitter` has cut it from JSON. */
+  | 'json';
 
-export const LINE_FORMATS: readonly LineFormat[] = ['lines', 'records'];
+export const LINE_FORMATS: readonly LineFormat[] = ['lines', 'json', 'records'];
 
 /** The record of a line, which may be a view of it; `undefined` for a blank one. `line` is its number, from 1. */
 export type LineReader = (bytes: Buffer, line: number) => LineRecord | undefined;
 
 export interface ReaderOptions extends FieldOptions {
   readonly format: LineFormat;
+  readonly warn: Warn;
   /** The stream's `retention.maxAge`, for a warning. */
   readonly maxAge?: number | undefined;
   /** Every record gets these, behind its own. */
@@ -70,20 +74,13 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
   const advice = `; ${names.lines} stores lines unparsed`;
   let warning: string | undefined;
   let expired: string | undefined;
-  let current = 0;
-  let hasIgnored = false;
-  const ignored = (what: string): void => {
-    if (!hasIgnored) warn(`line ${current}: ${what}`);
-    hasIgnored = true;
-  };
   return (given, line) => {
-    current = line;
     // Of files that were concatenated, each may begin with a byte order mark.
     const isMarked = given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf && raw !== true;
     const bytes = isMarked ? given.subarray(3) : given;
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
     const record: LineRecord =
-      format === 'records' ? recordOf(bytes, line, advice, ignored, checkId !== undefined) : fieldRecord(bytes, line);
+      format === 'records' ? recordOf(bytes, line, advice, checkId !== undefined) : fieldRecord(bytes, line);
     checkId?.(record, line);
     if (warning === undefined && format === 'records') {
       warning = secondsWarning(record.timestamp);

@@ -1,7 +1,7 @@
 /** A line that is a record as reads give it, so that what was read can be appended again. */
 import { quote } from '../errors/quote.ts';
 import { HEADERS_MAX } from '../limits/limits.ts';
-import { contentOrProblem, headersOrProblem, type Ignored, type LineHeaders } from './json-content.ts';
+import { contentOrProblem, headersOrProblem, type LineHeaders } from './json-content.ts';
 import { refuse, scanLine, type Where } from './json-line.ts';
 import { JsonProblem, scanJson } from './json-scanner.ts';
 import { isString, scalarText } from './json-values.ts';
@@ -14,7 +14,7 @@ export interface LineRecord {
   readonly publishingId?: number;
 }
 
-type FieldReader<T> = (json: Buffer, start: number, end: number, ignored?: Ignored) => T | string;
+type FieldReader<T> = (json: Buffer, start: number, end: number) => T | string;
 
 const [VALUE, KEY, TIMESTAMP, OFFSET, HEADERS, PUBLISHING_ID] = [0, 1, 2, 3, 4, 5];
 const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset', 'headers', 'publishingId'].map((name) =>
@@ -26,13 +26,7 @@ const NAME_BYTES_SHOWN = 400;
 const PUBLISHERS_ONLY = 'only an HTTP append with the headers Millrace-Publisher and Millrace-Publishing-Id takes it';
 
 /** `line` is where it is, and `advice` says how to store it unparsed: both for errors. Only publishers have ids. */
-export function recordOf(
-  json: Buffer,
-  line: Where,
-  advice: string,
-  ignored?: Ignored,
-  isPublished: boolean = false,
-): LineRecord {
+export function recordOf(json: Buffer, line: Where, advice: string, isPublished: boolean = false): LineRecord {
   /** By twice the index of a name: where its value starts, and where it ends. */
   const places = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
   const visit = (nameStart: number, nameEnd: number, valueStart: number, valueEnd: number): void => {
@@ -43,14 +37,14 @@ export function recordOf(
     if (index === PUBLISHING_ID && !isPublished) {
       throw refuse(line, `${unknownField(json, nameStart, nameEnd)}: ${PUBLISHERS_ONLY}${advice}`);
     }
-    if (places[2 * index] !== 0) ignored?.(`${String(NAMES[index])} is repeated: only the last one counts`);
+    if (places[2 * index] !== 0) throw refuse(line, `${String(NAMES[index])} must not be repeated`);
     places[2 * index] = valueStart;
     places[2 * index + 1] = valueEnd;
   };
   scanLine(json, line, visit, advice, LIMITS);
   const field = <T>(index: number, read: FieldReader<T>): T | undefined => {
     const start = places[2 * index] as number;
-    const found = start === 0 ? undefined : read(json, start, places[2 * index + 1] as number, ignored);
+    const found = start === 0 ? undefined : read(json, start, places[2 * index + 1] as number);
     if (typeof found !== 'string') return found;
     throw refuse(
       line,
@@ -61,7 +55,9 @@ export function recordOf(
   if (value === undefined) throw refuse(line, 'value is missing: use null for a tombstone');
   const timestamp = field<number>(TIMESTAMP, timestampOrProblem);
   // With a timestamp it is the output of a read, which is meant to be appended as it is.
-  if (places[2 * OFFSET] !== 0 && timestamp === undefined) ignored?.('offset is ignored: the stream assigns offsets');
+  if (places[2 * OFFSET] !== 0 && timestamp === undefined) {
+    throw refuse(line, 'offset must be left out, except in a record that was read: the stream assigns offsets');
+  }
   const key = field<Buffer | null>(KEY, contentOrProblem) ?? null;
   const plain = timestamp === undefined ? { value, key } : { value, key, timestamp };
   const publishingId = field<number>(PUBLISHING_ID, idOrProblem);

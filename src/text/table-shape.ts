@@ -19,6 +19,11 @@ export interface Dialect {
   readonly quote?: (typeof QUOTINGS)[number] | undefined;
 }
 
+/** Files with commas and semicolons have quoting. Those with tabs or bars often come from databases, and have none. */
+export function doubtsQuotes({ separator, quote }: Dialect): boolean {
+  return quote === undefined && separator !== ',' && separator !== ';';
+}
+
 export interface TableShape {
   /** `undefined` for one without a name. */
   readonly columns: readonly (string | undefined)[];
@@ -36,9 +41,10 @@ export function tableShape(
   fields: readonly (string | undefined)[],
 ): TableShape | undefined {
   const room = textMemory();
+  if (room === undefined || columns.length > room.nameEnds.length) return undefined;
   const members = columns.map((name) => Buffer.from(name === undefined ? '' : `,${JSON.stringify(name)}:`));
   const names = Buffer.concat(members);
-  if (room === undefined || columns.length > room.nameEnds.length || names.length > room.names.length) return undefined;
+  if (names.length > room.names.length) return undefined;
   if (Buffer.byteLength(separator) !== 1 || (later.length > 0 && later.length !== columns.length)) return undefined;
   if (fields.some((field) => field !== undefined && !columns.includes(field))) return undefined;
   let end = 0;
@@ -60,7 +66,8 @@ export function tableShape(
       memory.nameEnds.set(nameEnds);
       memory.initials.set(initials);
       memory.nameHashes.set(hashes);
-      memory.kernel.configure_table(separator.charCodeAt(0), Number(quote !== 'none'), columns.length, unnamed);
+      const [hasQuoting, hasDoubts] = [Number(quote !== 'none'), Number(doubtsQuotes({ separator, quote }))];
+      memory.kernel.configure_table(separator.charCodeAt(0), hasQuoting, columns.length, unnamed, hasDoubts);
     },
   };
 }

@@ -1,10 +1,10 @@
 /** The year, month and day of a date in lower case. */
 import { invalid } from '../errors/argument-checks.ts';
 
-/** Of day and month, where both are numbers before the year. */
-export type DateOrder = 'dmy' | 'mdy';
+/** Of day and month, where both are numbers before the year. `ymd` is of a date in digits alone. */
+export type DateOrder = 'dmy' | 'mdy' | 'ymd';
 
-export const DATE_ORDERS: readonly DateOrder[] = ['dmy', 'mdy'];
+export const DATE_ORDERS: readonly DateOrder[] = ['dmy', 'mdy', 'ymd'];
 
 export interface CalendarDay {
   readonly year: number;
@@ -97,7 +97,7 @@ function dayOf(text: string, isMailDate: boolean, order: DateOrder | undefined):
   const century = Number(shortYear) < SHORT_YEAR_PIVOT ? 2_000 : 1_900;
   const fullYear = year === undefined ? century + Number(shortYear) : Number(year);
   const isAssumed = year === undefined && !isMailDate;
-  if (one !== undefined && year !== undefined && order !== undefined) {
+  if (one !== undefined && year !== undefined && (order === 'dmy' || order === 'mdy')) {
     return { year: fullYear, month: Number(order === 'dmy' ? other : one), day: Number(order === 'dmy' ? one : other) };
   }
   if (one !== undefined)
@@ -136,10 +136,4 @@ function eitherOrder(year: number, one: number, other: number, text: string): Ca
 
 export function twoDigits(value: number): string {
   return String(value).padStart(2, '0');
-}
-
-/** Such as `1 December 2026`. */
-export function inWords({ year, month, day }: CalendarDay): string {
-  const name = MONTHS[month - 1]?.[0] ?? '';
-  return `${day} ${name.charAt(0).toUpperCase()}${name.slice(1)} ${year}`;
 }

@@ -79,8 +79,19 @@ test('a header that differs from --columns in case is skipped', async (t) => {
 
 test('the advice for GeoJSON leads to its features, however it is laid out', async (t) => {
   const collection = { type: 'FeatureCollection', features: [{ type: 'Feature' }] };
-  const { files, ingest } = withFiles(t, JSON.stringify(collection), JSON.stringify(collection, null, 2));
-  for (const file of files) assert.match((await ingest(file)).stderr, /jq -c '\.features\[\]'/);
+  const { files, ingest, read } = withFiles(t, JSON.stringify(collection), JSON.stringify(collection, null, 2));
+  assert.match((await ingest(files[0]!)).stderr, /use --json-path features/);
+  assert.match((await ingest(files[1]!)).stderr, /use --format json, with --json-path/);
+  await ingest('--json-path', 'features', ...files);
+  assert.deepEqual(await read(), ['{"type":"Feature"}', '{"type":"Feature"}']);
+});
+
+test('an import of JSON is resumed at the element that its error names', async (t) => {
+  const { files, ingest, read } = withFiles(t, '[\n{"id": 1},\n{},\n{"id": 3}\n]');
+  const flags = ['--format', 'json', '--key-field', 'id', ...files];
+  assert.match((await ingest(...flags)).stderr, /element 2 at byte 14: .*1 element was stored.*--from-line 2/);
+  await ingest('--from-line', '3', ...flags);
+  assert.deepEqual(await read(), ['{"id":1}', '{"id":3}']);
 });
 
 test('a forgotten stream name is noticed, as in ingest ./data *.txt', async (t) => {

@@ -53,6 +53,7 @@ const MODES = [
   [['--crlf'], 'format=lines&crlf=true'],
   [['--key-field', 'key'], 'format=lines&keyField=key'],
   [['--format', 'records'], 'format=records'],
+  [['--format', 'json', '--key-field', 'key'], 'format=json&keyField=key'],
 ] as const;
 
 for (const [flags, query] of MODES) {
@@ -92,7 +93,7 @@ for (const [flags, query] of MODES) {
   });
 }
 
-test('--format records copies the output of read --json, and without it there is a note', async (t) => {
+test('--format records copies the output of read --json, and without it the input is refused', async (t) => {
   const dir = await directory(t, {
     from: [
       { value: '\ufeffa\r\n"\\\0\u2028😀', key: 'k', timestamp: 0 },
@@ -104,7 +105,7 @@ test('--format records copies the output of read --json, and without it there is
   const printed = await host.succeed(['read', dir, 'from', '--json']);
   await host.succeed(['ingest', dir, 'to', '--format', 'records'], printed);
   assert.equal(await host.succeed(['read', dir, 'to', '--json']), printed);
-  assert.match((await host.run(['ingest', dir, 'plain'], printed)).stderr, /^millrace: note: .*--format records.*\n$/);
+  assert.match((await host.run(['ingest', dir, 'plain'], printed)).stderr, /INVALID_ARGUMENT: .*--format records/);
   assert.equal((await host.run(['ingest', dir, 'to', '--format', 'records', '--key-field', 'id'])).code, 2);
 });
 
@@ -158,44 +159,19 @@ test('a look at piped input leaves Node able to resolve packages behind symbolic
   assert.equal(stdout.trim(), import.meta.resolve('./cli-process.ts'));
 });
 
-test('a file without a header and with the day first is stored, and local times are named once', async (t) => {
+test('a file without a header and with the day first is stored, with its times in UTC', async (t) => {
   const dir = await directory(t);
   const csv = ['ingest', dir, 's', '--csv', '--timestamp-field', 'day'];
   const input = '04/07/2026 12:00;flour\n';
-  const inZone = (TZ: string, ...args: string[]): Promise<CliResult> => {
-    const child = spawn(process.execPath, [MAIN, ...args], { env: { ...process.env, TZ } });
-    child.stdin.end();
-    return finished(child);
-  };
   for (const [flags, message] of [
     [[], /no column "day".*--columns/],
     [['--columns', 'day,day'], /--columns has "day" twice/],
     [['--columns', 'day;item'], /--columns has no column "day"/],
     [['--columns', 'day,item'], /set --date-order to dmy or mdy/],
-    [['--columns', 'day,item', '--date-order', 'dmy'], /read as UTC \(2026-07-04T12:00:00.000Z\)/],
+    [['--columns', 'day,item', '--date-order', 'dmy'], /^$/],
   ] as const) {
     assert.match((await host.run([...csv, ...flags], input)).stderr, message);
   }
-  const range = ['--since', '2026-07-04T12:00', '--until', '2026-07-04T14:00'];
-  assert.deepEqual(
-    await inZone('UTC', 'read', dir, 's', ...range).then(({ stdout, stderr }) => [
-      stdout.includes('{"day":"04/07/2026 12:00","item":"flour"}'),
-      stderr,
-    ]),
-    [true, ''],
-  );
-  const { stderr } = await inZone('Asia/Tokyo', 'read', dir, 's', ...range);
-  assert.match(
-    stderr,
-    /^[^\n]*--since is read as 2026-07-04T03:00:00.000Z, and --until is read as 2026-07-04T05:00[^\n]*\n$/,
-  );
-  const restored = await inZone(
-    'Asia/Tokyo',
-    'restore',
-    join(dir, '..', 'none'),
-    join(dir, '..', 'to'),
-    '--at',
-    '2026-07-04T12:00',
-  );
-  assert.match(restored.stderr, /--at is read as 2026-07-04T03:00:00.000Z/);
+  const { value, timestamp } = JSON.parse(await host.succeed(['read', dir, 's', '--json'])) as Record<string, unknown>;
+  assert.deepEqual([value, timestamp], ['{"day":"04/07/2026 12:00","item":"flour"}', Date.UTC(2026, 6, 4, 12)]);
 });

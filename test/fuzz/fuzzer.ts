@@ -4,6 +4,7 @@ import { loadChecksum } from '../../src/codec/checksum.ts';
 import { applyEdits, type Edit, randomEdits, textOf } from './edits.ts';
 import { dumpTargets } from './dump-targets.ts';
 import { httpTarget } from './http-target.ts';
+import { jsonTarget } from './json-target.ts';
 import { kafkaBatchTarget } from './kafka-batch-target.ts';
 import { kafkaRequestTarget } from './kafka-request-target.ts';
 import { logTargets } from './log-targets.ts';
@@ -33,6 +34,7 @@ export async function everyTarget(): Promise<Target[]> {
     ...dumpTargets(files),
     nameTarget,
     textTarget,
+    jsonTarget,
     httpTarget(),
     kafkaBatchTarget,
     kafkaRequestTarget,

@@ -9,6 +9,8 @@ import { type CsvOptions, CsvTable } from '../../src/products/lines/csv-table.ts
 import { appendLines } from '../../src/products/lines/line-input.ts';
 import { LineLedger } from '../../src/products/lines/line-ledger.ts';
 import { shortOrLong } from '../support/length.ts';
+import { PARAMETER_NAMES } from '../../src/text/input-forms.ts';
+import { outcomeOf } from '../support/both-paths.ts';
 
 const memory = lineMemory(1, 4_096);
 const CLEAN = 'id,text\n007,é\n12345678901234567890,b\n';
@@ -28,10 +30,16 @@ async function readChunks(
   });
   await appendLines(chunks(result), memory, appender, {
     ...{ format: 'lines', raw: false, crlf: false, maxLineBytes: 10_000, maxRecordBytes: 10_000, warn },
-    names: { raw: '', lines: '', records: '', unit: '', order: '' },
+    names: PARAMETER_NAMES,
     pace: (taken) => taken,
     keyField: options.keyField,
-    table: new CsvTable({ maxRowBytes: 10_000, warn, onHeader: () => undefined, ...options }),
+    table: new CsvTable({
+      maxRowBytes: 10_000,
+      optionNames: PARAMETER_NAMES,
+      warn,
+      onHeader: () => undefined,
+      ...options,
+    }),
     ledger: new LineLedger(1, (text, { message }) => {
       warn(message);
       return result.rejects.push(text.toString('latin1'));
@@ -185,7 +193,7 @@ test('columns name the cells of a file without a header, or replace its header',
 });
 
 test('advice allows for names that are not separated, a title above the data, and rows that cannot be read', async () => {
-  assert.match((await read('a;b\n', { columns: ['x;y'] })).notes.join(), /separate several names by commas/);
+  await assert.rejects(read('a;b\n', { columns: ['x;y'] }), /separate names by commas/);
   await assert.rejects(read('Title\n1,1\n3,4\n'), /give --header-line the last line above the data/);
   assert.equal((await read('Title\n1,1\n3,4\n', { columns: ['a', 'b'], headerLine: 1 })).values.length, 2);
   await assert.rejects(read('Title\na,b\n3,4\n,6\n7,8\n', { keyField: 'a' }), /--header-line 2 --rejects/);
@@ -216,23 +224,33 @@ test('a suggested header line does not fail again', async () => {
   });
 });
 
-test('stray quotes that join rows get a warning, and mean nothing without quoting', async () => {
+test('stray quotes that join rows with tabs end the input, and mean nothing without quoting', async () => {
   const titles = Array.from({ length: 400 }, (_, id) => `song ${id}`);
   Object.assign(titles, { 150: '"Nights (edit', 250: 'vinyl 12"', 300: '"Days', 302: '7"' });
   const input = `id\ttitle\tyear\n${titles.map((title, id) => `${id}\t${title}\t1980\n`).join('')}`;
   for (const size of [7, 4_096]) {
-    const joined = await read(input, {}, size);
-    assert.equal(joined.values.length, 298);
-    assert.match(joined.notes.join('\n'), /^lines 152 to 252 look like rows, .* add --quote none$/);
-    assert.deepEqual(await read(input, { quote: 'double' }, size), { ...joined, notes: [] });
+    await assert.rejects(read(input, {}, size), /line 152: lines 152 to 252 look like rows, .* add --quote none$/);
+    const joined = await read(input, { quote: 'double' }, size);
+    assert.deepEqual([joined.values.length, joined.notes], [298, []]);
     const { values, notes } = await read(input, { quote: 'none' }, size);
     assert.deepEqual([values.map((value) => (JSON.parse(value) as { title: string }).title), notes], [titles, []]);
   }
-  assert.deepEqual((await read('a,b,c\n1,"two\nlines",3\n')).notes, []);
-  for (const options of [{}, { columns: ['a', 'b'], headerLine: 1 }]) {
-    const { notes } = await read('id\t"t\n1\ta\n2\tb"\n3\tc\n4\td\n', options);
-    assert.match(notes.join('\n'), /^lines 1 to 3 look like rows/);
+  for (const text of ['a\tb\tc\n1\t"two\nlines"\t3\n', 'id,address\n1,"Mill Lane\nLeeds, UK"\n']) {
+    const { values, notes } = await read(text);
+    assert.deepEqual([values.length, notes], [1, []]);
   }
+  for (const options of [{}, { columns: ['a', 'b'], headerLine: 1 }]) {
+    await assert.rejects(read('id\t"t\n1\ta\n2\tb"\n3\tc\n4\td\n', options), /lines 1 to 3 look like rows/);
+  }
+});
+
+test('a header must lie in the first MiB, but a first row need not', async () => {
+  const long = 'x'.repeat(2 ** 20);
+  const outcome = (text: string, columns?: string[]) =>
+    outcomeOf([Buffer.from(text)], { csv: true, ...(columns && { columns }) });
+  assert.match(String((await outcome(`a,${long}\n1,2\n`)).said), /header must be in the first 1048576 bytes/);
+  assert.equal((await outcome(`a,b\n1,${long}\n`)).records.length, 1);
+  assert.equal((await outcome(`1,${long}\n`, ['a', 'b'])).records.length, 1);
 });
 
 test('without quoting, the header and the first rows are cut alike', async () => {

@@ -3,17 +3,15 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import type { TimestampUnit } from '../../src/text/event-time.ts';
 import { fieldRecordReader } from '../../src/text/field-record.ts';
+import { PARAMETER_NAMES } from '../../src/text/input-forms.ts';
+import type { DateOrder } from '../../src/units/calendar-day.ts';
 import { readDate } from '../../src/units/dates.ts';
 
-const names = { raw: '', lines: '', records: '', unit: 'UNIT', order: 'ORDER' };
+const names = { ...PARAMETER_NAMES, unit: 'UNIT', order: 'ORDER' };
 const NOON = Date.UTC(2026, 0, 31, 12);
 
-function timesOf(
-  values: readonly string[],
-  timestampUnit?: TimestampUnit,
-  warn: (text: string) => void = (text) => assert.fail(text),
-): unknown[] {
-  const read = fieldRecordReader({ timestampField: 't', timestampUnit, names, warn });
+function timesOf(values: readonly string[], timestampUnit?: TimestampUnit, dateOrder?: DateOrder): unknown[] {
+  const read = fieldRecordReader({ timestampField: 't', timestampUnit, dateOrder, names });
   return values.map((value, index) => read(Buffer.from(`{"t":${value}}`), index + 1).timestamp);
 }
 
@@ -51,34 +49,17 @@ test('times of nginx, Go and RFC 2822 mean the same in a field and in an option'
     'Sat, 31 Jan 2026 11:59:60 -0000',
     '31 Jan 2026 07:00 EST',
   ]) {
-    assert.deepEqual(
-      [...timesOf([`"${text}"`]), readDate(text, (reading) => assert.fail(reading))],
-      [NOON, NOON],
-      text,
-    );
+    assert.deepEqual([...timesOf([`"${text}"`]), readDate(text)], [NOON, NOON], text);
   }
 });
 
-test('an assumed zone is named, and is not that of the machine', (t) => {
+test('a time without a zone is UTC, and not that of the machine', (t) => {
   const before = process.env.TZ;
   t.after(() => (before === undefined ? delete process.env.TZ : (process.env.TZ = before)));
   process.env.TZ = 'Asia/Kolkata';
-  const warnings: string[] = [];
-  const texts = ['2026/01/31 12:00', '2026/01/31 12:00:00.000123', 'Sat Jan 31 12:00:00 2026', '31 Jan 2026 06:00 CST'];
-  const times = timesOf(
-    texts.map((text) => `"${text}"`),
-    undefined,
-    (text) => warnings.push(text),
-  );
-  assert.deepEqual(times, [NOON, NOON, NOON, NOON]);
-  assert.match(warnings.join('\n'), /^line 1: .* read as UTC.*\nline 4: .* read as -06:00.*$/);
-  for (const day of ['"Jan 1 2000"', '"2000/01/01"']) {
-    assert.deepEqual(
-      timesOf([day], undefined, (text) => warnings.push(text)),
-      [Date.UTC(2000, 0)],
-    );
-    assert.match(warnings.pop() ?? '', /2000.* read as UTC/);
-  }
+  const texts = ['"2026/01/31 12:00"', '"2026-01-31T12:00:00.000123"', '"Sat Jan 31 12:00:00 2026"'];
+  assert.deepEqual(timesOf(texts), [NOON, NOON, NOON]);
+  assert.deepEqual(timesOf(['"Jan 1 2000"', '"2000/01/01"']), [Date.UTC(2000, 0), Date.UTC(2000, 0)]);
 });
 
 test('numbers are scaled exactly and rounded down', () => {
@@ -95,12 +76,25 @@ test('numbers are scaled exactly and rounded down', () => {
   assert.deepEqual(timesOf([`${NOON}999999`], 'ns'), [NOON]);
 });
 
-test('a missing zone and a unit that is too small get one warning each', () => {
-  const warnings: string[] = [];
-  const values = ['"2026-01-31T12:00"', '1769860800'];
-  const times = timesOf([...values, ...values], 'ms', (text) => warnings.push(text));
-  assert.deepEqual(times, [NOON, NOON / 1_000, NOON, NOON / 1_000]);
-  assert.match(warnings.join('\n'), /^line 1: .* read as UTC.*\nline 2: .* is 1970-01-21.*check UNIT$/);
+test('a unit that is too small is refused, but a small number counts from 1970', () => {
+  for (const unit of ['ms', 'us', 'ns'] as const) {
+    assert.throws(() => timesOf(['1769860800'], unit), /which is 1970-01-.*set UNIT to a larger unit$/);
+  }
+  assert.throws(() => timesOf([String(NOON)], 'us'), /set UNIT to a larger unit$/);
+  assert.deepEqual([...timesOf(['999999999'], 'us'), ...timesOf(['30000000'], 's')], [999_999, 3e10]);
+});
+
+test('a date in digits is read with the order ymd, which its error names', () => {
+  for (const digits of ['2026013112', '"202601311200"', '20260131120000', '20260131120000000', '20260131120000.0']) {
+    assert.deepEqual(timesOf([digits], undefined, 'ymd'), [NOON]);
+    assert.throws(() => timesOf([digits]), /add ORDER=ymd if that is 2026-01-31T12:00:00.000Z, or set UNIT/);
+  }
+  assert.deepEqual(timesOf(['20260131', '20260131120000123'], undefined, 'ymd'), [Date.UTC(2026, 0, 31), NOON + 123]);
+  for (const digits of ['20260230', '202601311', '202601311260', '1769860800', '-20260131']) {
+    assert.throws(() => timesOf([digits], undefined, 'ymd'), /which is no date/);
+  }
+  assert.deepEqual(timesOf(['2018091500'], 's'), [2_018_091_500_000]);
+  assert.throws(() => timesOf([], 's', 'ymd'), /must not be combined/);
 });
 
 test('what would need a guess is refused', () => {
@@ -114,7 +108,7 @@ test('what would need a guess is refused', () => {
     [/no year/, '"Jan  2 15:04:05"'],
     [/no day/, '"2026-01"', '"Jan 2026"'],
     [/date is missing/, '"3:04PM"'],
-    [/give its offset/, '"Sat, 31 Jan 2026 12:00:00 IST"', '"Sat Jan 31 12:00:00 CST 2026"'],
+    [/give its offset/, '"Sat, 31 Jan 2026 12:00:00 IST"', '"Sat Jan 31 12:00:00 CST 2026"', '"31 Jan 2026 06:00 CST"'],
     [/must be an ISO/, '"2026-01-31 12:00:00 +0100 +02"'],
     [/weekday is wrong/, '"Mon, 31 Jan 2026 12:00:00 GMT"'],
     [/must be an ISO/, 'null', 'true', '""', '{}', '[1]', '"01/02/2026"', '"2026-01-31 12:00 IST"', '1'.repeat(300)],
@@ -123,11 +117,8 @@ test('what would need a guess is refused', () => {
 });
 
 test('the order of day and month is given, never guessed', () => {
-  const timeOf = (text: string, dateOrder?: 'dmy' | 'mdy'): unknown =>
-    fieldRecordReader({ timestampField: 't', dateOrder, names, warn: () => undefined })(
-      Buffer.from(`{"t":"${text}"}`),
-      1,
-    ).timestamp;
+  const timeOf = (text: string, dateOrder?: DateOrder): unknown =>
+    fieldRecordReader({ timestampField: 't', dateOrder, names })(Buffer.from(`{"t":"${text}"}`), 1).timestamp;
   for (const text of ['01/02/2016 15:04', '1.2.2016 3:04 PM', '01-02-2016 16:04 +01:00']) {
     assert.equal(timeOf(text, 'dmy'), Date.UTC(2016, 1, 1, 15, 4), text);
     assert.equal(timeOf(text, 'mdy'), Date.UTC(2016, 0, 2, 15, 4), text);
@@ -135,51 +126,28 @@ test('the order of day and month is given, never guessed', () => {
   }
   for (const text of ['2016/02/01', '2016-02-01', 'Feb 1 2016']) assert.equal(timeOf(text, 'dmy'), Date.UTC(2016, 1));
   assert.throws(() => timeOf('31/01/2016', 'mdy'), /no such date: check ORDER, which is mdy$/);
+  assert.throws(() => timeOf('01/02/2016', 'ymd'), /ambiguous.*check ORDER, which is ymd$/);
   assert.throws(() => timeOf('30/02/2016', 'dmy'), /no such date$/);
   assert.throws(() => timeOf('01/02/16', 'dmy'), /four digits$/);
 });
 
-test('a period whose end is the offset of no zone is refused', () => {
-  for (const text of ['2026-01-31 20:00-21:00', '2026-01-31T12:00-12:01', '31 Jan 2026 12:00-13:00']) {
-    const refusal = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /no time zone has/ };
+test('a time that may be a period is refused', () => {
+  for (const text of ['2026-01-31 20:00-21:00', '2026-01-31T12:00-12:01', '2026-01-31 03:00-09:00']) {
+    const refusal = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /may be a period/ };
     assert.throws(() => timesOf([`"${text}"`]), refusal, text);
   }
 });
 
-test('any offset of a time that is no period is read as in 0.6.0, with a warning if no zone has it', () => {
-  const texts = [
+test('any offset of a time that is no period is applied', () => {
+  for (const text of [
     '2026-01-31T00:00-12:00',
     '2026-02-01T03:00:00+15:00',
     '2026-01-30T20:04:00-15:56',
     '1 Feb 2026 03:00 +1500',
     '2026-01-30 23:00-13:00',
-  ];
-  for (const [index, text] of texts.entries()) {
-    const warnings: string[] = [];
-    assert.deepEqual(
-      timesOf([`"${text}"`], undefined, (warning) => warnings.push(warning)),
-      [NOON],
-    );
-    assert.equal(/no zone has that offset/.test(warnings.join()), index > 0, text);
-  }
-});
-
-test('a period whose end could be an offset gets one warning', () => {
-  const warnings: string[] = [];
-  const texts = [
     '2026-01-31 07:00-05:00',
     '2026-01-31T03:00-09:00',
-    '2026-01-31 03:00-09:00',
-    '2026-01-31 04:00-08:00',
-  ];
-  assert.deepEqual(
-    timesOf(
-      texts.map((text) => `"${text}"`),
-      undefined,
-      (text) => warnings.push(text),
-    ),
-    Array(4).fill(NOON),
-  );
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0]!, /^line 3: .* of a period, give only the start$/);
+    '2026-01-31 03:00:00-09:00',
+  ])
+    assert.deepEqual(timesOf([`"${text}"`]), [NOON], text);
 });

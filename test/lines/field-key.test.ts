@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fieldRecordReader } from '../../src/text/field-record.ts';
-
-const names = { raw: '', lines: '', records: '', unit: '', order: '' };
+import { PARAMETER_NAMES } from '../../src/text/input-forms.ts';
 
 function keyIn(json: string | Buffer, keyField = 'id'): unknown {
-  return String(fieldRecordReader({ keyField, names, warn: (text) => assert.fail(text) })(Buffer.from(json), 7).key);
+  return String(fieldRecordReader({ keyField, names: PARAMETER_NAMES })(Buffer.from(json), 7).key);
 }
 
 test('a key is what the field says: text as it is, safe numbers, fractions and booleans as text', () => {
@@ -15,8 +14,14 @@ test('a key is what the field says: text as it is, safe numbers, fractions and b
   assert.deepEqual(keys, ['7', '7', '-9007199254740991', '1.5', '100', '0.1', '0', 'true', '😀']);
 });
 
+test('an integer of any size is its digits', () => {
+  for (const id of ['9007199254740993', '18446744073709551615', '-9223372036854775808']) {
+    assert.equal(keyIn(`{"id":${id}}`), id);
+  }
+});
+
 for (const [what, ids] of [
-  ['numbers that reading JSON would round', ['9007199254740992', '9007199254740993', '1234567890123456789']],
+  ['numbers that reading JSON would round', ['9007199254740992.0', '9.007199254740993e15', '1e19']],
   ['fractions that reading JSON would round', ['0.12345678901234567', '1.0000000000000000001', '9007199254740991.2']],
   ['numbers that reading JSON would make zero or round near it', ['1e-400', '4e-324']],
   ['numbers that reading JSON would make infinite', ['1e400', '-1e400']],

@@ -1,7 +1,7 @@
 /** From the bytes of an input to its records. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { gzipSync } from 'node:zlib';
+import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
@@ -11,6 +11,7 @@ import { cutAt, fileOf, places } from '../support/input-samples.ts';
 
 const memory = lineMemory(1, 4_096);
 const KEYED = { keyField: 'id' };
+const JSON_FORMAT = { format: 'json' } as const;
 const RECORDS = { format: 'records' } as const;
 
 interface Outcome {
@@ -49,7 +50,7 @@ async function outcomeOf(
     crlf: false,
     maxLineBytes: 100_000,
     maxRecordBytes: 100_000,
-    names: { raw: 'RAW', lines: 'LINES', records: 'RECORDS', unit: 'UNIT', order: 'ORDER' },
+    names: { raw: 'RAW', lines: 'LINES', json: 'JSON', records: 'RECORDS', path: 'PATH', unit: 'UNIT', order: 'ORDER' },
     warn: (warning) => outcome.warnings.push(warning),
     pace: (work) => work,
     ...options,
@@ -100,7 +101,9 @@ suite('decoding', () => {
     });
     await fc.assert(
       fc.property(bytes, fc.integer({ min: 1, max: 12 }), fc.boolean(), async (text, maxLineBytes, crlf) => {
-        await read(text, { maxLineBytes, crlf });
+        // How much is stored in front of binary data or of invalid UTF-16 depends on the chunks.
+        const { error = '' } = await outcomeOf([Buffer.from(text, 'latin1')]);
+        if (!/is binary|UTF-16/.test(error)) await read(text, { maxLineBytes, crlf });
         const values = text === '' ? [] : text.replace(/\n$/, '').split('\n');
         assert.deepEqual(await read(text, { raw: true }), { values, warnings: [] });
       }),
@@ -179,7 +182,7 @@ suite('decoding', () => {
   });
 
   test('errors name the remedy for CR line ends with a last LF, and for binary that begins like gzip', async () => {
-    await refused('{"id":1}\r{"id":2}\n', [], /line 1: invalid JSON.*convert it with tr/, KEYED);
+    await refused('{"id":1}\r{"id":2}\n', [], /line 1: .*several JSON values on a line: use JSON$/, KEYED);
     await refused('\x1f\x8b\x08\xff\n', [], /gzip input is truncated or corrupt.* RAW /);
   });
 
@@ -187,6 +190,7 @@ suite('decoding', () => {
     for (const chunks of [
       [Buffer.from('B\n'), Buffer.from('a\rb\n')],
       [gzipSync('a\n'), gzipSync('b\n')],
+      [zstdCompressSync('a\n'), zstdCompressSync('b\n')],
       [Buffer.from('\ufeffa\n', 'utf16le'), Buffer.from('b\n', 'utf16le')],
     ]) {
       const counts: number[] = [];
@@ -215,54 +219,102 @@ suite('decoding', () => {
   });
 
   test('invalid UTF-16 is refused behind the lines in front of it', async () => {
-    await refused(Buffer.from('\ufeffa\nb\udc00\n', 'utf16le'), ['a'], /unpaired surrogate at byte 8/);
+    const { values, error } = await outcomeOf(['\ufeffa\n', 'b\udc00\n'].map((text) => Buffer.from(text, 'utf16le')));
+    assert.deepEqual(
+      [values, error],
+      [['a'], 'ERR_MILLRACE_INVALID_ARGUMENT: the UTF-16 input has an unpaired surrogate'],
+    );
     await refused(Buffer.from('\ufeffa\nb\ud800', 'utf16le'), ['a'], /UTF-16 input is truncated/);
     await refused(Buffer.from('\ufeffa\nbc', 'utf16le').subarray(0, -1), ['a'], /UTF-16 input is truncated/);
   });
 
-  test('forms that are not decoded are refused by name', async () => {
-    for (const [hex, form] of [
-      ['fffe000061000000', 'UTF-32'],
-      ['0000feff00000061', 'UTF-32'],
-      ['504b03040a00', 'zip'],
-      ['28b52ffd0458', 'zstd'],
-      ['fd377a585a000004', 'xz'],
-      ['425a6839314159265359633ed6e2000000c1', 'bzip2'],
-      [gzipSync(gzipSync('a')).toString('hex'), 'gzip inside gzip'],
-    ] as const) {
-      await refused(Buffer.from(hex, 'hex'), [], new RegExp(`INVALID_ARGUMENT: the input is .*${form}.* RAW `));
+  test('zstd that is cut off anywhere but between frames, damaged or followed by other data is refused', async () => {
+    const frame = zstdCompressSync('a\nbc\n', { params: { [constants.ZSTD_c_checksumFlag]: 1 } });
+    const file = Buffer.concat([Buffer.from('502a4d180100000000', 'hex'), frame, frame]);
+    assert.deepEqual(await read(file), { values: ['a', 'bc', 'a', 'bc'], warnings: [] });
+    const bad = [Buffer.from(file).fill(1, file.length - 2), Buffer.concat([file, Buffer.from('text\n')])];
+    for (let cut = 1; cut < frame.length; cut += 1) bad.push(file.subarray(0, -cut), file.subarray(0, 9 + cut));
+    for (const bytes of bad) assert.match((await outcomeOf([bytes])).error ?? '', /zstd input is truncated or corrupt/);
+  });
+
+  test('binary input is refused before any of it is stored, unless it is raw', async () => {
+    for (const bytes of [
+      Buffer.from('504b03040a0000000000a18c285607a1eadd020000000200000001001c00', 'hex'),
+      Buffer.from('fd377a585a000004e6d6b4460200210116000000742fe5a3010001610a000000', 'hex'),
+      Buffer.from('89504e470d0a1a0a0000000d49484452000000010000000108060000001f15c489', 'hex'),
+      Buffer.from('fffe0000610000006200000063000000640000006500000066000000', 'hex'),
+      Buffer.from('{"id":1}\n', 'utf16le'),
+      gzipSync(Buffer.from('{"id":1}\n', 'utf16le').swap16()),
+    ]) {
+      const { values, error } = await outcomeOf([bytes]);
+      assert.deepEqual(values, []);
+      assert.match(error ?? '', /INVALID_ARGUMENT: the input is binary.* RAW /);
+      assert.equal((await outcomeOf([bytes], { raw: true })).error, undefined);
     }
+  });
+
+  test('a log with stray bytes, colours, separators of fields or another encoding is no binary input', async () => {
+    const lines = ['a\0b\xff', '\0'.repeat(500), ...Array<string>(20).fill('\x1b[1mcaf\xe9\x0f\x018=FIX\x1f\x07\b')];
+    assert.deepEqual(await read(lines.join('\n')), { values: lines, warnings: [] });
   });
 });
 
 suite('forms', () => {
-  test('that are not a record per line get a warning when they are stored, and are named when parsed', async () => {
-    const objects = [{ id: 1 }, { id: 2 }];
-    for (const [input, form] of [
-      [`${JSON.stringify(objects)}\n\n`, /JSON array: jq -c '\.\[\]'/],
-      [`\n${JSON.stringify(objects, null, 2)}`, /JSON array/],
-      ['[{"id":1},\r\n{"id":2}]', /JSON array/],
-      [JSON.stringify(objects[0], null, 2), /pretty-printed JSON: jq -c \./],
-      [Buffer.from('{"id":1}\n', 'utf16le'), /UTF-16 without a byte order mark.*16LE/],
-      [Buffer.from('{"id":1}\n', 'utf16le').swap16(), /UTF-16 without a byte order mark.*16BE/],
-      ['{\0\0\0}\0\0\0\n\0\0\0', /UTF-32 without/],
+  const objects = [{ id: 1 }, { id: 2 }];
+  const lines = objects.map((object) => JSON.stringify(object));
+
+  test('JSON that is not a record per line is refused, and the option that is named reads it', async () => {
+    for (const [input, advice, options] of [
+      [`${JSON.stringify(objects)}\n\n`, /line 1: the input is a JSON array: use JSON/],
+      [JSON.stringify(objects, null, 2), /JSON array: use JSON/],
+      ['[{"id":1},\r\n{"id":2}]', /JSON array: use JSON/],
+      [objects.map((object) => JSON.stringify(object, null, 2)).join('\n'), /spans lines: use JSON, with PATH/],
+      [`${lines.join('')}\n`, /several JSON values on a line: use JSON/],
+      [`{"Records":[${lines.join()}]}\n`, /use PATH=Records/, { jsonPath: 'Records' }],
+      [lines.map((line) => `{"a":[${line}]}`).join(''), /use PATH=a/, { jsonPath: 'a' }],
+      [`{"type":"FeatureCollection","features":[${lines.join()}]}`, /use PATH=features/, { jsonPath: 'features' }],
     ] as const) {
-      const { warnings, error } = await read(input);
-      const blankLines = Number(String(input).endsWith(']\n\n'));
-      assert.deepEqual([warnings.length, error], [1 + blankLines, undefined]);
-      assert.match(warnings.join(), form);
-      for (const options of [KEYED, RECORDS]) await refused(input, [], form, options);
+      for (const parsed of [{}, KEYED, RECORDS]) await refused(input, [], advice, parsed);
+      for (const parsed of [{}, KEYED]) {
+        assert.deepEqual(await read(input, { ...JSON_FORMAT, ...options, ...parsed }), { values: lines, warnings: [] });
+      }
+      assert.equal((await read(input, { raw: true })).values[0], input.split('\n')[0]);
     }
-    await refused(JSON.stringify(objects), [], /TOO_LARGE: line 1 .*JSON array/, { maxLineBytes: 10 });
+    await refused(JSON.stringify(objects), [], /TOO_LARGE: line 1 .*use JSON/, { maxLineBytes: 10 });
+    await refused('{"offset":0,"timestamp":-5,"key":"k","value":"v"}\n', [], /output of a read: RECORDS .*RAW/);
   });
 
-  test('the output of a read, and a sole line with CRs, get a warning; a log with brackets gets none', async () => {
-    const line = '{"offset":0,"timestamp":-5,"key":"k","value":"v"}\n';
-    for (const options of [{}, { keyField: 'key' }]) {
-      assert.match((await read(line + line, options)).warnings.join('|'), /^[^|]*output of a read: RECORDS[^|]*$/);
+  test('logs and JSON lines that only resemble those are stored', async () => {
+    for (const text of [
+      '[2026-01-31 12:00] started [ok]',
+      '[12][34] started',
+      '[12] {"id":1}',
+      '[1769860800,3.5]',
+      '[{"id":1}]\n[{"id":2}]',
+      '{"Records":[{"id":1}]}\n{"Records":[{"id":2}]}',
+      '{"order":7,"items":[{"id":1},{"id":2}]}',
+      '{main} started',
+    ]) {
+      assert.deepEqual(await read(`${text}\n`), { values: text.split('\n'), warnings: [] });
     }
-    assert.match((await read('a\rb\rc\n')).warnings.join(), /a line with CRs/);
-    assert.deepEqual((await read('[2026-01-31 12:00] started [ok]\n')).warnings, []);
+    assert.match((await read('a\rb\rc\n')).warnings.join(), /one line with CRs/);
+  });
+
+  test('an element that is rejected is named with its byte, and a wrapper with its path', async () => {
+    const keyed = { ...JSON_FORMAT, ...KEYED };
+    await refused('[{"id":1}, {}]', ['{"id":1}'], /: element 2 at byte 12: field "id" is missing/, keyed);
+    assert.deepEqual((await read('[{"id":1}, 2]', keyed)).details, { line: 2, byte: 12 });
+    await refused('{\n"a": [{"id":1}]}', [], /element 1 at byte 1: .*use PATH=a$/, keyed);
+    assert.match((await read('{\n"a": [{"id":1}]}', JSON_FORMAT)).warnings.join(), /as one record: .*PATH=a$/);
+  });
+
+  test('JSON gives the same records in every encoding and compression', async () => {
+    const file = fileOf(JSON.stringify(objects, null, 2).split('\n'));
+    await fc.assert(
+      fc.property(file, places, async (bytes, cuts) => {
+        assert.deepEqual(await outcomeOf(cutAt(bytes, cuts), JSON_FORMAT), { values: lines, warnings: [] });
+      }),
+    );
   });
 });
 
@@ -282,7 +334,7 @@ suite('parsed lines', () => {
   test('of records have a limit of values, past which an array is still named', async () => {
     const list = `[${'0,'.repeat(6_000)}0]`;
     await refused(`{"value":${list}}`, [], /line 1: JSON must not have more than 5120 values; LINES/, RECORDS);
-    await refused(list, [], /more than 5120 values; the input looks like a JSON array/, RECORDS);
+    await refused(list, [], /the input is a JSON array/, RECORDS);
   });
 
   test('with timestamps that look like seconds get one warning', async () => {

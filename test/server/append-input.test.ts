@@ -1,7 +1,7 @@
 /** What only HTTP has of line input: content encodings, the limit of a body, and warnings in answers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { texts } from '../support/test-store.ts';
 import { served } from './server-fixture.ts';
 
@@ -96,32 +96,50 @@ test("a publisher's JSON objects that are separated by CR are stored, each with 
   assert.match(String(answer['warnings']), /takes a publishing id/);
 });
 
-test('JSON lines that are sent as one JSON document get a warning, and a pretty-printed document none', async (t) => {
+test('a single body that would stop a JSON reader is refused, unless it is raw', async (t) => {
   const client = await served(t);
-  const headers = { 'content-type': 'application/json' };
-  const warnings = async (body: string) => (await client.ask('POST', PATH, { headers, body })).json()['warnings'];
-  assert.match(String(await warnings('{"n":1}\r\n{"n":2}\r\n')), /looks like JSON lines.*format=lines/);
-  for (const body of ['{\n"n": 1\n}\n', '{"n":1}\n\n']) assert.equal(await warnings(body), undefined);
+  const stream = await client.store.stream('s');
+  const post = (body: string | Buffer, type = 'application/json', query = '') =>
+    client.ask('POST', PATH + query, { headers: { 'content-type': type }, body });
+  const long = JSON.stringify(Array.from({ length: 500 }, () => [false, '\u0001']));
+  const bad = ['', '{n:1}', '{}{}', '{}\n{}', '\ufeff{}', `${long.slice(0, -3)}]]]`, Buffer.from('"\xff"', 'latin1')];
+  for (const body of bad) {
+    const { status, text } = await post(body);
+    assert.equal(status, 400);
+    assert.match(text, /must be one JSON value.*format=json.*raw=true/);
+  }
+  assert.match((await post('\n{}\r\n{}', 'text/plain')).text, /JSON lines: format=lines/);
+  assert.equal((await stream.info()).records, 0);
+  for (const body of ['{\n"n": 1\n}\n', long]) await post(body);
+  await post('1\n2\n', 'text/plain');
+  await post('{}{}', 'application/json', '&raw=true');
+  assert.deepEqual(await texts(stream.read()), ['{\n"n": 1\n}\n', long, '1\n2\n', '{}{}']);
 });
 
-test('a single body that would stop a JSON reader is stored unchanged, with a warning', async (t) => {
+test('the timestamp of a single record may be the text of an instant', async (t) => {
   const client = await served(t);
-  const stream = await client.store.stream('one');
-  const warnings = async (body: string, type = 'application/json'): Promise<string> => {
-    const answer = await client.ask('POST', '/v1/streams/one/records', { headers: { 'content-type': type }, body });
-    const { offset, warnings: said = [] } = answer.json<{ offset: number; warnings?: string[] }>();
-    assert.equal(String((await stream.get(offset))?.value), body);
-    return said.join();
-  };
-  for (const body of ['\n{}\n{}', '\ufeff{}\n{}']) {
-    for (const type of ['application/json', 'text/plain']) assert.match(await warnings(body, type), /JSON lines/);
-  }
-  const long = JSON.stringify(Array.from({ length: 500 }, () => [false, '\u0001']));
-  for (const body of ['', '{n:1}', '{}\r{}', '\ufeff{}', '{\n}\n'.repeat(2_000), long.slice(0, -3)]) {
-    assert.match(await warnings(body), /not one JSON value/);
-  }
-  for (let shift = 0; shift < 17; shift += 1) assert.equal(await warnings(' '.repeat(shift) + long), '');
-  assert.equal(await warnings('1\n2\n', 'text/plain'), '');
+  await client.ask('POST', `${PATH}&timestamp=2026-01-31T13:00%2B01:00[Europe/Paris]`, { headers: BYTES });
+  assert.equal((await (await client.store.stream('s')).get(0))?.timestamp, Date.UTC(2026, 0, 31, 12));
+});
+
+test('a form is refused, and creates nothing', async (t) => {
+  const client = await served(t);
+  const headers = { 'content-type': 'multipart/form-data; boundary=x' };
+  const answer = await client.ask('POST', `${PATH}&format=lines`, { headers, body: '--x\r\n\r\na\r\n--x--\r\n' });
+  assert.deepEqual([answer.status, await client.store.findStream('s')], [415, undefined]);
+});
+
+test('JSON is refused as lines, and read with the parameter that the error names, also in zstd', async (t) => {
+  const client = await served(t);
+  const body = '{"Records":[{"id":1}, {"id":2}]}';
+  assert.match((await client.ask('POST', `${PATH}&format=lines`, { body })).text, /use jsonPath=Records; raw=true/);
+  const headers = { 'content-encoding': 'zstd' };
+  await client.ask('POST', `${PATH}&jsonPath=Records&keyField=id`, { headers, body: zstdCompressSync(body) });
+  await client.ask('POST', `${PATH}&format=json&expectedOffset=2`, { json: [3, 'a'] });
+  assert.deepEqual(await texts((await client.store.stream('s')).read()), ['{"id":1}', '{"id":2}', '3', '"a"']);
+  // An empty frame that asks for a window of 128 MiB.
+  const wide = Buffer.from('28b52ffd0088010000', 'hex');
+  assert.match((await client.ask('POST', `${PATH}&format=lines`, { body: wide })).text, /window .* too large/);
 });
 
 test('timestampField takes the time of each line, and a wrong query creates nothing', async (t) => {

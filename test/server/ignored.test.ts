@@ -1,4 +1,4 @@
-/** What a request says without effect gets a warning, and the request works as it would without it. */
+/** What a request says without effect is refused, and nothing of it is stored. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { serve } from '../../src/server.ts';
@@ -8,51 +8,49 @@ import { served } from './server-fixture.ts';
 
 const RECORDS = '/v1/streams/s/records';
 
-test('a Millrace header or a query parameter that has no effect is named', async (t) => {
+test('a Millrace header that the route does not take is refused', async (t) => {
   const client = await served(t);
   const stream = await client.store.stream('s');
   const text = { 'content-type': 'text/plain' };
   const publisher = { 'millrace-publisher': 'p', 'millrace-publishing-id': '0' };
   const json = { appends: [{ stream: 's', records: [{ value: 'a' }] }] };
-  for (const [path, ask, warning] of [
-    [RECORDS, { headers: { ...text, 'Millrace-Key': 'k' }, body: 'a' }, /^header millrace-key is ignored/],
-    [`${RECORDS}?raw=false`, { headers: text, body: 'a' }, /raw=false is ignored/],
-    ['/v1/batch', { headers: publisher, json }, /^header millrace-publisher is ignored/],
+  for (const [path, ask, problem] of [
+    [RECORDS, { headers: { ...text, 'Millrace-Key': 'k' }, body: 'a' }, /header millrace-key/],
+    [RECORDS, { headers: { ...text, 'Millrace-Expected-Offset': '0' }, body: 'a' }, /header millrace-expected-offset/],
+    ['/v1/batch', { headers: publisher, json }, /header millrace-publisher/],
   ] as const) {
     const answer = await client.ask('POST', path, ask);
-    assert.match(String(answer.headers['millrace-warning']), warning);
-    assert.deepEqual(answer.json()['warnings'], [answer.headers['millrace-warning']]);
+    assert.equal(answer.status, 400);
+    assert.match(answer.text, problem);
   }
-  assert.deepEqual(await texts(stream.read()), ['a', 'a', 'a']);
-  const published = await client.ask('POST', RECORDS, { headers: { ...text, ...publisher }, body: 'a' });
-  assert.equal(published.headers['millrace-warning'], undefined);
+  await client.ask('POST', RECORDS, { headers: { ...text, ...publisher }, body: 'b' });
+  assert.deepEqual(await texts(stream.read()), ['b']);
 });
 
-test('a field of a record that has no effect is named once, but not the offset in the output of a read', async (t) => {
+test('a field of a record that has no effect is refused, but not the offset in the output of a read', async (t) => {
   const client = await served(t);
-  await client.store.stream('s');
-  for (const [record, warning] of [
-    ['{"value":"a","offset":7}', 'offset is ignored: the stream assigns offsets'],
-    ['{"value":"b","value":"a"}', 'value is repeated: only the last one counts'],
-    ['{"value":{"base64":"YQ==","publishingId":1}}', 'fields beside base64 are ignored'],
-    ['{"offset":7,"timestamp":5,"key":null,"value":"a"}', undefined],
+  const stream = await client.store.stream('s');
+  for (const [record, problem] of [
+    ['{"value":"b","offset":7}', /offset must be left out/],
+    ['{"value":"b","value":"b"}', /value must not be repeated/],
+    ['{"value":{"base64":"Yg==","publishingId":1}}', /value must be a string, null or/],
+    ['{"offset":7,"timestamp":5,"key":null,"value":"a"}', /"records":1|firstOffsets/],
   ] as const) {
-    const lines = await client.ask('POST', `${RECORDS}?format=records`, { body: `${record}\n${record}\n` });
-    assert.deepEqual(lines.json()['warnings'], warning && [`line 1: ${warning}`]);
-    const body = `{"appends":[{"stream":"s","records":[${record},${record}]}]}`;
-    const batch = await client.ask('POST', '/v1/batch', { headers: { 'content-type': 'application/json' }, body });
-    assert.deepEqual(batch.json()['warnings'], warning && [`appends[0].records[0]: ${warning}`]);
+    assert.match((await client.ask('POST', `${RECORDS}?format=records`, { body: record })).text, problem);
+    const body = `{"appends":[{"stream":"s","records":[${record}]}]}`;
+    const headers = { 'content-type': 'application/json' };
+    assert.match((await client.ask('POST', '/v1/batch', { headers, body })).text, problem);
   }
-  assert.equal((await texts((await client.store.stream('s')).read())).join(''), 'a'.repeat(16));
+  assert.deepEqual(await texts(stream.read()), ['a', 'a']);
 });
 
-test('a read-only server says that it ignores the settings of a PUT', async (t) => {
+test('a read-only server refuses the settings of a PUT', async (t) => {
   const client = await served(t);
   await client.store.stream('s');
   const reader = await serve(await client.folder.open({ readOnly: true }), { port: 0 });
   atEnd(t, () => reader.close());
   const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '{"cleanup":"compact"}' };
-  const { status, headers } = await fetch(`${reader.url}/v1/streams/s`, request);
-  assert.equal(status, 200);
-  assert.match(String(headers.get('millrace-warning')), /settings are ignored/);
+  const answer = await fetch(`${reader.url}/v1/streams/s`, request);
+  assert.equal(answer.status, 403);
+  assert.match(await answer.text(), /ERR_MILLRACE_READ_ONLY/);
 });

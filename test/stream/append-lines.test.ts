@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { MillraceError } from '../../src/errors/millrace-error.ts';
-import { silence } from '../../src/errors/warnings.ts';
 import { coded, collect, numbered, openStore, texts } from '../support/test-store.ts';
 
 const ring = { slots: 2, slotBytes: 256 * KIB };
@@ -89,16 +88,14 @@ test('appendLines stores nothing of a chunk with a bad line, and gives its numbe
       return true;
     });
   }
-  for (const fields of [{ keyField: 5 }, { timestampUnit: 's' }, { timestampField: 'at', dateOrder: 'ymd' }]) {
+  for (const fields of [{ keyField: 5 }, { timestampUnit: 's' }, { timestampField: 'at', dateOrder: 'ydm' }]) {
     await assert.rejects(stream.appendLines('', fields as never), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   }
   assert.equal(await stream.appendLines(' \n', FIELDS), 0);
 });
 
-test('appendLines with fields takes conditions and signals, keeps the order of calls, and warns once', async (t) => {
+test('appendLines with fields takes conditions and signals, and keeps the order of calls', async (t) => {
   const stream = await (await openStore(t)).stream('events');
-  const warnings: string[] = [];
-  silence('MILLRACE_ASSUMED_TIME', (warning) => warnings.push(warning));
   const append = (n: number, more = {}) => stream.appendLines(event(n, '2040-01-31 12:00'), { ...FIELDS, ...more });
   assert.deepEqual(await Promise.all([append(0, { expectedOffset: 0 }), append(1), append(2)]), [0, 1, 2]);
   await assert.rejects(append(3, { expectedOffset: 0 }), coded('ERR_MILLRACE_OFFSET_CONFLICT'));
@@ -108,6 +105,4 @@ test('appendLines with fields takes conditions and signals, keeps the order of c
     (await collect(stream.read())).map(({ key }) => String(key)),
     ['0', '4', '5', '6'],
   );
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0]!, /line 1: "2040-01-31 12:00" has no time zone, and is read as UTC \S+: add Z/);
 });

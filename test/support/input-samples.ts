@@ -1,5 +1,5 @@
 /** Lines, and the forms in which people bring them. */
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import * as fc from 'fast-check';
 
 export const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
@@ -18,12 +18,19 @@ export function cutAt(bytes: Buffer, places: readonly number[]): Buffer[] {
 /** Many near the start, where the form is recognised. */
 export const places: fc.Arbitrary<number[]> = fc.array(fc.oneof(fc.nat(20), fc.nat()), { maxLength: 8 });
 
-/** A file that holds `lines`, which have no CR or LF: in any encoding, with either line end, maybe in gzip members. */
+/** A file that holds `lines`, which have no CR or LF: in any encoding, with either line end, maybe in gzip or zstd. */
 export function fileOf(lines: readonly string[]): fc.Arbitrary<Buffer> {
   return fc
-    .tuple(fc.constantFrom(...Object.values(ENCODINGS)), fc.constantFrom('\n', '\r'), fc.option(places, { freq: 2 }))
-    .map(([encode, end, members]) => {
+    .tuple(
+      fc.constantFrom(...Object.values(ENCODINGS)),
+      fc.constantFrom('\n', '\r'),
+      fc.option(places, { freq: 2 }),
+      fc.boolean(),
+    )
+    .map(([encode, end, members, isZstd]) => {
       const bytes = encode(lines.map((line) => line + end).join(''));
-      return members === null ? bytes : Buffer.concat(cutAt(bytes, members).map((member) => gzipSync(member)));
+      return members === null
+        ? bytes
+        : Buffer.concat(cutAt(bytes, members).map((member) => (isZstd ? zstdCompressSync : gzipSync)(member)));
     });
 }

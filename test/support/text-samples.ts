@@ -38,6 +38,20 @@ export const USUAL_TEXTS: Readonly<Record<string, readonly [text: string, readin
     table((n) => `${1 + (n % 28)}.0${1 + (n % 9)}.2015 23:59:${n % 6}0,u${n},x`),
     { ...CSV, dateOrder: 'dmy' },
   ],
+  'dates in digits': [
+    lines((n) =>
+      json(
+        n,
+        Number(
+          iso(n)
+            .replaceAll(/\D/g, '')
+            .slice(0, 8 + 2 * (n % 4)),
+        ),
+      ),
+    ),
+    { ...FIELDS, dateOrder: 'ymd' },
+  ],
+  'keys of 64 bits': [lines((n) => `{"id":${n % 2 === 0 ? '' : '-'}184467440737095516${n + 10}}`), { keyField: 'id' }],
   'seconds with a fraction': [lines((n) => json(n, 1_790_000_000.123_4 + n)), { ...FIELDS, timestampUnit: 's' }],
   'nanoseconds as text': [lines((n) => json(n, `17900000001234567${n + 10}`)), { ...FIELDS, timestampUnit: 'ns' }],
   'times that have expired': [lines((n) => json(n, n)), { ...FIELDS, timestampUnit: 'ms', limits: { maxAge: 1 } }],

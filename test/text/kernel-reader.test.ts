@@ -28,7 +28,7 @@ for (const [name, [text, reading]] of SAMPLES) {
   test(`the kernel takes ${name}, at every chunk boundary`, async (t) => {
     const push = t.mock.method(StagedRecords.prototype, 'push');
     assert.equal((await outcomeOf([Buffer.from(text)], reading)).records.length, 60);
-    // The first two lines show the input's form, and one more may get a warning.
+    // The reader gets the first line of a publisher, one that deserves a warning, and an odd row.
     assert.ok(push.mock.callCount() <= 3, `the reader took ${push.mock.callCount()} lines`);
     push.mock.restore();
     await assertSameRecords([Buffer.from(text)], reading);

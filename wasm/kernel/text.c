@@ -12,6 +12,8 @@
 #include "text/csv-rows.h"
 #include "text/json-lines.h"
 
+#include "text/json-elements.h"
+
 #include "text/format.h"
 #include "text/snappy.h"
 

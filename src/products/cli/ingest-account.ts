@@ -17,14 +17,14 @@ const REASONS_MAX = 10;
 export class IngestAccount {
   readonly ledger: LineLedger;
   readonly rejects: RejectsFile | undefined;
-  readonly noun: 'line' | 'row';
+  readonly noun: 'line' | 'row' | 'element';
   /** Gets the reasons for the first rejects. */
   onReason: Warn | undefined;
   /** Of a CSV input. The summary shows them, because nothing tells a title above a table of text from its header. */
   columns: readonly string[] = [];
   hasPipeEnded = false;
 
-  constructor(noun: 'line' | 'row', fromLine: number | undefined, rejects: RejectsFile | undefined) {
+  constructor(noun: 'line' | 'row' | 'element', fromLine: number | undefined, rejects: RejectsFile | undefined) {
     this.noun = noun;
     this.rejects = rejects;
     let count = 0;
@@ -67,8 +67,9 @@ export class IngestAccount {
       });
     if (rest === 'unknown') {
       if (records === 0) return failure;
+      const place = `${noun === 'row' ? 'line' : noun} ${line}`;
       return amended(
-        `${stored} for certain, before line ${line}: check the end of the stream, and resume with --from-line`,
+        `${stored} for certain, before ${place}: check the end of the stream, and resume with --from-line`,
       );
     }
     if (rest === 'void' || (records + rejected === 0 && ledger.fromLine === 1)) {

@@ -1,12 +1,12 @@
 /** The input side of `millrace ingest`: its options, and one input on the way to an appender. */
 import type { BigIntStats } from 'node:fs';
 import type { Command } from 'commander';
-import { checkFormat, type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
+import { checkFormat, type FormatOptions, formatOf, lineOptionsOf } from '../command/format-options.ts';
 import { counted } from '../command/text.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
 import type { Warn } from '../../text/input-forms.ts';
 import { appendLines } from '../lines/line-input.ts';
-import { parseOffset } from './arguments.ts';
+import { parseOffset, parsePath } from './arguments.ts';
 import { IngestAccount } from './ingest-account.ts';
 import { parseLine, withFormatOptions } from './input-format.ts';
 import { openInput } from './input-source.ts';
@@ -31,10 +31,14 @@ export function withInputOptions(command: Command): Command {
         'with 3; an empty input only checks; settings apply after the append',
       parseOffset,
     )
-    .option('--rejects <file>', 'append rejected lines to this file and go on; otherwise the first one ends the input')
+    .option(
+      '--rejects <file>',
+      'append rejected lines to this file and go on; otherwise the first one ends the input',
+      parsePath,
+    )
     .option(
       '--from-line <number>',
-      'skip the lines of the first input before this one, to resume where an error says',
+      'skip the lines or JSON elements of the first input before this one, to resume where an error says',
       parseLine,
     )
     .hook('preAction', () => void checkFormat(command.opts<InputOptions>()));
@@ -42,12 +46,13 @@ export function withInputOptions(command: Command): Command {
 
 /** Opens the file for rejects, which the caller closes. */
 export function openAccount(
-  { csv, rejects, fromLine }: InputOptions,
+  options: InputOptions,
   inputs: readonly BigIntStats[],
   storeDirectory?: string,
 ): IngestAccount {
+  const { csv, rejects, fromLine } = options;
   const file = rejects === undefined ? undefined : new RejectsFile(rejects, inputs, storeDirectory);
-  return new IngestAccount(csv ? 'row' : 'line', fromLine, file);
+  return new IngestAccount(csv ? 'row' : formatOf(options) === 'json' ? 'element' : 'line', fromLine, file);
 }
 
 /** `maxAge` is the retention that the records will be under. */

@@ -8,8 +8,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
-import { parseStreamName } from './arguments.ts';
-import { confirmBesideInput } from './confirm-settings.ts';
+import { parsePath, parseStreamName } from './arguments.ts';
 import { examples } from './help.ts';
 import type { IngestAccount, Stored } from './ingest-account.ts';
 import { appendInput, type InputOptions, openAccount, withInputOptions } from './ingest-input.ts';
@@ -21,7 +20,13 @@ import { RenewingTarget } from './renewing-target.ts';
 import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
 import { inlineOption, type StoreOptions } from './store-command.ts';
 import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
-import { type StreamSettings, streamOptionsOf, withStreamSettings } from './stream-settings.ts';
+import {
+  applySettings,
+  checkSettings,
+  type StreamSettings,
+  streamOptionsOf,
+  withStreamSettings,
+} from './stream-settings.ts';
 
 interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {}
 
@@ -43,13 +48,13 @@ export function ingestCommand(): Command {
   const command = storeCommand('ingest')
     .summary('append the lines of standard input or of files to a stream')
     .description(
-      'Durably appends the lines of standard input or of files to a stream, one record per line. Creates the store ' +
-        `and the stream if they do not exist. Ctrl-C stops cleanly: a pipe gets ${LAST_LINES_SECONDS} seconds to ` +
-        'end, and all whole lines read by then are stored and counted. With a URL, the records of other writers may ' +
-        'lie between them, and a lost connection ends the command.',
+      'Durably appends standard input or files to a stream, one record for each line, CSV row or JSON element. ' +
+        'Creates the store and the stream if they do not exist. Ctrl-C stops cleanly: a pipe gets ' +
+        `${LAST_LINES_SECONDS} seconds to end, and all whole lines read by then are stored and counted. With a URL, ` +
+        'the records of other writers may lie between them, and a lost connection ends the command.',
     )
     .argument('<stream>', 'name of the stream', parseStreamName)
-    .argument('[files...]', 'files to read in this order; - or none is standard input');
+    .argument('[files...]', 'files to read in this order; - or none is standard input', collectPath);
   return withStreamSettings(withInputOptions(command))
     .addOption(objectsOption())
     .addOption(inlineOption())
@@ -61,6 +66,7 @@ export function ingestCommand(): Command {
         'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
         'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
         'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
+        'millrace ingest ./data trail --json-path Records --timestamp-field eventTime trail.json.gz',
         'millrace ingest ./data archive old/*.gz --json',
         'millrace read ./data events --json | millrace ingest ./copy events --format records',
         'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
@@ -71,6 +77,11 @@ export function ingestCommand(): Command {
       const files = (given.length === 0 ? ['-'] : given).map((file) => (file === '-' ? undefined : file));
       return interruptible((signal) => ingest(store, stream, files, options, signal));
     });
+}
+
+function collectPath(text: string, earlier: string[] = []): string[] {
+  earlier.push(parsePath(text));
+  return earlier;
 }
 
 /** Each input is decoded by itself, with its own CSV header. The first failure ends the command. */
@@ -159,9 +170,10 @@ async function appendTo(
 ): Promise<Outcome> {
   const known = await store.findStream(name, signal);
   const before = await known?.info();
-  if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
-  const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options, known?.config));
-  let stream = known && (await configured());
+  await checkSettings(options, known);
+  if (known !== undefined) await applySettings(options, known);
+  const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options));
+  let stream = known;
   const failed = new AbortController();
   let expired: Kept | undefined;
   const renew = async ({ config }: StreamAccess): Promise<AppendTarget> => {
@@ -213,9 +225,7 @@ async function appendAt(
   const { expectedOffset } = options;
   const known = await (expectedOffset === 0 ? store.findStream(name, signal) : existingStream(store, name, signal));
   const before = await known?.info();
-  if (known !== undefined) await confirmBesideInput(options, before, (range) => known.read(range));
-  // Settings that contradict each other must be refused before anything is stored.
-  streamOptionsOf(options, known?.config);
+  await checkSettings(options, known);
   const collector = new RecordCollector();
   const input = new BoundedAppender(collector);
   let { kept } = input;
@@ -233,8 +243,7 @@ async function appendAt(
     rest = 'absent';
     next = expectedOffset + input.kept.records;
     kept = { ...input.kept, firstOffset: expectedOffset, nextOffset: next };
-    const settings = streamOptionsOf(options, stream.config);
-    if (Object.keys(settings).length > 0) await stream.configure(settings);
+    await applySettings(options, stream);
   });
   if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
   return { kept, next, failure, rest: isRefusal(failure) ? 'void' : rest };
@@ -283,7 +292,7 @@ function interruption(signal: AbortSignal, hasPipeEnded: boolean = false): Millr
 
 async function printSummary(
   name: string,
-  { kept, next, failure, rejected, columns }: Result,
+  { kept, next, failure, rejected, columns, account }: Result,
   { json, csv, rejects }: IngestOptions,
 ): Promise<void> {
   const { firstOffset = next, nextOffset = next, records } = kept;
@@ -301,9 +310,7 @@ async function printSummary(
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
   const aside =
-    rejects === undefined
-      ? ''
-      : `; ${counted(rejected, csv ? 'rejected row' : 'rejected line')} set aside in ${rejects}`;
+    rejects === undefined ? '' : `; ${counted(rejected, `rejected ${account.noun}`)} set aside in ${rejects}`;
   await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept in ${name}: ${offsets}${aside}\n`);
   if (columns.length > 0) await print(`${counted(columns.length, 'column')}: ${quote(columns.join(', '))}\n`);
 }

@@ -10,10 +10,12 @@ import { parseHeader } from './arguments.ts';
 export function withFormatOptions(command: Command): Command {
   const format = new Option(
     '--format <format>',
-    'lines: each line is a value; records: lines as read --json prints them, with keys, timestamps and headers',
+    'lines (default): each line is a value; json: each element of an array, or each value of a sequence; records: ' +
+      'lines as read --json prints them, with keys, timestamps and headers',
   );
   return command
-    .addOption(format.choices(LINE_FORMATS).default('lines'))
+    .addOption(format.choices(LINE_FORMATS))
+    .option('--json-path <name>', 'read the elements of this array inside JSON, such as Records or hits.hits')
     .option('--csv', 'read CSV, and store each row as a JSON object of strings, named by the header')
     .option('--separator <character>', 'separator of CSV cells (default: a comma, semicolon, tab or |)', parseSeparator)
     .addOption(
@@ -39,7 +41,7 @@ export function withFormatOptions(command: Command): Command {
     .addOption(
       new Option(
         '--date-order <order>',
-        'whether 01/02/2016 in the timestamp field has the day or the month first',
+        'whether 01/02/2016 in the timestamp field has the day or the month first; ymd reads 201602011200',
       ).choices(DATE_ORDERS),
     )
     .option(
@@ -48,7 +50,7 @@ export function withFormatOptions(command: Command): Command {
       parseHeader,
     )
     .option('--crlf', 'strip CRLF as well as LF line endings; otherwise the CR stays in the record')
-    .option('--raw', 'split at LF only, and do not decode gzip, byte order marks (UTF-8, UTF-16) or CR line endings');
+    .option('--raw', 'split any bytes at LF only: decode no gzip, zstd, byte order mark or CR line ending');
 }
 
 export function parseLine(text: string): number {

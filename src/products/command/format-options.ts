@@ -13,7 +13,9 @@ import type { DateOrder } from '../../units/calendar-day.ts';
 import { usageError } from './usage.ts';
 
 export interface FormatOptions {
-  readonly format: LineFormat;
+  /** Default `json` with a path, and otherwise `lines`. */
+  readonly format?: LineFormat | undefined;
+  readonly jsonPath?: string;
   readonly keyField?: string;
   readonly timestampField?: string;
   readonly timestampUnit?: TimestampUnit;
@@ -32,7 +34,9 @@ export interface FormatOptions {
 const NAMES: OptionNames = {
   raw: '--raw',
   lines: '--format lines',
+  json: '--format json',
   records: '--format records',
+  path: '--json-path',
   unit: '--timestamp-unit',
   order: '--date-order',
   csv: '--csv',
@@ -51,13 +55,22 @@ export function checkFormat(given: FormatOptions): FormatOptions {
   }
   if (given.csv === undefined && given.singleHeader) throw usageError('--single-header requires --csv');
   if (given.csv === undefined && given.quote) throw usageError('--quote requires --csv');
-  if (given.csv && given.raw) throw usageError('--csv reads text, and must not be combined with --raw');
-  if (given.format === 'lines') return given;
-  if (given.csv) throw usageError('--csv must not be combined with --format records');
+  if (given.dateOrder === 'ymd' && given.timestampUnit !== undefined) {
+    throw usageError('--date-order ymd reads numbers as dates, and must not be combined with --timestamp-unit');
+  }
+  const format = formatOf(given);
+  if (given.jsonPath !== undefined && format !== 'json') throw usageError('--json-path requires --format json');
+  if (format === 'lines') return given;
+  if (given.csv) throw usageError(`--csv must not be combined with --format ${format}`);
+  if (format === 'json') return given;
   if (given.keyField !== undefined)
-    throw usageError('--key-field requires --format lines: records have their own keys');
+    throw usageError('--key-field requires --format lines or json: records have their own keys');
   if (given.timestampField === undefined) return given;
-  throw usageError('--timestamp-field requires --format lines: records have their own timestamps');
+  throw usageError('--timestamp-field requires --format lines or json: records have their own timestamps');
+}
+
+export function formatOf({ format, jsonPath }: FormatOptions): LineFormat {
+  return format ?? (jsonPath === undefined ? 'lines' : 'json');
 }
 
 function checkColumns(columns: readonly string[], options: FormatOptions): void {
@@ -83,11 +96,12 @@ export async function lineOptionsOf(
   warn: Warn,
   onHeader: (text: Buffer, names: readonly (string | undefined)[]) => void = () => undefined,
 ): Promise<LineInputOptions> {
-  const { format, keyField, timestampField, timestampUnit, dateOrder, header, crlf, raw } = options;
+  const { jsonPath, keyField, timestampField, timestampUnit, dateOrder, header, crlf, raw } = options;
   // Only this loads the parser.
   const csv = options.csv && (await import('../lines/csv-table.ts'));
   return {
-    format,
+    format: formatOf(options),
+    jsonPath,
     keyField,
     timestampField,
     timestampUnit,
@@ -100,6 +114,7 @@ export async function lineOptionsOf(
     names: NAMES,
     pace: (taken) => taken,
     warn,
-    table: csv && new csv.CsvTable({ ...options, maxRowBytes: RECORD_BYTES_DEFAULT, warn, onHeader }),
+    table:
+      csv && new csv.CsvTable({ ...options, maxRowBytes: RECORD_BYTES_DEFAULT, optionNames: NAMES, warn, onHeader }),
   };
 }

@@ -91,7 +91,7 @@ export async function commitBatchBody(
   return { firstOffsets: await batch.commit(signal && { signal }), ...(warnings.length > 0 && { warnings }) };
 }
 
-/** Returns warnings about the first timestamp that looks like seconds, expired record and ignored field. */
+/** Returns warnings about the first timestamp that looks like seconds, and the first expired record. */
 async function addAppends(
   batch: Batch,
   appends: readonly Append[],
@@ -102,13 +102,12 @@ async function addAppends(
   let pauseAt = ITEMS_AT_ONCE;
   let warning: string | undefined;
   let expired: string | undefined;
-  let ignored: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
     const spool = nextSpool();
     for (const json of elementsOf(records, ITEMS_MAX + 1)) {
       const where = `appends[${part}].records[${spool.length}]`;
-      const record = recordOf(json, where, '', (what) => (ignored ??= `${where}: ${what}`));
+      const record = recordOf(json, where, '');
       checkLimits(record, where, stream.maxRecordBytes);
       items += 1 + (record.headers?.length ?? 0);
       if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
@@ -121,7 +120,7 @@ async function addAppends(
     }
     batch.appendSpool(stream, spool, expectedOffset);
   }
-  return [warning, expired, ignored].filter((text) => text !== undefined);
+  return [warning, expired].filter((text) => text !== undefined);
 }
 
 function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {

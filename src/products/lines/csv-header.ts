@@ -1,12 +1,13 @@
 /** Finds the separator and the header of CSV text. Where the first rows leave a doubt, the user has to say. */
 import { isUtf8 } from 'node:buffer';
 import { required } from '../../base/assert.ts';
+import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { reorderedTest } from './csv-reordered.ts';
-import { type CsvRow, csvRows, isEmptyRow, QUOTE_FAULTS, warnOfJoinedRows } from './csv-rows.ts';
+import { type CsvRow, csvRows, isEmptyRow, joinedRowsProblem, QUOTE_FAULTS } from './csv-rows.ts';
 import { neededColumns } from '../../text/field-record.ts';
-import { formOf, type Warn } from '../../text/input-forms.ts';
+import { jsonFormOf, type OptionNames, type Warn } from '../../text/input-forms.ts';
 import { refuse } from '../../text/json-line.ts';
 import type { Dialect } from '../../text/table-shape.ts';
 
@@ -20,6 +21,7 @@ export interface HeaderOptions extends Pick<Dialect, 'quote'> {
   readonly singleHeader?: boolean | undefined;
   readonly keyField?: string | undefined;
   readonly timestampField?: string | undefined;
+  readonly optionNames: OptionNames;
   readonly warn: Warn;
 }
 
@@ -105,7 +107,7 @@ function givenHeader(
   if (options.headerLine === undefined && first.cells.some((cell) => cell !== cell.trim()))
     options.warn(`line ${first.line}: spaces around values are stored`);
   if (columns.length === 1 && given === undefined && SEPARATORS.some((each) => columns[0]?.includes(each)))
-    options.warn(`--columns names one column, ${quote(columns.join())}: separate several names by commas`);
+    throw invalid(`--columns names one column, ${quote(columns.join())}: separate names by commas, or set --separator`);
   const names = columns.map((name) => name.trim() || undefined);
   const written = first.cells.length === names.length ? first.cells.map((cell) => cell.trim()) : undefined;
   // A first row with these names, in upper or lower case, is skipped as any repeated header is.
@@ -115,7 +117,7 @@ function givenHeader(
     return { separator, names, replaced: isNames ? written : undefined, end: start, nextLine: line };
   if (first.fault === 'open' && canWait) return undefined;
   if (first.fault === 'open' || first.fault === 'unpaired') throw refuse(first.line, QUOTE_FAULTS[first.fault]);
-  warnOfJoinedRows(first, separator, names.length, options);
+  refuseJoinedRows(first, { ...options, separator }, names.length);
   return { separator, names, replaced: written, end: start + first.text.length + 1, nextLine: first.nextLine };
 }
 
@@ -139,7 +141,7 @@ function writtenHeader(
   const isTied = table.length > 0 && table.length === second?.table.length;
   const isAgreed = headerLine === undefined ? table.length > 1 && table[0] === header : header.fault === undefined;
   if (canWait && rows.length < SAMPLE_ROWS && (isTied || !isAgreed)) return undefined;
-  checkText(header);
+  checkText(header, options.optionNames);
   if (headerLine === undefined) refuseTitle(header, sample, suggest);
   if (header.fault !== undefined) throw refuse(header.line, QUOTE_FAULTS[header.fault]);
   if (isTied && header.cells.length > 1) {
@@ -149,7 +151,7 @@ function writtenHeader(
   const names = namesOf(header, rows, suggest);
   checkFields(header, names, rows, options, suggest);
   warnOfDoubts(header, rows, options, suggest);
-  warnOfJoinedRows(header, separator, names.length, options);
+  refuseJoinedRows(header, { ...options, separator }, names.length);
   const end = start + header.start + header.text.length + 1;
   return { separator: names.length > 1 ? separator : (given ?? ','), names, end, nextLine: header.nextLine };
 }
@@ -196,11 +198,16 @@ function sampleOf(text: Buffer, dialect: Dialect, line: number, beginsWithHeader
   return { separator: dialect.separator, rows, table };
 }
 
-function checkText({ line, text }: CsvRow): void {
+function refuseJoinedRows(row: CsvRow, dialect: Dialect, width: number): void {
+  const problem = joinedRowsProblem(row, dialect, width);
+  if (problem !== undefined) throw refuse(row.line, problem);
+}
+
+function checkText({ line, text }: CsvRow, names: OptionNames): void {
   const [first = ''] = text.toString('latin1').split('\n', 1);
   const form = /^\s*\{\s*"/.test(first)
     ? 'the input looks like JSON lines, which need no --csv'
-    : formOf(Buffer.from(first.trimEnd(), 'latin1'));
+    : jsonFormOf(Buffer.from(first, 'latin1'), names)?.advice;
   if (form !== undefined) throw refuse(line, `expected a CSV header; ${form}`);
   if (!isUtf8(text)) throw refuse(line, NOT_UTF8);
 }

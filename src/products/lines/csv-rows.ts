@@ -3,10 +3,7 @@
  * the last row of a live input, and could not go on behind a malformed one.
  */
 import { CsvError, type Options, parse } from 'csv-parse/sync';
-import type { Warn } from '../../text/input-forms.ts';
-import type { Dialect } from '../../text/table-shape.ts';
-
-type Doubting = Pick<Dialect, 'quote'> & { readonly warn: Warn };
+import { type Dialect, doubtsQuotes } from '../../text/table-shape.ts';
 
 export interface CsvRow {
   readonly line: number;
@@ -79,17 +76,19 @@ export function isEmptyRow({ cells, fault }: CsvRow): boolean {
 }
 
 /**
- * Warns if a cell has line breaks, and the first and the last line would each be a row of `width` cells without
- * quoting. Two stray quotes in such an input join all rows between them. Returns whether that may be so.
+ * The problem of a row with line breaks whose first and last line would each be a row of `width` cells without quoting.
+ * Two stray quotes in such an input join all rows between them.
  */
-export function warnOfJoinedRows(row: CsvRow, separator: string, width: number, options: Doubting): boolean {
-  const { line, nextLine, text } = row;
-  if (nextLine === line + 1) return false;
+export function joinedRowsProblem(
+  { line, nextLine, text }: CsvRow,
+  dialect: Dialect,
+  width: number,
+): string | undefined {
+  if (nextLine === line + 1 || !doubtsQuotes(dialect)) return undefined;
   const ends = [text.subarray(0, text.indexOf(NEWLINE)), text.subarray(text.lastIndexOf(NEWLINE) + 1)];
-  if (ends.some((end) => countOf(end, separator) !== width - 1)) return false;
+  if (ends.some((end) => countOf(end, dialect.separator) !== width - 1)) return undefined;
   const doubt = `lines ${line} to ${nextLine - 1} look like rows, but quotes join them into one`;
-  if (options.quote === undefined) options.warn(`${doubt}: if that is right, add --quote double; ${NO_QUOTING}`);
-  return true;
+  return `${doubt}: if that is right, add --quote double; ${NO_QUOTING}`;
 }
 
 /** In a cell that does not begin with a quote, one can only stand for itself, as in `5" disk`. */

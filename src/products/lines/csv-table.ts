@@ -7,7 +7,7 @@ import { MIB } from '../../limits/limits.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
 import { reorderedTest } from './csv-reordered.ts';
-import { type CsvRow, csvRows, isEmptyRow, NO_QUOTING, QUOTE_FAULTS, warnOfJoinedRows } from './csv-rows.ts';
+import { type CsvRow, csvRows, isEmptyRow, joinedRowsProblem, NO_QUOTING, QUOTE_FAULTS } from './csv-rows.ts';
 import { refuse } from '../../text/json-line.ts';
 import { type TableShape, tableShape } from '../../text/table-shape.ts';
 import type { Rows, Table } from './line-appender.ts';
@@ -36,7 +36,6 @@ export class CsvTable implements Table {
   #names: readonly string[] = [];
   #isReordered: (cells: readonly string[]) => boolean = () => false;
   #hasWarned = false;
-  #hasWarnedOfQuotes = false;
 
   constructor(options: CsvOptions) {
     this.#options = options;
@@ -103,7 +102,7 @@ export class CsvTable implements Table {
         this.#held.push(text.subarray(row.start));
         break;
       }
-      problem = this.#problemOfRest(row);
+      problem = this.#problemOfRest(row, header);
       if (problem !== undefined) break;
       rows.push(row);
       this.#line = row.nextLine;
@@ -120,7 +119,11 @@ export class CsvTable implements Table {
   #takeHeader(isLast: boolean): CsvHeader | undefined {
     const text = this.#held.take();
     const isFull = text.length > HEAD_BYTES_MAX;
-    const header = findHeader(text, !isLast && !isFull, this.#options);
+    const { columns, headerLine } = this.#options;
+    // Without a header, the first row may be as long as any other.
+    const isCut = isFull && (columns === undefined || headerLine !== undefined);
+    const head = isCut ? text.subarray(0, text.lastIndexOf(LINE_END, HEAD_BYTES_MAX) + 1) : text;
+    const header = findHeader(head, !isLast && !isFull, this.#options);
     if (header === undefined && isFull) throw invalid(`the CSV header must be in the first ${HEAD_BYTES_MAX} bytes`);
     this.#held.push(text.subarray(header?.end ?? 0));
     if (header === undefined) return undefined;
@@ -135,9 +138,11 @@ export class CsvTable implements Table {
   }
 
   /** What makes the rows behind this one doubtful too, so that setting it aside would not help. */
-  #problemOfRest({ line, cells, fault }: CsvRow): string | undefined {
+  #problemOfRest(row: CsvRow, { separator, names }: CsvHeader): string | undefined {
+    const { line, cells, fault } = row;
     if (fault === 'open' || fault === 'unpaired') return QUOTE_FAULTS[fault];
-    if (!this.#isReordered(cells)) return undefined;
+    if (!this.#isReordered(cells))
+      return joinedRowsProblem(row, { separator, quote: this.#options.quote }, names.length);
     return (
       'the row holds the names of the columns in another order: if it is data, add --single-header; if another ' +
       `file begins on line ${line}, ingest that by itself instead of resuming`
@@ -149,8 +154,6 @@ export class CsvTable implements Table {
     const { line, cells, fault } = row;
     if (fault !== undefined) throw refuse(line, QUOTE_FAULTS[fault]);
     if (isEmptyRow(row)) return BLANK;
-    if (!this.#hasWarnedOfQuotes)
-      this.#hasWarnedOfQuotes = warnOfJoinedRows(row, separator, names.length, this.#options);
     if (!isUtf8(row.text)) throw refuse(line, NOT_UTF8);
     if (cells.length !== names.length) {
       const remedy = this.#options.quote === 'none' ? 'cannot be read with --quote none' : 'must be in quotes';

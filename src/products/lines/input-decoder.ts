@@ -1,46 +1,70 @@
-/** Recognises compression and encodings by the first bytes of an input, and gives the text inside as UTF-8. */
+/** Gives the text inside an input as UTF-8. The first bytes tell gzip, zstd and a byte order mark, and nothing else. */
 import { invalid } from '../../errors/argument-checks.ts';
-import { gunzipped, isGzip } from './gunzip.ts';
+import { KIB } from '../../limits/limits.ts';
 import type { OptionNames } from '../../text/input-forms.ts';
-import { fromUtf16 } from './utf16.ts';
+import { compressionOf, decompressed } from './decompress.ts';
 
 export type Chunks = AsyncIterable<Buffer>;
 
-const HEAD_BYTES = 16;
+const HEAD_BYTES = 4;
 const NEWLINE = 10;
-
-/** By their first bytes in hexadecimal. No text begins so: each has a control character or invalid UTF-8. */
-const UNDECODED: readonly (readonly [signature: RegExp, form: string, remedy: string])[] = [
-  [/^(?:fffe0000|0000feff)/, 'UTF-32', 'iconv -f UTF-32 -t UTF-8'],
-  [/^1f8b08/, 'gzip inside gzip', 'zcat'],
-  [/^504b0304/, 'a zip archive', 'unzip -p'],
-  [/^377abcaf271c/, 'a 7z archive', '7z x -so'],
-  [/^(?:28b52ffd|502a4d18)/, 'compressed with zstd', 'zstd -dc'],
-  [/^fd377a585a00/, 'compressed with xz', 'xz -dc'],
-  [/^04224d18/, 'compressed with lz4', 'lz4 -dc'],
-  [/^425a683[1-9]314159265359.{8}0[0-6]/, 'compressed with bzip2', 'bzip2 -dc'],
-];
+/** Where the next of several concatenated files begins. */
+const LATER_MARK = /(?<=[\r\n])\ufeff/g;
+/** A bit for NUL and each other control character that neither terminals nor separators of fields use. */
+const NOT_TEXT = 0b11_1111_1111_0000_0000_0111_0001;
+const SAMPLE_BYTES: number = 8 * KIB;
+const STRAYS_MAX = 5;
 
 /**
- * Chunks that need no decoding stay where they lie. `bound` is applied to what gzip expands to. Throws for a form that
- * is recognised but not decoded. Without `names`, the input cannot be taken raw.
+ * Chunks that need no decoding stay where they lie. `bound` is applied to what a stranger's input expands to. Without
+ * `names`, the input cannot be taken raw.
  */
 export async function decoded(input: Chunks, names?: OptionNames, bound?: (chunks: Chunks) => Chunks): Promise<Chunks> {
   const orRaw = (purpose: string): string => (names === undefined ? '' : `, or use ${names.raw} ${purpose}`);
   let start = await startOf(input);
-  if (isGzip(start.head)) {
-    const expanded = gunzipped(start.from(0), orRaw('if it is other binary data'));
+  const compression = compressionOf(start.head);
+  if (compression !== undefined) {
+    const expanded = decompressed(start.from(0), compression, bound !== undefined, orRaw('if it is other binary data'));
     start = await startOf(bound?.(expanded) ?? expanded);
   }
   const hex = start.head.toString('hex');
-  const undecoded = UNDECODED.find(([signature]) => signature.test(hex));
-  if (undecoded !== undefined) {
-    await start.close();
-    const [, form, remedy] = undecoded;
-    throw invalid(`the input is ${form}: convert it with ${remedy}${orRaw('to store its bytes')}`);
+  const encoding = hex.startsWith('fffe') ? 'utf-16le' : hex.startsWith('feff') ? 'utf-16be' : undefined;
+  const text = encoding ? fromUtf16(start.from(0), encoding) : start.from(hex.startsWith('efbbbf') ? 3 : 0);
+  return unlessBinary(text, orRaw('to cut its bytes at each LF'));
+}
+
+async function* fromUtf16(chunks: Chunks, encoding: string): AsyncGenerator<Buffer> {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  let last = ' ';
+  const decode = (chunk?: Buffer): string => {
+    try {
+      return decoder.decode(chunk, { stream: chunk !== undefined });
+    } catch {
+      throw invalid(`the UTF-16 input ${chunk ? 'has an unpaired surrogate' : 'is truncated inside a character'}`);
+    }
+  };
+  for await (const chunk of chunks) {
+    const text = last + decode(chunk);
+    last = text.slice(-1);
+    yield Buffer.from(text.replace(LATER_MARK, '').slice(1));
   }
-  if (hex.startsWith('fffe') || hex.startsWith('feff')) return fromUtf16(start.from(2), hex.startsWith('feff'));
-  return start.from(hex.startsWith('efbbbf') ? 3 : 0);
+  decode();
+}
+
+/** A run of one byte counts once, as a crash leaves a run of NUL in a log. No line waits for the rest of the sample. */
+async function* unlessBinary(chunks: Chunks, advice: string): AsyncGenerator<Buffer> {
+  let [left, strays, last] = [SAMPLE_BYTES, 0, -1];
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length && left > 0; at += 1, left -= 1) {
+      const byte = chunk[at] as number;
+      if (byte < 32 && byte !== last) strays += (NOT_TEXT >> byte) & 1;
+      last = byte;
+    }
+    if (strays > STRAYS_MAX) {
+      throw invalid(`the input is binary, and not text in UTF-8: unpack it or convert it to text${advice}`);
+    }
+    yield chunk;
+  }
 }
 
 /** An input whose first bytes were read. */

@@ -4,20 +4,9 @@
  */
 import type { PackedValues } from '../../internal.ts';
 import { isJson, type Warn } from '../../text/input-forms.ts';
-import {
-  afterSpace,
-  JsonProblem,
-  OPEN_BRACE,
-  OPEN_BRACKET,
-  QUOTE,
-  scanJson,
-  TO_CLOSING,
-} from '../../text/json-scanner.ts';
+import { afterSpace, OPEN_BRACE, OPEN_BRACKET, QUOTE, TO_CLOSING } from '../../text/json-scanner.ts';
 
-const [NEWLINE, SPACE] = [0x0a, 0x20];
-const SCANNED_BYTES = 4_096;
-/** An escape or a literal that is cut off looks wrong from its first byte on. */
-const TOKEN_BYTES = 6;
+const SPACE = 0x20;
 const REMEDY = "json().read() stops at such a record unless it has onInvalid: 'skip'";
 
 /** Warns of the first line that is no JSON, in an input that begins with a JSON object or array. */
@@ -55,30 +44,6 @@ export class JsonLinesWatch {
     this.#state = 'done';
     this.#warn(`line ${line} is ${what}, but is stored as a record among JSON lines: ${REMEDY}`);
   }
-}
-
-/** The warning, in ASCII, for a request's body that is stored as one record. */
-export function singleBodyWarning(body: Buffer, mediaType: string): string | undefined {
-  const start = afterSpace(body, body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf ? 3 : 0);
-  const isDeclared = mediaType === 'application/json';
-  if (!isDeclared && (mediaType !== 'text/plain' || body[start] !== OPEN_BRACE)) return undefined;
-  const end = body.indexOf(NEWLINE, start);
-  if (end > 0 && afterSpace(body, end) < body.length && isJson(body.subarray(start, end))) {
-    return 'the body looks like JSON lines, but is stored as one record: format=lines stores one per line';
-  }
-  if (!isDeclared || mayBeJson(body, start)) return undefined;
-  return `the body is not one JSON value in UTF-8 without a byte order mark, but is stored as one record: ${REMEDY}`;
-}
-
-function mayBeJson(body: Buffer, start: number): boolean {
-  if (body.length <= SCANNED_BYTES) return isJson(body);
-  try {
-    scanJson(body.subarray(0, SCANNED_BYTES));
-  } catch (error) {
-    if (!(error instanceof JsonProblem)) throw error;
-    if (error.position < SCANNED_BYTES - TOKEN_BYTES) return false;
-  }
-  return body[start] === QUOTE || isEnclosed(body, start, body.length) || isJson(body);
 }
 
 /** The index of the first line from `from` on that is not enclosed, or the number of lines. */

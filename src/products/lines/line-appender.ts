@@ -4,7 +4,7 @@ import type { LineMemory } from '../../codec/line-memory.ts';
 import { PackedValues, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
-import type { FormWatch } from '../../text/input-forms.ts';
+import type { FormGate } from './form-gate.ts';
 import type { JsonLinesWatch } from './json-doubts.ts';
 import { LineCutter } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
@@ -56,8 +56,10 @@ export interface LineOptions {
   readonly reader?: LineReader | undefined;
   /** Stages the usual lines in place of the reader. */
   readonly kernel?: KernelReader | undefined;
-  /** Is shown the first lines. */
-  readonly watch?: FormWatch | undefined;
+  /** Lines pass it before they become records. */
+  readonly gate?: FormGate | undefined;
+  /** As for the `LineCutter`. */
+  readonly jsonAdvice?: string | undefined;
   /** Is shown all lines. */
   readonly jsonWatch?: JsonLinesWatch | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
@@ -70,21 +72,23 @@ export class LineAppender {
   readonly #appender: BoundedAppender;
   readonly #cutter: LineCutter;
   readonly #reader: LineReader | undefined;
-  readonly #watch: FormWatch | undefined;
+  readonly #gate: FormGate | undefined;
   readonly #jsonWatch: JsonLinesWatch | undefined;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
   readonly #kernel: KernelReader | undefined;
   /** Those that are not handed to the appender yet. */
   #records = new StagedRecords();
+  /** The number of the first line that has not passed the gate. */
+  #nextLine = 1;
 
   /** Others may use the memory while a call waits. */
   constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
-    const { maxLineBytes, measuredBytes, trim, reader, watch } = options;
+    const { maxLineBytes, measuredBytes, trim, reader, meter, jsonAdvice } = options;
     this.#appender = appender;
-    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, options.meter);
+    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, meter, jsonAdvice);
     this.#reader = reader;
-    this.#watch = watch;
+    this.#gate = options.gate;
     this.#jsonWatch = options.jsonWatch;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
@@ -96,24 +100,28 @@ export class LineAppender {
     return this.#cutter.lines;
   }
 
-  /** Bytes that are kept of a line whose end has not arrived. */
+  /** Bytes that are kept of a line whose end has not arrived, or that the gate holds. */
   get pendingBytes(): number {
-    return this.#cutter.pendingBytes;
+    return this.#cutter.pendingBytes + (this.#gate?.heldBytes ?? 0);
   }
 
   /** Appends the lines that end in `chunk`, also those in front of one that is refused; resolves when it takes more. */
   async push(chunk: Buffer): Promise<void> {
-    for (const lines of this.#cutter.cut(chunk)) await this.#append(lines, false);
+    for (const lines of this.#cutter.cut(chunk)) await this.#pass(lines, false);
   }
 
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
-    for (const lines of this.#cutter.end()) await this.#append(lines, true);
+    for (const lines of this.#cutter.end()) await this.#pass(lines, true);
     if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
   }
 
+  async #pass(lines: PackedValues, isUnended: boolean): Promise<void> {
+    for (const part of this.#gate?.pass(lines) ?? [lines]) await this.#append(part, isUnended);
+  }
+
   #append(all: PackedValues, isUnended: boolean): Promise<void> {
-    const next = this.#cutter.lines + 1;
+    const next = (this.#nextLine += all.length);
     if (this.#table !== undefined) {
       const lines = this.#table.belowHeader(all);
       this.#ledger.reach(this.#table.line);
@@ -126,16 +134,8 @@ export class LineAppender {
     this.#ledger.take(first, lines.length);
     this.#ledger.reach(next);
     this.#appender.append(lines);
-    for (let index = 0; index < lines.length; index += 1) if (!this.#show(lines, index)) break;
     this.#jsonWatch?.see(lines, first, isUnended);
     return this.#appender.room();
-  }
-
-  /** Whether the watch wanted the line. */
-  #show(lines: Pick<Rows, 'value'>, index: number): boolean {
-    if (this.#watch === undefined || this.#watch.isDone) return false;
-    this.#watch.see(lines.value(index));
-    return true;
   }
 
   /** Appends what each step has staged, also in front of a fault. */
@@ -183,7 +183,6 @@ export class LineAppender {
     const [kernel, table, ledger] = [this.#kernel, this.#table, this.#ledger];
     if (kernel === undefined || (table !== undefined && table.shape === undefined)) return unsure(index, lines.length);
     if (first + index < ledger.fromLine) return unsure(index, Math.min(lines.length, ledger.fromLine - first));
-    if (this.#watch?.isDone === false) return unsure(index, index + 1);
     const stretch = kernel.stage(lines, index, this.#records, table?.shape, table?.isOpen);
     const { sureEnd, length } = stretch;
     if (sureEnd === index) return stretch;
@@ -217,7 +216,6 @@ export class LineAppender {
       return;
     }
     this.#ledger.take(line, 1);
-    this.#show(rows, index);
   }
 }
 

@@ -4,7 +4,7 @@ import type { LineMemory } from '../../codec/line-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { PackedValues } from '../../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
-import { listForm } from '../../text/input-forms.ts';
+import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import type { LineMeter } from './record-meter.ts';
 
 const NEWLINE = 10;
@@ -17,13 +17,15 @@ export class LineCutter {
   readonly #measuredBytes: number;
   readonly #trim: boolean;
   readonly #meter: LineMeter | undefined;
+  readonly #jsonAdvice: string | undefined;
   /** The beginning of a line whose end has not arrived. */
   readonly #pending: ByteCollector = new ByteCollector();
   #lines = 0;
 
   /**
    * `trim`: of `\r\n` at the end of a line neither is part of it. `measuredBytes`: where lines are values, one that is
-   * too long is read this far, so that its error has the details of a record that is too large.
+   * too long is read this far, so that its error has the details of a record that is too large. `jsonAdvice` is
+   * for a first line that is too long and begins as JSON does.
    */
   constructor(
     memory: LineMemory,
@@ -31,7 +33,9 @@ export class LineCutter {
     trim: boolean,
     measuredBytes: number = maxLineBytes,
     meter?: LineMeter,
+    jsonAdvice?: string,
   ) {
+    this.#jsonAdvice = jsonAdvice;
     this.#meter = meter;
     this.#memory = memory;
     this.#maxLineBytes = maxLineBytes;
@@ -127,7 +131,9 @@ export class LineCutter {
     const { length: bytes } = beginning;
     const measured = bytes > this.#measuredBytes ? {} : { bytes, maxRecordBytes: this.#maxLineBytes };
     const line = this.#lines + 1;
-    const advice = listForm(beginning) ?? 'each record must be one line that ends with a newline';
+    const first = beginning[afterSpace(beginning, 0)];
+    const isJson = line === 1 && (first === OPEN_BRACE || first === OPEN_BRACKET);
+    const advice = (isJson ? this.#jsonAdvice : undefined) ?? 'each record must be one line that ends with a newline';
     return new MillraceError(
       'ERR_MILLRACE_RECORD_TOO_LARGE',
       `line ${line} exceeds ${this.#maxLineBytes} bytes: ${advice}`,

@@ -4,20 +4,26 @@ import { LARGE_BODY_BYTES } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
-import { FormWatch } from '../../text/input-forms.ts';
+import { FormGate } from './form-gate.ts';
+import { generalAdvice, innerAdvice, type OptionNames, type Warn } from '../../text/input-forms.ts';
+import { JsonSplitter } from '../../text/json-splitter.ts';
+import { afterSpace, OPEN_BRACKET } from '../../text/json-scanner.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { JsonLinesWatch } from './json-doubts.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { KernelReader } from '../../text/kernel-reader.ts';
-import { type LastId, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
+import { type LastId, type LineReader, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
 import { recordMeter } from './record-meter.ts';
 
 export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledger' | 'table'> {
-  /** Decode nothing, and end lines at LF only. */
+  /** With the format `json`, the path of the array that holds the records. */
+  readonly jsonPath?: string | undefined;
+  /** Decode nothing, refuse no form of input, and end lines at LF only. */
   readonly raw: boolean;
   /** Of `\r\n` at the end of a line neither is part of it. */
   readonly crlf: boolean;
   readonly maxLineBytes: number;
-  /** Limits what gzip expands to. */
+  /** Limits what compressed input expands to. */
   readonly bound?: (chunks: Chunks) => Chunks;
   /**
    * Waits for the lines of a chunk to be taken, and for whatever else has to come before the next chunk. `heldBytes`
@@ -36,13 +42,35 @@ export async function appendLines(
   appender: BoundedAppender,
   options: LineInputOptions,
 ): Promise<void> {
-  const { format, raw, crlf, names, warn, pace, ledger, table } = options;
+  const { format, raw, names, warn, pace, ledger } = options;
+  const sink = (format === 'json' ? elementSink : lineSink)(memory, appender, options);
+  const heldBytes = (): number => sink.heldBytes();
+  for await (const chunk of raw ? input : await decoded(input, names, options.bound))
+    await pace(sink.push(chunk), heldBytes);
+  await pace(sink.end(), heldBytes);
+  const { count } = sink.lines;
+  if (ledger !== undefined && count + 1 < ledger.fromLine) {
+    const noun = format === 'json' ? 'element' : 'line';
+    warn(`the input ends at ${noun} ${count}, and all ${noun}s before ${noun} ${ledger.fromLine} are skipped`);
+  }
+}
+
+/** Takes the decoded chunks of an input. */
+interface Sink {
+  readonly lines: LineAppender;
+  heldBytes(): number;
+  push(chunk: Buffer): Promise<void>;
+  end(): Promise<void>;
+}
+
+function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineInputOptions): Sink {
+  const { format, raw, crlf, names, warn, ledger, table } = options;
   // Each line gets a publishing id, so CR ends lines only in text that could not be stored otherwise.
   const isNumbered = options.firstPublishingId !== undefined;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
   const isParsed = table !== undefined || parsesLines(options);
-  const watch = raw || format === 'records' || table !== undefined ? undefined : new FormWatch(names, warn);
+  const gate = raw || table !== undefined || (ledger?.fromLine ?? 1) > 1 ? undefined : new FormGate(names, isParsed);
   const lastId: LastId = { id: undefined };
   const reader = lineReader(options, isParsed, lastId);
   const lines = new LineAppender(memory, appender, {
@@ -51,27 +79,90 @@ export async function appendLines(
     // A ledger may skip such a line, or set it aside whole.
     meter: format === 'records' && ledger === undefined ? recordMeter(options.maxRecordBytes) : undefined,
     trim: crlf && table === undefined,
-    reader,
+    reader: reader && isParsed && table === undefined ? advising(reader, names) : reader,
     kernel: reader && KernelReader.of(options, lastId),
     ledger,
     table,
-    watch,
+    gate,
+    jsonAdvice: gate && `for JSON that is not one value per line, ${generalAdvice(names)}`,
     jsonWatch: raw || isParsed ? undefined : new JsonLinesWatch(warn),
   });
   const crLines = raw ? undefined : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, crlf, warn });
-  const heldBytes = (): number => lines.pendingBytes + (crLines?.heldBytes ?? 0);
-  const push = async (chunk: Buffer): Promise<void> => {
-    for (const part of crLines?.push(chunk) ?? [chunk]) if (part.length > 0) await lines.push(part);
+  return {
+    lines,
+    heldBytes: () => lines.pendingBytes + (crLines?.heldBytes ?? 0),
+    async push(chunk) {
+      for (const part of crLines?.push(chunk) ?? [chunk]) if (part.length > 0) await lines.push(part);
+    },
+    async end() {
+      if (crLines !== undefined) await lines.push(crLines.end());
+      await lines.end();
+      gate?.end(warn, crLines?.keepsReturns === true);
+    },
   };
-  const end = async (): Promise<void> => {
-    if (crLines !== undefined) await lines.push(crLines.end());
-    await lines.end();
-    if (ledger !== undefined && lines.count + 1 < ledger.fromLine) {
-      warn(`the input ends at line ${lines.count}, and all lines before line ${ledger.fromLine} are skipped`);
+}
+
+/** Each element of JSON becomes a line, whose number is that of the element. */
+function elementSink(memory: LineMemory, appender: BoundedAppender, options: LineInputOptions): Sink {
+  const { jsonPath, names, ledger } = options;
+  const maxLineBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
+  const splitter = new JsonSplitter(jsonPath, maxLineBytes);
+  const named = (text: string): string =>
+    text.replace(/^line (\d+)/, (_, number: string) => splitter.placeOf(Number(number)).name);
+  const warn: Warn = (warning) => options.warn(named(warning));
+  const { csv: _csv, ...otherNames } = names;
+  const read = lineReader({ ...options, names: otherNames, warn });
+  const reader: LineReader | undefined =
+    read &&
+    ((bytes, line) => {
+      try {
+        return read(bytes, line);
+      } catch (error) {
+        if (!isMillraceError(error)) throw error;
+        const advice = line === 1 && splitter.isSequence ? innerAdvice(bytes, names, false) : undefined;
+        throw reworded(error, named(error.message), advice, { byte: splitter.placeOf(line).byte });
+      }
+    });
+  const lines = new LineAppender(memory, appender, {
+    maxLineBytes,
+    reader,
+    kernel: read && KernelReader.of(options),
+    ledger,
+  });
+  let ofSoleValue: string | undefined;
+  const take = async (parts: Iterable<Buffer>): Promise<void> => {
+    for (const part of parts) {
+      const isSole = lines.count === 0 && part.length > 0 && part.indexOf('\n') === part.length - 1;
+      if (isSole && splitter.isSequence && !parsesLines(options)) ofSoleValue = innerAdvice(part, names, true);
+      await lines.push(part);
     }
-    watch?.end(crLines?.keepsReturns);
   };
-  for await (const chunk of raw ? input : await decoded(input, names, options.bound))
-    await pace(push(chunk), heldBytes);
-  await pace(end(), heldBytes);
+  return {
+    lines,
+    heldBytes: () => splitter.heldBytes,
+    push: (chunk) => take(splitter.push(chunk)),
+    async end() {
+      await take(splitter.end());
+      if (lines.count === 1 && ofSoleValue !== undefined) warn(`the input is stored as one record: ${ofSoleValue}`);
+    },
+  };
+}
+
+/** The error for a first line that holds the records names the option that reads them. */
+function advising(reader: LineReader, names: OptionNames): LineReader {
+  return (bytes, line) => {
+    try {
+      return reader(bytes, line);
+    } catch (error) {
+      if (line > 1 || !isMillraceError(error)) throw error;
+      const isArray = bytes[afterSpace(bytes, 0)] === OPEN_BRACKET;
+      const advice = isArray ? `${names.json} reads the elements of arrays` : innerAdvice(bytes, names, false);
+      throw reworded(error, error.message, advice);
+    }
+  };
+}
+
+function reworded(error: MillraceError, message: string, advice?: string, details: object = {}): MillraceError {
+  const text = advice === undefined ? message : `${message}; ${advice}`;
+  return new MillraceError(error.code, text, { details: { ...error.details, ...details } });
 }

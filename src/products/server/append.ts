@@ -7,11 +7,11 @@ import { LARGE_BODY_BYTES, MIB } from '../../limits/limits.ts';
 import { BoundedAppender } from '../lines/bounded-appender.ts';
 import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
 import { expiredWarning } from '../../errors/expired-warning.ts';
-import { singleBodyWarning } from '../lines/json-doubts.ts';
 import { checkLimits, LINE_FORMATS } from '../../text/line-reader.ts';
 import { headersOfText, type LineRecord } from '../../text/record-line.ts';
 import { secondsWarning } from '../../text/seconds-warning.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
+import { readTime } from '../../units/place.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
 import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
 import { mediaTypeOf, withBody } from './body.ts';
@@ -20,7 +20,9 @@ import type { Exchange } from './exchange.ts';
 import { conditionally, passes } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import type { PublisherTurn } from './publisher-order.ts';
+import { placeOf } from './query-time.ts';
 import { decoded } from './router.ts';
+import { checkSingleBody } from './single-body.ts';
 
 const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application/jsonl', 'application/ndjson']);
 const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
@@ -70,7 +72,7 @@ export async function append(exchange: Exchange): Promise<void> {
  * a byte once it is decoded. Record lines may name any id.
  */
 function idsMax(exchange: Exchange): number {
-  if (isOfLines(exchange) && exchange.query('format') !== 'lines') return Infinity;
+  if (isOfLines(exchange) && (exchange.query('format') ?? 'records') === 'records') return Infinity;
   const { headers } = exchange.request;
   const isPlain = headers['content-encoding'] === undefined && exchange.query('raw') === 'true';
   const bytes = isPlain || !isOfLines(exchange) ? headers['content-length'] : undefined;
@@ -80,15 +82,19 @@ function idsMax(exchange: Exchange): number {
 /** Whoever says how lines are to be read sends lines, whatever a client such as curl calls them. */
 function isOfLines(exchange: Exchange): boolean {
   return (
-    LINES.has(mediaTypeOf(exchange)) || ['format', ...FIELD_QUERY].some((name) => exchange.query(name) !== undefined)
+    LINES.has(mediaTypeOf(exchange)) ||
+    ['format', 'jsonPath', ...FIELD_QUERY].some((name) => exchange.query(name) !== undefined)
   );
 }
 
 /** Checks the media type and the query, before a stream is created. */
 function appenderOf(exchange: Exchange): AppendBody {
   const mediaType = mediaTypeOf(exchange);
+  if (mediaType.startsWith('multipart/')) {
+    throw badRequest(415, 'a form is not taken: send the file as the body, as with curl --data-binary @file');
+  }
   if (isOfLines(exchange)) return appendMany.bind(undefined, exchange, lineQueryOf(exchange));
-  if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange));
+  if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange), exchange.queryFlag('raw'));
   const known = 'application/x-ndjson for many records, application/octet-stream for one';
   throw badRequest(415, `unsupported content type ${mediaType === '' ? '(none)' : quote(mediaType)}: send ${known}`);
 }
@@ -131,6 +137,7 @@ function headersOf(exchange: Exchange): Pick<LineRecord, 'headers'> {
 async function appendOne(
   exchange: Exchange,
   options: AppendOptions & AppendCondition,
+  isRaw: boolean,
   stream: Stream,
   position?: Publishing,
 ): Promise<void> {
@@ -139,8 +146,7 @@ async function appendOne(
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
   // An append copies its value. The answer is wrapped, so that the body is freed without waiting for it.
   const { answer } = await withBody(exchange, maxBytes, (value) => {
-    const doubt = singleBodyWarning(value, mediaTypeOf(exchange));
-    if (doubt !== undefined) exchange.warn(doubt);
+    if (!isRaw) checkSingleBody(value, mediaTypeOf(exchange));
     const signal = exchange.withdrawal;
     return {
       answer:
@@ -157,14 +163,13 @@ async function appendOne(
 
 function optionsOf(exchange: Exchange): AppendOptions & AppendCondition {
   if (exchange.queryFlag('crlf')) throw badRequest(400, 'query parameter crlf is only allowed when appending lines');
-  if (exchange.queryChoice('raw', 'true', ['true', 'false']) === 'false') {
-    exchange.warn('query parameter raw=false is ignored: a single record is never decoded');
-  }
   const key = exchange.query('key');
-  const timestamp = exchange.query('timestamp');
+  const timestamp = /^\d+$/.test(exchange.query('timestamp') ?? '')
+    ? exchange.queryNumber('timestamp', 0, 0, Number.MAX_SAFE_INTEGER)
+    : placeOf(exchange, 'timestamp', readTime)?.timestamp;
   return {
     ...(key === undefined ? {} : { key }),
-    ...(timestamp === undefined ? {} : { timestamp: exchange.queryNumber('timestamp', 0, 0, Number.MAX_SAFE_INTEGER) }),
+    ...(timestamp === undefined ? {} : { timestamp }),
     ...headersOf(exchange),
     ...conditionOf(exchange),
   };
@@ -177,7 +182,13 @@ function lineQueryOf(exchange: Exchange): LineQuery {
     }
   }
   const [keyField, timestampField, unit, order] = FIELD_QUERY.map((name) => exchange.query(name));
-  const format = exchange.queryChoice('format', 'records', LINE_FORMATS);
+  const jsonPath = exchange.query('jsonPath');
+  const format = exchange.queryChoice('format', jsonPath === undefined ? 'records' : 'json', LINE_FORMATS);
+  if (jsonPath !== undefined && format !== 'json')
+    throw badRequest(400, 'query parameter jsonPath requires format=json');
+  if (order === 'ymd' && unit !== undefined) {
+    throw badRequest(400, 'query parameter dateOrder=ymd must not be used with timestampUnit');
+  }
   if ((unit ?? order) !== undefined && timestampField === undefined) {
     throw badRequest(
       400,
@@ -185,12 +196,13 @@ function lineQueryOf(exchange: Exchange): LineQuery {
     );
   }
   const field = FIELD_QUERY.find((name) => exchange.query(name) !== undefined);
-  if (field !== undefined && format !== 'lines')
-    throw badRequest(400, `query parameter ${field} requires format=lines`);
+  if (field !== undefined && format === 'records')
+    throw badRequest(400, `query parameter ${field} requires format=lines or format=json`);
   const timestampUnit = unit === undefined ? undefined : exchange.queryChoice('timestampUnit', 'ms', TIMESTAMP_UNITS);
   const flags = { raw: exchange.queryFlag('raw'), crlf: exchange.queryFlag('crlf') };
   return {
     format,
+    jsonPath,
     keyField,
     timestampField,
     timestampUnit,

@@ -7,7 +7,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { KIB, METADATA_DEPTH_MAX } from '../../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
-import { gunzipped, isGzip } from '../lines/gunzip.ts';
+import { type Compression, compressionOf, decompressed } from '../lines/decompress.ts';
 import { type Chunks, startOf } from '../lines/input-decoder.ts';
 import { JsonProblem, scanJson } from '../../text/json-scanner.ts';
 import { ClientGone } from './connections.ts';
@@ -17,7 +17,11 @@ import { badRequest, type HttpError } from './problem.ts';
 /** The largest metadata fits with every character escaped. This bounds the number of values too. */
 const JSON_BYTES_MAX: number = 128 * KIB;
 const JSON_BODY_DEPTH_MAX: number = METADATA_DEPTH_MAX + 1;
-const GZIP: ReadonlySet<string> = new Set(['gzip', 'x-gzip']);
+const ENCODINGS: ReadonlyMap<string, Compression> = new Map([
+  ['gzip', 'gzip'],
+  ['x-gzip', 'gzip'],
+  ['zstd', 'zstd'],
+]);
 
 /** What the body is said to be, without parameters. */
 export function mediaTypeOf({ request }: Exchange): string {
@@ -30,22 +34,26 @@ export function mediaTypeOf({ request }: Exchange): string {
  */
 export function chunksOf({ request }: Exchange, maxBytes: number): Chunks {
   const encoding = (request.headers['content-encoding'] ?? 'identity').toLowerCase();
-  if (encoding !== 'identity' && !GZIP.has(encoding))
-    throw badRequest(415, `unsupported content encoding ${quote(encoding)}: send the body as gzip, or unencoded`);
+  const compression = ENCODINGS.get(encoding);
+  if (encoding !== 'identity' && compression === undefined)
+    throw badRequest(415, `unsupported content encoding ${quote(encoding)}: send the body as gzip, zstd or unencoded`);
   const announced = Number(request.headers['content-length'] ?? 0);
   if (announced > maxBytes) throw tooLarge(announced, maxBytes, 'bytes');
   const sent = bounded(sentChunks(request), maxBytes, 'bytes');
-  if (encoding === 'identity') return sent;
-  return boundedExpansion(declaredGzip(sent), maxBytes);
+  if (compression === undefined) return sent;
+  return boundedExpansion(asDeclared(sent, compression), maxBytes);
 }
 
-async function* declaredGzip(sent: Chunks): AsyncGenerator<Buffer> {
+async function* asDeclared(sent: Chunks, compression: Compression): AsyncGenerator<Buffer> {
   const start = await startOf(sent);
-  if (!isGzip(start.head)) {
+  if (compressionOf(start.head) !== compression) {
     await start.close();
-    throw badRequest(415, 'the body is not gzip, as Content-Encoding says: compress it, or remove the header');
+    throw badRequest(
+      415,
+      `the body is not ${compression}, as Content-Encoding says: compress it, or remove the header`,
+    );
   }
-  yield* gunzipped(start.from(0));
+  yield* decompressed(start.from(0), compression, true);
 }
 
 /** Throws 413 when what a body is decompressed to exceeds `maxBytes`. */

@@ -7,12 +7,13 @@ typedef struct {
 
 static Cell cells[COLUMNS];
 static struct {
-  u32 separator, has_quoting, columns, unnamed;
+  u32 separator, has_quoting, columns, unnamed, doubts_quotes;
 } table;
 
 /* `unnamed`: how many cells of a later header could be anything but a name. */
-EXPORT("configure_table") void configure_table(u32 separator, u32 has_quoting, u32 columns, u32 unnamed) {
-  table = (typeof(table)){separator, has_quoting, columns, unnamed};
+EXPORT("configure_table")
+void configure_table(u32 separator, u32 has_quoting, u32 columns, u32 unnamed, u32 doubts_quotes) {
+  table = (typeof(table)){separator, has_quoting, columns, unnamed, doubts_quotes};
 }
 
 /* The line behind the first one that leaves no quoted cell open. The caller's parser has the last word. */
@@ -135,8 +136,7 @@ static u32 read_csv(u32 *line) {
   const u8 *start = line_start(first);
   int is_blank = start == cells_end(*line), has_mark = is_same(start, (const u8 *)"\xef\xbb\xbf", 3);
   if (!is_blank && (has_mark || !cut_cells(line) || !is_data())) return UNSURE;
-  if (*line > first && !(settings.doubts & SPANS_ROWS) && has_table_width(first) && has_table_width(*line))
-    draft.doubts |= SPANS_ROWS;
+  if (*line > first && table.doubts_quotes && has_table_width(first) && has_table_width(*line)) return UNSURE;
   *line += 1;
   if (is_blank) return BLANK;
   if (settings.time >= 0 && !take_time(cells[settings.time].at, cells[settings.time].end)) return UNSURE;

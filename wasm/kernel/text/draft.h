@@ -17,7 +17,7 @@ enum { VALUES, FIELDS, RECORDS, CSV };
 /* What a row is. */
 enum { UNSURE, BLANK, RECORD };
 /* What the caller warns of, once for each input. */
-enum { EXPIRED = 1, LACKS_ZONE = 2, IN_1970 = 4, LIKE_SECONDS = 8, IGNORED_OFFSET = 16, SPANS_ROWS = 32 };
+enum { EXPIRED = 1, LIKE_SECONDS = 2 };
 
 static struct {
   u32 form, record_bytes_max, is_published, header_count, header_bytes, doubts;
@@ -80,14 +80,16 @@ static int take_time(const u8 *at, const u8 *end) {
   if (end - at > TIME_BYTES_MAX) return 0;
   while (at < end && *at == ' ') at++;
   while (at < end && end[-1] == ' ') end--;
-  int lacks_zone = 0;
-  i64 time = date_of(at, end, settings.date_order, &lacks_zone);
+  i64 time = date_of(at, end, settings.date_order);
+  if (time == NO_NUMBER && settings.date_order == YEAR_FIRST) time = date_in_digits(at, end);
   if (time == NO_NUMBER) {
     if (settings.power == NO_UNIT) return 0;
     time = scaled_number(at, end, settings.power);
     if (time < YEAR_0 || time >= YEAR_10000) return 0;
-    if (time > 0 && time < 365 * DAY) draft.doubts |= IN_1970;
-  } else if (lacks_zone) draft.doubts |= LACKS_ZONE;
+    /* A number of ten digits or more that lies in 1970 has too small a unit. */
+    if (time < 365 * DAY && time >= (settings.power < -3 ? 1e3 : settings.power < 0 ? 1e6 : 1e9) && settings.power <= 0)
+      return 0;
+  }
   draft.time = time;
   return 1;
 }

@@ -2,6 +2,8 @@
 
 /* Fewer than `json-field.ts` allows. */
 #define LEVELS_MAX 15
+/* As in `json-values.ts`. */
+#define NUMBER_BYTES_MAX 1000
 
 /* The members of the line, of a value in it, and of two more levels: a header, and its value in base64. */
 static Member outer[MEMBERS], inner[MEMBERS], pair[MEMBERS], wrapped[MEMBERS];
@@ -53,10 +55,11 @@ static int find_field(i32 count, const u8 *path, u32 length, Member *found) {
   return 0;
 }
 
-/* Returns 0 unless it is a string, a boolean, or an integer as JavaScript prints it. */
+/* Returns 0 unless it is a string, a boolean, or an integer in digits other than -0. */
 static u8 *put_key(u8 *out, const u8 *at, const u8 *end) {
   if (*at == '"') return put_unescaped(out, at + 1, end - 1);
-  int is_integer = integer_of(at, end) != NO_NUMBER && (at[0] != '-' || at[1] != '0');
+  int is_integer = end - at <= NUMBER_BYTES_MAX && (at[0] != '-' || at[1] != '0');
+  for (const u8 *digit = at + (*at == '-'); is_integer && digit < end; digit++) is_integer = is_digit(*digit);
   return is_integer || *at == 't' || *at == 'f' ? put_bytes(out, at, end - at) : 0;
 }
 
@@ -112,7 +115,7 @@ static u32 read_record(i32 count) {
   if (id && (draft.id = natural_of(id->value, id->value_end)) < 0) return UNSURE;
   if (time && (draft.time = integer_of(time->value, time->value_end)) == NO_NUMBER) return UNSURE;
   if (draft.time >= 1e8 && draft.time < 1e11) draft.doubts |= LIKE_SECONDS;
-  if (offset && !time) draft.doubts |= IGNORED_OFFSET;
+  if (offset && !time) return UNSURE;
   i32 header_count = headers ? members_of(headers->value, headers->value_end, inner) : 0, key_bytes = -1, value_bytes;
   if (header_count < 0) return UNSURE;
   u8 *out = begin_record(header_count > 0);

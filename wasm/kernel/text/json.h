@@ -12,7 +12,8 @@ enum { INVALID, VALID, TOO_DEEP };
 
 /* Of the last scan. `members` counts those of the outermost value, of which no more than MEMBERS are noted. */
 static struct {
-  u32 members, has_line_break, has_lone_surrogate;
+  u32 members, has_line_break, has_lone_surrogate, has_space;
+  u8 *end;
 } scanned;
 
 /* Control characters, and bytes that are not ASCII. */
@@ -71,7 +72,8 @@ INLINE u32 unescaped(u32 letter) {
 INLINE int is_space(u32 byte) { return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n'; }
 
 INLINE u8 *after_space(u8 *at) {
-  for (; __builtin_expect(*at <= ' ', 0) && is_space(*at); at++) scanned.has_line_break |= *at == '\r' || *at == '\n';
+  for (; __builtin_expect(*at <= ' ', 0) && is_space(*at); at++)
+    scanned.has_space = 1, scanned.has_line_break |= *at == '\r' || *at == '\n';
   return at;
 }
 
@@ -153,8 +155,8 @@ INLINE u8 *after_scalar(u8 *at) {
   return at && (*at | 32) == 'e' ? after_digits(at + 1 + (at[1] == '+' || at[1] == '-')) : at;
 }
 
-/* The byte at `end` is 0, which ends every token. */
-INLINE u32 scan_ended(u8 *at, const u8 *end, Member *members) {
+/* The byte at `end` is 0, which ends every token. `is_prefix`: anything may follow the value, from `scanned.end` on. */
+INLINE u32 scan_ended(u8 *at, const u8 *end, Member *members, int is_prefix) {
   /* A bit for each open value: whether it is an object. */
   u64 objects = 0;
   u32 depth = 0, count = 0;
@@ -182,6 +184,7 @@ INLINE u32 scan_ended(u8 *at, const u8 *end, Member *members) {
     /* A value has ended, and with it maybe those around it. */
     for (;; depth--, objects >>= 1, at++) {
       if (depth == 1) member->value_end = at;
+      if (depth == 0 && is_prefix) return scanned.end = at, VALID;
       at = after_space(at);
       if (depth == 0 || *at != (objects & 1 ? '}' : ']')) break;
     }
@@ -197,7 +200,7 @@ static u32 scan(u8 *at, u8 *end, Member *members) {
   u8 behind = *end;
   *end = 0;
   scanned.has_line_break = scanned.has_lone_surrogate = 0;
-  u32 verdict = scan_ended(at, end, members);
+  u32 verdict = scan_ended(at, end, members, 0);
   *end = behind;
   return verdict;
 }

@@ -64,8 +64,8 @@ INLINE i64 midnight_of(i32 year, i32 month, i32 day) {
   return (365 * year + year / 4 - year / 100 + year / 400 + in_year - DAYS_TO_1970) * DAY;
 }
 
-/* Of day and month, where both come before the year. */
-enum { NO_ORDER, DAY_FIRST, MONTH_FIRST };
+/* Of day and month, where both come before the year, or of a date in digits. */
+enum { NO_ORDER, DAY_FIRST, MONTH_FIRST, YEAR_FIRST };
 
 /* Takes a day at `*from`: three numbers with one of - / . between them, of which the first or the last is the year. */
 INLINE i64 day_of(const u8 **from, const u8 *end, u32 order) {
@@ -85,7 +85,8 @@ INLINE i64 day_of(const u8 **from, const u8 *end, u32 order) {
     return midnight_of(year, second, day);
   }
   /* `calendar-day.ts` takes a lower number for an offset. */
-  if (order == NO_ORDER || end - at < 4 || (year = natural_of(at, at + 4)) < 1500) return NO_NUMBER;
+  if (order == NO_ORDER || order == YEAR_FIRST) return NO_NUMBER;
+  if (end - at < 4 || (year = natural_of(at, at + 4)) < 1500) return NO_NUMBER;
   *from = at + 4;
   return order == DAY_FIRST ? midnight_of(year, second, first) : midnight_of(year, first, second);
 }
@@ -101,22 +102,29 @@ static i64 zone_of(const u8 *at, const u8 *end) {
   return (*at == '+' ? 60000LL : -60000LL) * size;
 }
 
-/*
- * Of ISO 8601 with its dashes and colons, and of forms without a zone such as 2014/7/1 9:05 and 3/14/2015 9:05:00 PM.
- * Sets `*lacks_zone` where UTC is assumed.
- */
-static i64 date_of(const u8 *start, const u8 *end, u32 order, int *lacks_zone) {
+/* Of 20260131, with hours, minutes and seconds behind it as far as they go. */
+static i64 date_in_digits(const u8 *at, const u8 *end) {
+  u32 length = end - at;
+  if (length < 8 || length > 14 || length % 2 != 0 || natural_of(at, end) < 0) return NO_NUMBER;
+  i64 time = midnight_of(natural_of(at, at + 4), two_digits(at + 4, end), two_digits(at + 6, end));
+  u32 hours = two_digits(at + 8, end) % 100, minutes = two_digits(at + 10, end) % 100;
+  u32 seconds = two_digits(at + 12, end) % 100;
+  if (time == NO_NUMBER || hours > 23 || minutes > 59 || seconds > 59) return NO_NUMBER;
+  return time + 1000 * (3600 * hours + 60 * minutes + seconds);
+}
+
+/* Of ISO 8601 with its dashes and colons, and of forms without a zone such as 2014/7/1 9:05 and 3/14/2015 9:05:00 PM. */
+static i64 date_of(const u8 *start, const u8 *end, u32 order) {
   const u8 *at = start;
   i64 time = day_of(&at, end, order);
   int is_iso = at == start + 10 && start[4] == '-';
-  *lacks_zone = !is_iso;
   if (time == NO_NUMBER || at == end) return time;
   u8 mark = *at++;
   u32 hours = short_number(&at, end), minutes = two_digits(at + 1, end), seconds = 0;
   is_iso &= at == start + 13;
   if ((mark != ' ' && (!is_iso || (mark | 32) != 't')) || *at != ':') return NO_NUMBER;
   at += 3;
-  /* It may be a period, as in 08:00-09:00, which deserves a warning. */
+  /* It may be a period, as in 08:00-09:00, which is refused. */
   if (mark == ' ' && end - at > 5 && *at != ':' && end[-6] == '-') return NO_NUMBER;
   if (at < end && *at == ':') {
     seconds = two_digits(at + 1, end);
@@ -130,7 +138,7 @@ static i64 date_of(const u8 *start, const u8 *end, u32 order, int *lacks_zone) {
     at = end;
   }
   time += 1000 * (3600 * hours + 60 * minutes + seconds);
-  if ((*lacks_zone = at == end)) return time;
+  if (at == end) return time;
   i64 east = is_iso ? zone_of(at, end) : NO_NUMBER;
   return east == NO_NUMBER ? NO_NUMBER : time - east;
 }

@@ -1,0 +1,86 @@
+/** Decompresses gzip and zstd as they arrive, no further ahead than their reader. */
+import type { Gunzip, ZstdDecompress } from 'node:zlib';
+import { Signal } from '../../base/signal.ts';
+import { invalid } from '../../errors/argument-checks.ts';
+import { KIB } from '../../limits/limits.ts';
+
+export type Compression = 'gzip' | 'zstd';
+
+/** The second is of the skippable frame with which `pzstd` begins. */
+const ZSTD_MAGIC = /^(?:28b52ffd|502a4d18)/;
+/** Some runtimes inflate all of a write however slow the reader is, and deflate expands a thousandfold. */
+const WRITE_BYTES: number = 16 * KIB;
+const OUTPUT_BYTES: number = 64 * KIB;
+/** 8 MiB, as RFC 9659 allows over HTTP. By default, a frame may ask for 128 MiB. */
+const SHARED_WINDOW_LOG = 23;
+
+export function compressionOf(head: Buffer): Compression | undefined {
+  const hex = head.toString('hex');
+  return hex.startsWith('1f8b08') ? 'gzip' : ZSTD_MAGIC.test(hex) ? 'zstd' : undefined;
+}
+
+/**
+ * All members or frames, one after the other. Each chunk is used up before the next is asked for. `isShared`: many
+ * inputs may be open at once. `advice` ends errors.
+ */
+export async function* decompressed(
+  chunks: AsyncIterable<Buffer>,
+  compression: Compression,
+  isShared: boolean,
+  advice: string = '',
+): AsyncGenerator<Buffer> {
+  const corrupt = (reason: string): Error =>
+    reason.includes('too much memory')
+      ? invalid('the window of the zstd input is too large: compress it without --long and --ultra')
+      : invalid(
+          `the ${compression} input is truncated or corrupt (${reason}): check it with ${compression} -t${advice}`,
+        );
+  const zlib = await import('node:zlib');
+  const params = isShared ? { [zlib.constants.ZSTD_d_windowLogMax]: SHARED_WINDOW_LOG } : {};
+  // Otherwise Node takes the first bytes of a frame that was cut off for the end.
+  const strict = { chunkSize: OUTPUT_BYTES, params, rejectGarbageAfterEnd: true };
+  const stream =
+    compression === 'gzip' ? zlib.createGunzip({ chunkSize: OUTPUT_BYTES }) : zlib.createZstdDecompress(strict);
+  const changed = new Signal();
+  for (const event of ['readable', 'error']) stream.on(event, () => changed.notify());
+  let writtenBytes = 0;
+  try {
+    for await (const chunk of chunks) {
+      for (let at = 0; at < chunk.length; at += WRITE_BYTES) {
+        const part = chunk.subarray(at, at + WRITE_BYTES);
+        const partStart = writtenBytes;
+        if (stream.bytesWritten === partStart)
+          yield* outputOf(stream, changed, corrupt, (done) => stream.write(part, done));
+        writtenBytes += part.length;
+        // zlib stops at a zero behind a member, and would drop whatever follows without an error.
+        const unread = part.subarray(Math.max(0, stream.bytesWritten - partStart));
+        if (unread.some((byte) => byte !== 0)) throw corrupt('data follows its padding');
+      }
+    }
+    if (stream.bytesWritten === writtenBytes)
+      yield* outputOf(stream, changed, corrupt, (done) => stream.once('end', done).end());
+  } finally {
+    stream.destroy();
+  }
+}
+
+/** What zlib gives until `step` is done. Iterating over the stream would drop what it holds when an error comes. */
+async function* outputOf(
+  stream: Gunzip | ZstdDecompress,
+  changed: Signal,
+  corrupt: (reason: string) => Error,
+  step: (done: () => void) => void,
+): AsyncGenerator<Buffer> {
+  const state = { isDone: false };
+  step(() => {
+    state.isDone = true;
+    changed.notify();
+  });
+  for (;;) {
+    const output = stream.read() as Buffer | null;
+    if (output !== null) yield output;
+    else if (stream.errored !== null) throw corrupt(stream.errored.message);
+    else if (state.isDone) return;
+    else await changed.wait();
+  }
+}
