@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
-import { PassThrough } from 'node:stream';
-import { suite, test, type TestContext } from 'node:test';
+import { after, suite, test, type TestContext } from 'node:test';
 import { confirmSettings } from '../../src/products/cli/confirm-settings.ts';
 import type { StreamSettings } from '../../src/products/cli/stream-settings.ts';
 import type { RecordInput, Stream } from '../../src/index.ts';
-import { coded, openStore } from '../support/test-store.ts';
+import { served } from '../server/server-fixture.ts';
+import { openStore, StoreFolder } from '../support/test-store.ts';
+import { CliHost } from './cli-process.ts';
 
 const DAY = 86_400_000;
+const host = new CliHost();
+after(() => host.end());
 
 async function streamWith(t: TestContext, records: readonly RecordInput[]): Promise<Stream> {
   const stream = await (await openStore(t)).stream('s');
@@ -18,59 +21,67 @@ function aged(...days: number[]): RecordInput[] {
   return days.map((age) => ({ value: '0123456789', timestamp: Date.now() - age * DAY }));
 }
 
-/** What the user is asked, who has typed `typed`. By default, no limit has a unit. */
-async function asked(stream: Stream, settings: StreamSettings, typed = 'y\n', ttys = [true, true]): Promise<string> {
-  const input = Object.assign(new PassThrough().end(typed), { isTTY: ttys[0] === true });
-  const output = Object.assign(new PassThrough(), { isTTY: ttys[1] === true });
-  const given = { unitless: ['max-age', 'max-bytes'], ...settings };
-  await confirmSettings(given, await stream.info(), (options) => stream.read(options), { input, output });
-  return String(output.read() ?? '');
+/** Empty if the settings are taken. */
+async function refusal(stream: Stream, settings: StreamSettings): Promise<string> {
+  return confirmSettings(settings, await stream.info(), (options) => stream.read(options)).then(() => '', String);
 }
 
-suite('the question before a setting deletes records', () => {
-  test('counts the records that a shorter age deletes, flushed or not', async (t) => {
+suite('a setting that would remove records', () => {
+  test('is refused with the count of those that a shorter age removes', async (t) => {
     const stream = await streamWith(t, aged(9, 8, 1));
-    assert.match(await asked(stream, { maxAge: 7 * DAY }), /^s holds 3 records \(30 B\)\.\n--max-age 7d deletes 2 of/);
-    assert.match(await asked(stream, { maxAge: 30 }), /30ms deletes all of them.*\n.*\[y\/N\] $/);
-    assert.equal(await asked(stream, { maxAge: 10 * DAY }), '');
-    assert.equal(await asked(stream, { maxAge: Number.MAX_SAFE_INTEGER }), '');
+    assert.match(
+      await refusal(stream, { maxAge: 7 * DAY }),
+      /--max-age 7d would remove 2 of the 3 records in s.*--yes/,
+    );
+    assert.match(await refusal(stream, { maxAge: 30 }), /30ms would remove 3 of/);
+    assert.equal(await refusal(stream, { maxAge: 30, yes: true }), '');
+    assert.equal(await refusal(stream, { maxAge: 10 * DAY }), '');
+    assert.equal(await refusal(stream, { maxAge: Number.MAX_SAFE_INTEGER }), '');
     await stream.trim(2);
-    assert.equal(await asked(stream, { maxAge: 7 * DAY }), '');
+    assert.equal(await refusal(stream, { maxAge: 7 * DAY }), '');
   });
 
   test('knows that a young record keeps those behind it, and one from the far future does not', async (t) => {
-    assert.equal(await asked(await streamWith(t, aged(1, 9)), { maxAge: 7 * DAY }), '');
-    assert.match(await asked(await streamWith(t, aged(-9, 9, 1)), { maxAge: 7 * DAY }), /deletes 2 of them/);
-    assert.equal(await asked(await streamWith(t, aged(-9, 1)), { maxAge: 7 * DAY }), '');
+    assert.equal(await refusal(await streamWith(t, aged(1, 9)), { maxAge: 7 * DAY }), '');
+    assert.match(await refusal(await streamWith(t, aged(-9, 9, 1)), { maxAge: 7 * DAY }), /remove 2 of/);
+    assert.equal(await refusal(await streamWith(t, aged(-9, 1)), { maxAge: 7 * DAY }), '');
   });
 
-  test('is asked for a size below what the stream holds, unless the limit was as low before', async (t) => {
+  test('may be a size below what the stream holds, unless the limit was as low before', async (t) => {
     const stream = await streamWith(t, aged(0, 0, 0));
-    assert.match(await asked(stream, { maxBytes: 10 }), /--max-bytes 10 deletes the oldest 20 B/);
-    assert.equal(await asked(stream, { maxBytes: 30, maxAge: 'none', deletionDeadline: 1 }), '');
+    assert.match(await refusal(stream, { maxBytes: 10 }), /--max-bytes 10B would remove about 2 of/);
+    assert.equal(await refusal(stream, { maxBytes: 30, maxAge: 'none', deletionDeadline: 1 }), '');
     await stream.configure({ retention: { maxBytes: 10 } });
-    assert.equal(await asked(stream, { maxBytes: 10 }), '');
+    assert.equal(await refusal(stream, { maxBytes: 10 }), '');
   });
 
-  test('is asked only about the limits that seem to lack a unit', async (t) => {
-    const stream = await streamWith(t, [...aged(9, 8), { key: 'a', value: null }]);
-    const settings = { maxAge: 30, maxBytes: 10, cleanup: 'compact' } as const;
-    assert.equal(await asked(stream, { ...settings, unitless: [] }), '');
-    assert.doesNotMatch(await asked(stream, { ...settings, unitless: ['max-bytes'] }), /max-age|cleanup/);
+  test('may be key compaction, once a key is replaced or deleted', async (t) => {
+    const stream = await streamWith(t, [{ value: 'x' }, { key: 'a', value: '1' }, { key: 'b', value: '1' }]);
+    assert.equal(await refusal(stream, { cleanup: 'compact' }), '');
+    await stream.appendMany([
+      { key: 'a', value: '2' },
+      { key: 'b', value: null },
+    ]);
+    assert.match(await refusal(stream, { cleanup: 'compact' }), /--cleanup compact would remove 3 of the 5/);
   });
 
-  test('takes anything but yes for no', async (t) => {
-    const stream = await streamWith(t, aged(1));
-    for (const typed of ['n\n', '\n', 'yeah\n', '']) {
-      await assert.rejects(asked(stream, { maxAge: 30 }, typed), coded('ERR_MILLRACE_ABORTED', 'unchanged', '--yes'));
-    }
-    assert.notEqual(await asked(stream, { maxAge: 30 }, ' YES \n'), '');
-  });
-
-  test('is not asked with --yes, or in a pipe', async (t) => {
-    const stream = await streamWith(t, aged(1));
-    assert.equal(await asked(stream, { maxAge: 30, yes: true }, ''), '');
-    assert.equal(await asked(stream, { maxAge: 30 }, '', [false, true]), '');
-    assert.equal(await asked(stream, { maxAge: 30 }, '', [true, false]), '');
-  });
+  for (const where of ['a directory', 'a server']) {
+    test(`changes nothing in ${where} without --yes, and a script may repeat it`, async (t) => {
+      const { store, server } = where === 'a server' ? await served(t) : { store: undefined, server: undefined };
+      const folder = new StoreFolder(t);
+      const writer = store ?? (await folder.open());
+      await (await writer.stream('s', { retention: { maxBytes: 1e9 } })).appendMany(aged(9, 8, 1));
+      if (store === undefined) await writer.close();
+      const place = server?.url ?? folder.dir;
+      for (const [command = '', ...flags] of [['configure'], ['ingest'], ['ingest', '--expected-offset', '3']]) {
+        const { code, stderr } = await host.run([command, place, 's', '--max-age', '7d', ...flags], 'new\n');
+        assert.deepEqual([code, /would remove 2 of the 3 records/.test(stderr)], [1, true], stderr);
+      }
+      assert.match(await host.succeed(['info', place, 's']), /records +3\n.*retention +1GB\n/s);
+      await host.succeed(['ingest', place, 's', '--max-age', '7d', '--yes'], 'new\n');
+      await host.succeed(['ingest', place, 's', '--max-age', '7d'], 'new\n');
+      const lifted = ['--max-bytes', 'none', '--deletion-deadline', '90s'];
+      assert.match(await host.succeed(['configure', place, 's', ...lifted]), /retention +7d\ndeletion deadline +90s/);
+    });
+  }
 });

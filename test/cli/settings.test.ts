@@ -11,14 +11,14 @@ after(() => {
 suite('settings, consumers and the beginning of a stream', () => {
   test('configure changes what it names and keeps the rest', async () => {
     const fixture = await storeWith({ values: ['a'] });
-    await host.succeed(['configure', fixture.store, 'values', '--max-bytes', '1kB', '--max-age', '2s']);
+    await host.succeed(['configure', fixture.store, 'values', '--max-bytes', '1kB', '--max-age', '2s', '--yes']);
     const changed = await host.succeed(['configure', fixture.store, 'values', '--max-age', 'none', '--json']);
     const { config } = JSON.parse(changed) as { config: object };
     assert.deepEqual(config, { compression: 'lz4', cleanup: 'delete', retention: { maxBytes: 1000 } });
-    await host.succeed(['configure', fixture.store, 'values', '--deletion-deadline', '600000']);
+    await host.succeed(['configure', fixture.store, 'values', '--deletion-deadline', '10m']);
     const lifted = await host.succeed(['configure', fixture.store, 'values', '--deletion-deadline', 'none', '--json']);
     assert.deepEqual((JSON.parse(lifted) as { config: object }).config, config);
-    assert.equal((await host.run(['configure', fixture.store, 'missing', '--max-age', '1'])).code, 1);
+    assert.equal((await host.run(['configure', fixture.store, 'missing', '--max-age', '1d'])).code, 1);
     fixture.remove();
   });
 
@@ -45,7 +45,7 @@ suite('settings, consumers and the beginning of a stream', () => {
   test('limits may have units', async () => {
     const fixture = await storeWith({ values: ['a'] });
     const limitsOf = async (age: string, bytes: string): Promise<unknown> => {
-      const limits = ['--max-age', age, '--max-bytes', bytes, '--json'];
+      const limits = ['--max-age', age, '--max-bytes', bytes, '--yes', '--json'];
       const changed = await host.succeed(['configure', fixture.store, 'values', ...limits]);
       return (JSON.parse(changed) as { config: { retention: object } }).config.retention;
     };
@@ -57,21 +57,22 @@ suite('settings, consumers and the beginning of a stream', () => {
     fixture.remove();
   });
 
-  test('a number without a unit keeps its meaning, with a warning', async () => {
+  test('a duration or a small limit without a unit is a usage error', async () => {
     const fixture = await storeWith({ values: ['a'] });
     const configure = ['configure', fixture.store, 'values'];
-    const bare = await host.run([...configure, '--max-age', '30', '--max-bytes', '10']);
-    assert.match(bare.stdout, /retention +10, 30ms/);
-    assert.match(
-      bare.stderr,
-      /^millrace: warning: --max-age 30 has no unit .*\nmillrace: warning: --max-bytes 10 .*\n$/,
-    );
-    const { code, stderr } = await host.run([...configure, '--deletion-deadline', '86400', '--json']);
-    assert.equal(code, 0);
-    assert.match((JSON.parse(stderr) as { warning: string }).warning, /means milliseconds/);
+    for (const args of [
+      [...configure, '--max-age', '30', '--yes'],
+      [...configure, '--max-bytes', '10'],
+      [...configure, '--deletion-deadline', '86400000'],
+      [...configure, '--max-age', '1d', '--lock-timeout', '30'],
+      ['gc', fixture.store, '--dry-run', '--min-age', '7776000'],
+      ['compact', fixture.store, '--compaction', 'tombstoneRetention=7'],
+    ]) {
+      const { code, stderr } = await host.run(args);
+      assert.deepEqual([code, /the unit/.test(stderr)], [2, true], stderr);
+    }
     assert.match(await host.succeed([...configure, '--max-age', 'unlimited', '--max-bytes', '1 GB']), /retention +1GB/);
     await host.succeed(['gc', fixture.store, '--dry-run', '--min-age', '2 days']);
-    assert.match((await host.run(['gc', fixture.store, '--dry-run', '--min-age', '7776000'])).stderr, /no unit/);
     fixture.remove();
   });
 

@@ -91,31 +91,20 @@ suite('output', () => {
   });
 });
 
-test('on a terminal a limit without a unit waits for a yes', { skip: noTerminal }, async () => {
-  for (const command of ['configure', 'ingest', `ingest < '${MAIN}'`]) {
-    const shown = await onTerminal(`${MILLRACE} ${command} ${fixture.store} orders --max-age 1; echo "exit $?"`, {});
-    assert.match(shown, /orders holds 40,000 records.*deletes all.*\[y\/N\].*ERR_MILLRACE_ABORTED.*exit 1/s);
-  }
-  assert.match((await shell(`${MILLRACE} info ${fixture.store} orders`)).stdout, /retention +unlimited/);
+test('on a terminal a limit that removes records is refused without a question', { skip: noTerminal }, async () => {
+  const shown = await onTerminal(`${MILLRACE} configure ${fixture.store} orders --max-age 1ms; echo "exit $?"`, {});
+  assert.match(shown, /^millrace: .*remove 40,000 of the 40,000 records.*--yes.*\s+exit 1/);
 });
 
-test('a script on a terminal is not asked about limits that say what they mean', { skip: noTerminal }, async () => {
-  for (const limit of ['--max-age 1ms', '--max-bytes 1B']) {
-    const own = await storeWith({ s: ['old'] });
-    const shown = await onTerminal(`${MILLRACE} configure ${own.store} s ${limit}; echo "exit $?"`, {});
-    own.remove();
-    assert.match(shown, /^stream .*exit 0/s);
+test('a record cannot steer a terminal, and a pipe gets its bytes', { skip: noTerminal }, async () => {
+  const value = 'a\tb \u001B]0;title\u0007 \u009B31m\rc';
+  const own = await storeWith({ s: [{ key: value, value, headers: [['\u009B', value]] }] });
+  for (const command of ['read', 'read --json', 'export']) {
+    const shown = await onTerminal(`${MILLRACE} ${command} ${own.store} s`, {});
+    assert.match(shown, /^[\t -~]*b \\u001b\]0;title\\u0007 \\u009b31m[\t -~]*\r\n$/, command);
   }
-});
-
-test('ingest takes the answer from the terminal, and all lines from its pipe', { skip: noTerminal }, async () => {
-  const own = await storeWith({ s: ['old'] });
-  const command = `printf 'n\\nn\\n' | ${MILLRACE} ingest ${own.store} s --max-age 1`;
-  const { stdout } = await shell('echo y | script --quiet --return --command "$COMMAND" /dev/null', {
-    COMMAND: command,
-  });
+  assert.equal((await shell(`${MILLRACE} read ${own.store} s`)).stdout, `${value}\n`);
   own.remove();
-  assert.match(stdout, /\[y\/N\].*2 records \(2 B\) kept/s);
 });
 
 suite('a reader that leaves early ends the command quietly', () => {

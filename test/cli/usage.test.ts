@@ -65,10 +65,12 @@ suite('usage', () => {
     ['a year for a time', ['read', 'dir', 's', '--from', '@2026'], /a date such as @2026-01-31/],
     ['the help of an unknown command', ['mill', '--help'], /unknown command 'mill'/],
     ['a stored offset without its consumer', ['offsets', 'x', 's', '--set', '41'], /such as billing=41/],
-    ['an unknown option', ['ls', '--limt', 'x'], /unknown option '--limt'/],
+    ['an unknown option', ['ls', '--limt', 'x'], /unknown option '--limt': write --limit/],
     ['a missing argument', ['read', 'x'], /missing required argument 'stream'/],
     ['one argument too many', ['ls', 'x', 'y'], /too many arguments/],
     ['a password in one too many', ['ls', 'x', 'postgres://me:secret@db/a'], /but got 2 \(see millrace ls --help\)/],
+    ['an address without a scheme', ['ingest', 'localhost:6455', 's'], /write http:\/\/localhost:6455.* \.\/localhost/],
+    ['a store in memory', ['serve', ':memory:'], /write \.\/:memory:/],
     ['an empty directory name', ['ls', ''], /directory path/],
     ['a stream name with a slash', ['info', 'x', '../../x'], /must not contain a slash/],
     ['a stream name with a control character', ['info', 'x', 'a\u0007b'], /control characters/],
@@ -90,17 +92,21 @@ suite('usage', () => {
     ['more threads than streams', ['load', 'x', '--threads', '2'], /--streams 2 or more/],
     ['a record without room for its stamp', ['load', 'x', '--size', '7'], /at least 8 bytes/],
     ['an unknown codec', ['ingest', 'x', 's', '--compression', 'zip'], /lz4 or none/],
-    ['an age in no unit', ['configure', 'x', 's', '--max-age', '7x'], /milliseconds, .* 7d/],
-    ['an age of nothing', ['configure', 'x', 's', '--max-age', '0d'], /milliseconds, .* 7d/],
-    ['a unit alone', ['configure', 'x', 's', '--max-age', 'd'], /milliseconds, .* 7d/],
+    ['an age in no unit', ['configure', 'x', 's', '--max-age', '7x'], /with the unit ms, .* 7d/],
+    ['an age of nothing', ['configure', 'x', 's', '--max-age', '0d'], /with the unit ms, .* 7d/],
+    ['a unit alone', ['configure', 'x', 's', '--max-age', 'd'], /with the unit ms, .* 7d/],
     ['a size in no unit', ['configure', 'x', 's', '--max-bytes', '1.5GiG'], /bytes .* 10GiB/],
     ['a size beyond all', ['configure', 'x', 's', '--max-bytes', '9999TiB'], /bytes .* 10GiB/],
     ['a port that is none', ['serve', 'x', '--port', '99999'], /integer from 0 to 65535/],
     ['no setting to change', ['configure', 'x', 's'], /specify at least one setting/],
     ['a switch that is none', ['verify', 'x', '--objects', 's3://abc/?conditionalWrites=0'], /must be true or false/],
-    ['a number with a unit', ['backups', 's3://abc/?partBytes=8MiB'], /partBytes of <target> must be an integer/],
+    ['a timeout without a unit', ['backups', 's3://abc/?requestTimeout=30'], /requestTimeout of <target> .* the unit/],
     ['a number out of range', ['backups', 's3://abc/?attempts=0'], /attempts must be an integer from 1 to 100/],
-    ['a parameter that is none', ['backups', 's3://abc/?constructor=1'], /conditionalWrites, .* not constructor/],
+    [
+      'a parameter that is none',
+      ['backups', 's3://abc/?constructor=1'],
+      /no parameter constructor: .* conditionalWrites, /,
+    ],
     ['a bucket without a name', ['verify', 'x', '--objects', 's3://'], /name of a bucket/],
   ];
   for (const [what, args, message] of wrong) {
@@ -183,12 +189,6 @@ suite('usage', () => {
       fixture.remove();
     });
   }
-
-  test('an address without a scheme is a directory, with a warning', async () => {
-    const { code, stderr } = await runCli(['ls', 'localhost:6455']);
-    assert.equal(code, 1);
-    assert.match(stderr, /^millrace: warning: .* use http:\/\/localhost:6455\nmillrace: ERR_MILLRACE_STORE_NOT_FOUND/);
-  });
 
   test('a file where the store should be fails with a coded error', async () => {
     const { code, stderr } = await runCli(['ls', MANIFEST]);

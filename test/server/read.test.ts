@@ -26,7 +26,7 @@ suite('ranges', () => {
     assert.deepEqual(await read('from=next'), []);
     assert.deepEqual(await read('from=20'), []);
     assert.deepEqual(await read('limit=0'), []);
-    assert.deepEqual(await read('from=@1018'), [18, 19]);
+    assert.deepEqual(await read('from=@1970-01-01T00:00:01.018Z'), [18, 19]);
     assert.deepEqual(await read('from=@1970-01-01T00:00:01.019Z'), [19]);
     assert.deepEqual(await read('consumer=billing'), [17, 18, 19]);
     await orders.trim(5);

@@ -1,6 +1,8 @@
 /** Times, sizes and durations in requests. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
+import { serve } from '../../src/server.ts';
+import { coded } from '../support/test-store.ts';
 import { served } from './server-fixture.ts';
 
 const TEN = Date.UTC(2026, 11, 1, 10);
@@ -17,6 +19,8 @@ suite('times in a query', () => {
       '2026-12-01+15:30:00.000+0530',
       '2026-12-01+10:00+UTC',
       '+002026-12-01T11:00+01',
+      '2026-12-01T11:00:00.000000001+01:00[Europe/Paris]',
+      '2026-12-01T11:00:00+01:00[+01:00]',
       'Tue,%2001%20Dec%202026%2011:00:00%20+0100',
       'Tue+Dec+1+14:00:00++04+2026',
       'Tue+Dec+1+11:00:00+2026++0100',
@@ -26,22 +30,25 @@ suite('times in a query', () => {
     }
   });
 
-  test('a range and a follower refuse doubtful dates, and warn of seconds', async (t) => {
+  test('a range and a follower refuse doubtful dates and seconds', async (t) => {
     const client = await served(t);
     await (await client.store.stream('s')).append('v');
     for (const path of [RECORDS, '/v1/streams/s/follow?limit=1&from=']) {
-      for (const time of ['2026-02-30', 'Dec+1+10:00', 'Dec+1+10:00+1000', '2026-12-01+25:00']) {
+      for (const time of [
+        '2026-02-30',
+        'Dec+1+10:00',
+        'Dec+1+10:00+1000',
+        '2026-12-01+25:00',
+        '01.12.2020',
+        '1798114164',
+        '20260131120000',
+      ]) {
         const { status, code, text } = await client.get(`${path}@${time}`);
         assert.deepEqual({ status, code }, { status: 400, code: 'ERR_MILLRACE_BAD_REQUEST' }, time);
         assert.match(text, /@2026-01-/);
       }
-      const dotted = await client.get(`${path}@01.12.2020`);
-      assert.match(String(dotted.headers['millrace-warning']), /read as 1 December 2020/);
-      const seconds = await client.get(`${path}@1798114164`);
-      assert.match(seconds.text, /"offset":0/);
-      assert.match(String(seconds.headers['millrace-warning']), /seconds, but means 1970-01-21T/);
       for (const time of ['0', '100000000000', '1970-01-02']) {
-        assert.equal((await client.get(`${path}@${time}`)).headers['millrace-warning'], undefined);
+        assert.match((await client.get(`${path}@${time}`)).text, /"offset":0/, time);
       }
     }
   });
@@ -64,29 +71,51 @@ suite('settings in a body', () => {
     });
   });
 
-  test('apply a bare number with a warning, and nothing of a body that is refused', async (t) => {
+  test('must have a unit where a number could be meant in another one', async (t) => {
     const client = await served(t);
-    const retention = { maxBytes: '10', maxAge: 30 };
-    const answer = await client.ask('PUT', '/v1/streams/s', { json: { retention } });
-    const { config, warnings } = answer.json<{ config: object; warnings: string[] }>();
-    assert.deepEqual(config, { ...base, retention: { maxBytes: 10, maxAge: 30 } });
-    assert.match(warnings.join('\n'), /^retention.maxBytes 10 has no unit.*\nretention.maxAge 30 .* milliseconds/);
-    const refused = await client.ask('PATCH', '/v1/streams/s', { json: { retention: { maxBytes: '1G' } } });
-    assert.deepEqual([refused.status, refused.code], [400, 'ERR_MILLRACE_INVALID_ARGUMENT']);
-    assert.match(refused.text, /retention.maxBytes cannot be .*1GB .* 1GiB/);
-    assert.deepEqual((await client.store.stream('s')).config, config);
+    const put = (retention: object) => client.ask('PUT', '/v1/streams/s', { json: { retention } });
+    const ages = [30, 3_600, 86_400, 604_800, 2_592_000, 315_360_000, '604800000'].map((maxAge) => ({ maxAge }));
+    for (const retention of [...ages, { maxBytes: 10 }, { maxBytes: '1G' }]) {
+      const { status, text } = await put(retention);
+      assert.deepEqual([status, /retention.max\w+ cannot be .*unit/.test(text)], [400, true], text);
+    }
+    assert.deepEqual(await client.store.streams(), []);
+    assert.equal((await put({ maxAge: '30ms', maxBytes: '10B' })).status, 201);
+    for (const maxAge of [60_000, 3_600_000, 999_999_999]) assert.equal((await put({ maxAge })).status, 200);
+  });
+
+  test('are merged by field, and only a PATCH may remove records', async (t) => {
+    const client = await served(t);
+    const send = (method: string, json: object) => client.ask(method, '/v1/streams/s', { json });
+    const stream = await client.store.stream('s', { retention: { maxAge: '90d' } });
+    for (const json of [{ retention: { maxAge: '7d' } }, { cleanup: 'compact' }]) {
+      const { status, text } = await send('PUT', json);
+      assert.deepEqual([status, /send PATCH/.test(text)], [400, true], text);
+    }
+    assert.equal((await send('PATCH', { retention: {} })).status, 400);
+    assert.equal((await send('PUT', stream.config)).status, 200);
+    await send('PATCH', { retention: { maxBytes: '1GB' } });
+    assert.deepEqual(stream.config, { ...base, retention: { maxBytes: 1e9, maxAge: 90 * 86_400_000 } });
+    await send('PATCH', { retention: { maxAge: null } });
+    assert.deepEqual(stream.config.retention, { maxBytes: 1e9 });
   });
 });
 
-test('a date with the month first is read so, and the answer names the reading', async (t) => {
+test('serve takes readable sizes and durations', async (t) => {
+  const client = await served(t, { maxBodyBytes: '1KiB' });
+  const body = `${'x'.repeat(1_024)}\n`;
+  const { status } = await client.ask('POST', '/v1/streams/s/records?create=true&format=lines', { body });
+  assert.equal(status, 413);
+  const times = { idleTimeout: Temporal.Duration.from({ minutes: 2 }), heartbeatInterval: '3m' };
+  await assert.rejects(serve(client.store, times), /\(180000\) must be less than idleTimeout \(120000\)/);
+  await assert.rejects(serve(client.store, { idleTimeout: '60' }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'unit'));
+});
+
+test('a misspelt parameter or header is answered with the nearest one', async (t) => {
   const client = await served(t);
-  const days = [1, 2].map((day) => ({ value: `Dec ${day}`, timestamp: Date.UTC(2026, 11, day, 12) }));
-  await (await client.store.stream('days')).appendMany(days);
-  for (const route of ['records', 'follow']) {
-    const { text, headers } = await client.get(`/v1/streams/days/${route}?limit=1&from=@12/02/2026+UTC`);
-    assert.match(text, /"value":"Dec 2"/);
-    assert.match(String(headers['millrace-warning']), /^from is read as 2 December 2026/);
-  }
+  assert.match((await client.get('/v1/streams?limt=1')).text, /write limit/);
+  const headers = { 'millrace-histroy': 'new' };
+  assert.match((await client.ask('GET', '/v1/streams/s', { headers })).text, /write millrace-history/);
 });
 
 test('deleteWhenEmpty is set and shown, and an append with create makes the stream anew', async (t) => {
@@ -105,7 +134,7 @@ test('deleteWhenEmpty is set and shown, and an append with create makes the stre
   assert.equal(String((await (await client.store.stream('order')).get(0))?.value), 'new');
 });
 
-test('a time without a zone is named where it is not the instant that an append stores', async (t) => {
+test('a time without a zone is refused where it is not the instant that an append stores', async (t) => {
   const before = process.env.TZ;
   t.after(() => (before === undefined ? delete process.env.TZ : (process.env.TZ = before)));
   process.env.TZ = 'Europe/London';
@@ -115,10 +144,10 @@ test('a time without a zone is named where it is not the instant that an append 
     lines: [{ t: '04/07/2026 12:00' }],
   });
   assert.equal((await client.read(path))[0]?.timestamp, Date.UTC(2026, 6, 4, 12));
-  for (const name of ['from', 'to', 'since', 'until']) {
-    const warning = async (time: string) => (await client.get(`${path}?${name}=@${time}`)).headers['millrace-warning'];
-    assert.match(String(await warning('2026-07-04T12:00')), new RegExp(`^${name} is read as 2026-07-04T11:00:00.000Z`));
+  for (const name of ['from', 'since', 'until']) {
+    const ask = (time: string) => client.get(`${path}?${name}=@${time}`);
+    assert.match((await ask('2026-07-04T12:00')).text, new RegExp(`"status":400.*${name} cannot be .*add Z`));
     for (const time of ['2026-01-04T12:00', '2026-07-04', '2026-07-04T12:00+01:00'])
-      assert.equal(await warning(time), undefined, time);
+      assert.equal((await ask(time)).status, 200, time);
   }
 });

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
-import { readDate } from '../../src/units/dates.ts';
+import { readDate, readExactDate } from '../../src/units/dates.ts';
+import { readTime, timeText } from '../../src/units/place.ts';
 import { coded } from '../support/test-store.ts';
 
 const ZONES = ['UTC', 'Europe/Berlin', 'America/New_York', 'Asia/Kolkata', 'Australia/Lord_Howe'];
@@ -35,31 +36,60 @@ function iso(text: string): string {
   return new Date(readDate(text)).toISOString();
 }
 
+const refusal = (...parts: string[]) => coded('ERR_MILLRACE_INVALID_ARGUMENT', ...parts);
+
 suite('dates', () => {
+  test('unambiguous forms mean what they mean to Date.parse in UTC', () => {
+    inZone('UTC', () => {
+      for (const text of UNAMBIGUOUS.trim().split(/ \| |\n +/)) assert.equal(readDate(text), Date.parse(text), text);
+    });
+  });
+
   for (const zone of ZONES) {
-    test(`unambiguous forms mean what they mean to Date.parse, in ${zone}`, async () => {
-      const dates = fc.date({ min: new Date('1950-01-01'), max: new Date('2200-01-01'), noInvalidDate: true });
-      const same = (texts: string[]) =>
-        inZone(zone, () => {
-          for (const text of texts) assert.equal(readDate(text), Date.parse(text), text);
-        });
-      same(UNAMBIGUOUS.trim().split(/ \| |\n +/));
-      await fc.assert(
-        fc.property(dates, (date) =>
-          same([date.toISOString(), date.toUTCString(), date.toString(), date.toDateString()]),
+    test(`what JavaScript and Temporal print is read back, in ${zone}`, () => {
+      const dates = fc.date({ min: new Date('1980-01-01'), max: new Date('2200-01-01'), noInvalidDate: true });
+      inZone(zone, () =>
+        fc.assert(
+          fc.property(dates, (date) => {
+            for (const text of [date.toISOString(), date.toUTCString(), date.toString()]) {
+              assert.equal(readDate(text), Date.parse(text), text);
+            }
+            const instant = date.toTemporalInstant().add({ nanoseconds: 999_999 });
+            const zoned = instant.toZonedDateTimeISO(zone);
+            for (const time of [instant, zoned, zoned.withTimeZone('+01:00'), zoned.withCalendar('japanese')]) {
+              const text = time.toString();
+              assert.deepEqual([readDate(text), readExactDate(text).timestamp], [+date, +date], text);
+            }
+          }),
         ),
       );
     });
   }
 
-  test('an ISO date alone is UTC, and everything else without a zone is local time', () => {
-    inZone('Europe/Berlin', () => {
-      assert.equal(iso('2026-12-01'), '2026-12-01T00:00:00.000Z');
-      for (const text of ['2026-12-01T00:00', '2026/12/01']) assert.equal(iso(text), '2026-11-30T23:00:00.000Z');
-      // Clocks skip the first of these times and repeat the second.
-      assert.equal(iso('2026-03-29T02:30'), '2026-03-29T01:30:00.000Z');
-      assert.equal(iso('2026-10-25T02:30'), '2026-10-25T00:30:00.000Z');
+  test('a named zone without an offset must have the time exactly once', () => {
+    assert.equal(iso('2026-07-01T12:00[Europe/Paris]'), '2026-07-01T10:00:00.000Z');
+    for (const text of ['2026-03-29T02:30[Europe/Paris]', '2026-10-25T02:30[Europe/Paris]', '2026-07-01T12:00[Mill]']) {
+      assert.throws(() => readDate(text), refusal('exactly once'), text);
+    }
+  });
+
+  test('an ISO date alone is UTC, and anything else needs a zone where local time is not UTC', () => {
+    inZone('Europe/London', () => {
+      assert.equal(iso('2026-07-01'), '2026-07-01T00:00:00.000Z');
+      assert.equal(iso('2026-12-01T10:00'), '2026-12-01T10:00:00.000Z');
+      for (const text of ['2026-07-01T10:00', '2026/07/01'])
+        assert.throws(() => readDate(text), refusal('add Z'), text);
     });
+  });
+
+  test('digits that could be seconds or a date are refused, and every time has a text that is not', () => {
+    assert.throws(() => readTime('1798114164'), refusal('1970-01-21T', 'use milliseconds'));
+    for (const text of ['20260131', '@202601310000', '20260131000000']) {
+      assert.throws(() => readTime(text), refusal('write @2026-01-31T00:00:00Z'), text);
+    }
+    for (const timestamp of [-1, 0, 1, 20_260_131, 202_601_310_000, 1_798_114_164_000, 20_260_131_000_000, 2 ** 53]) {
+      assert.deepEqual(readTime(timeText(timestamp)), { timestamp });
+    }
   });
 
   test('forms with one reading that Date.parse lacks or misreads are read correctly', () => {
@@ -76,38 +106,10 @@ suite('dates', () => {
     });
   });
 
-  test('a day with several readings means what it means to Date.parse, and the reading is named', () => {
-    const readings = (text: string): string[] => {
-      const named: string[] = [];
-      assert.equal(
-        readDate(text, (reading) => named.push(reading)),
-        Date.parse(text),
-        text,
-      );
-      return named;
-    };
-    inZone('America/New_York', () => {
-      const days = '12/01/2026|12-1-2026|12 01 2026|Tue 12/1/26|1 Dec 26|01-Dec-26|Dec 1, 26';
-      for (const text of days.split('|').flatMap((day) => [day, `${day} 10:00:05 PM`, `${day} 10:00 GMT`])) {
-        assert.deepEqual(readings(text), ['1 December 2026: write the day as 2026-12-01 to be sure'], text);
-      }
-      assert.match(readings('99/05/04').join(), /^4 May 1999/);
-      assert.match(readings('12/31/26').join(), /^31 December 2026/);
-      for (const text of UNAMBIGUOUS.trim().split(/ \| |\n +/)) assert.deepEqual(readings(text), [], text);
-    });
-  });
-
-  test('dots put the day first, and the reading is named', () => {
-    inZone('UTC', () => {
-      for (const text of ['01.12.2026', '1. 12. 2026', '01.12.26', '1.12.2026 00:00']) {
-        const named: string[] = [];
-        const timestamp = readDate(text, (reading) => named.push(reading));
-        assert.equal(timestamp, Date.UTC(2026, 11, 1), text);
-        assert.match(named.join(), /2026-12-01/, text);
-      }
-      assert.equal(iso('31.12.26'), '2026-12-31T00:00:00.000Z');
-      assert.equal(iso('12.31.26'), '2026-12-31T00:00:00.000Z');
-    });
+  test('a day with several readings is refused', () => {
+    for (const day of '12/01/2026|12-1-2026|01.12.2026|1 Dec 26|Dec 1, 26|99/05/04|12/31/26|31.12.26'.split('|')) {
+      assert.throws(() => readDate(`${day} 10:00 GMT`), refusal('several readings', 'ISO 8601'), day);
+    }
   });
 
   test('what Date.parse would only guess at is refused, with the advice to write ISO 8601', () => {
@@ -160,8 +162,7 @@ suite('dates', () => {
     ['a time such as', '10:00', '1201 10:00', '2026-12-01-10:00', '2026-12 -03', '1'.repeat(9_999)],
   ] as const) {
     test(`refused, with "${reason}": ${texts[1] ?? texts[0]}`, () => {
-      const refusal = coded('ERR_MILLRACE_INVALID_ARGUMENT', reason, '@2026-');
-      for (const text of texts) assert.throws(() => readDate(text), refusal, text);
+      for (const text of texts) assert.throws(() => readDate(text), refusal(reason, '@2026-'), text);
     });
   }
 });

@@ -3,7 +3,7 @@ import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import { parseBytes, parsePositiveSeconds, parseSeconds } from '../../src/products/cli/arguments.ts';
 import { bytes, duration, size } from '../../src/products/command/text.ts';
-import { bareDurationWarning, bareSizeWarning, readDuration, readSize } from '../../src/units/quantities.ts';
+import { readDuration, readSize, readSizeLimit } from '../../src/units/quantities.ts';
 import { coded } from '../support/test-store.ts';
 
 const HOUR = 3_600_000;
@@ -30,7 +30,7 @@ suite('sizes and durations', () => {
 
   test('a duration may also have several parts', () => {
     for (const [value, ...texts] of [
-      [7 * DAY, '7D', '7 days', '1w', '1 Week', '604800000', '168h'],
+      [7 * DAY, '7D', '7 days', '1w', '1 Week', '604800000ms', '168h'],
       [1.5 * HOUR, '1.5h', '90 min', '90m', '1h30m', '1H30M', '1 hour 30 minutes', '5400 sec'],
       [1_005, '1.005s', '1s5ms', '1005MS'],
     ] as const) {
@@ -79,15 +79,10 @@ suite('sizes and durations', () => {
     for (const text of ['1.5', '500ms', '', ' 30', '0']) assert.throws(() => parsePositiveSeconds(text), /second/);
   });
 
-  test('a bare number gets a warning unless it is plainly milliseconds or bytes', () => {
-    const doubtful = ['30', '3600', '86400', '604800', '2592000', '31536000', '315360000'];
-    const plain = ['30ms', 'none', '60000', '600000', '3600000', '86400000', '604800000', '999999999'];
-    const warned = [...doubtful, ...plain].filter((text) => bareDurationWarning('age', text) !== undefined);
-    assert.deepEqual(warned, doubtful);
-    const sizes = ['10', '10240', '10B', 'none', '1000000', '1073741824'];
-    assert.deepEqual(
-      sizes.filter((text) => bareSizeWarning('size', text) !== undefined),
-      ['10', '10240'],
-    );
+  test('a duration needs its unit unless it is 0, and so does a small retention limit', () => {
+    refuses(readDuration, /with the unit ms, s, m, h, d or w/, '30', '604800000');
+    assert.equal(readDuration('0', 0), 0);
+    refuses(readSizeLimit, /write the unit, as in 10\d*B, 10\d*MB/, '10', '10240');
+    assert.deepEqual(['10B', '1000000'].map(readSizeLimit), [10, 1e6]);
   });
 });

@@ -22,5 +22,7 @@ export function placeOf<T>(exchange: Exchange, name: string, read: (text: string
 }
 
 function withPlusSigns(text: string): string {
-  return text.length > DATE_LENGTH_MAX ? text : text.replace(LOST_YEAR_SIGN, '$1+').replace(LOST_OFFSET_SIGN, '$1+');
+  return text.length > DATE_LENGTH_MAX
+    ? text
+    : text.replace(LOST_YEAR_SIGN, '$1+').replace('[ ', '[+').replace(LOST_OFFSET_SIGN, '$1+');
 }

@@ -16,7 +16,7 @@ const GROUPS: Readonly<Record<string, Readers>> = {
   keyCompaction: Object.fromEntries(KEY_TIMES.map((name) => [name, durationOf])),
 };
 
-/** Only the limits are checked here: the stream checks the rest. */
+/** Only the units are checked here: the stream checks the rest. */
 export function settingsOf(body: Readonly<Record<string, unknown>>): StreamOptions {
   if ('ifNew' in body) throw invalid('stream has no option ifNew here: send PUT with If-None-Match: *');
   const options = withNumbers(body, LIMITS, '');
@@ -44,7 +44,8 @@ function withNumbers(fields: object, readers: Readers, prefix: string): Record<s
 
 /** A number is milliseconds, as in responses. One that a client could as well mean as seconds or days is refused. */
 function durationOf(value: string | number): number {
-  if (typeof value === 'string') return readDuration(value);
+  if (typeof value === 'string') return readDuration(value, 0);
+  if (!Number.isSafeInteger(value) || value < 0) return value;
   const isWholeDaysInSeconds = value % (DAY / SECOND) === 0;
   if (value % HOUR === 0 || (!isWholeDaysInSeconds && (value % MINUTE === 0 || value >= DAY))) return value;
   throw invalid(`write the unit, as in "${value}ms", "${value}s" or "${value}d"`);
