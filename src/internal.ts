@@ -12,10 +12,8 @@ export { newestTimestampOf } from './stream/newest-timestamp.ts';
 export { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ } from './stream/range-read.ts';
 export type { RecordCursor } from './record/record-cursor.ts';
 
-// Reading by time: where a reading starts, and whether the timestamps ascend.
+// Where a reading starts, and its time filter.
 export type { ReadStart, StartWatch } from './stream/read-target.ts';
-export { type CheckOrder, orderCheckOf } from './stream/order-check.ts';
-export { isTime, notCheckedInTime, reliesOnOrder, timestampsOf } from './read/time-order.ts';
 export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
 export { timestampOf } from './read/read-options.ts';
 

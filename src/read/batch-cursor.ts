@@ -108,8 +108,6 @@ export interface CursorStart {
   readonly timestamp?: number | undefined;
   /** The reading ends before this offset, in its direction. */
   readonly endOffset?: number;
-  /** A forward reading ends before the first record with this timestamp or a later one. */
-  readonly endTimestamp?: number;
   /** The runs from `offset` on, if the reader has just looked them up. Only for a store without a WAL. */
   readonly found?: FoundRuns | undefined;
 }
@@ -147,7 +145,7 @@ class ForwardCursor {
   /** The time of the start, until its record is found. */
   #startTimestamp: number | undefined;
   #offset: number;
-  #endOffset: number;
+  readonly #endOffset: number;
   /** Who has received a record wants the next one; who has not still begins wherever the stream does by then. */
   #hasDelivered: boolean = false;
   /** Where the stream ended at the last look. */
@@ -270,15 +268,12 @@ class ForwardCursor {
 
   /** Moves behind the batch, and returns those of its records that were asked for. */
   #take(batch: RecordBatch): RecordBatch | undefined {
-    const { endTimestamp } = this.#start;
     const timestamp = this.#startTimestamp;
     this.#offset = batch.nextOffset;
     const index = timestamp === undefined ? 0 : batch.indexOfTimestamp(timestamp);
     if (index < 0) return undefined;
     if (timestamp !== undefined) this.#seek(undefined);
     const rest = batch.rest(index);
-    const later = endTimestamp === undefined ? -1 : rest.indexOfTimestamp(endTimestamp);
-    if (later >= 0) this.#endOffset = rest.offset(later);
     const inRange = this.#offset > this.#endOffset ? rest.first(rest.countBefore(this.#endOffset)) : rest;
     if (inRange.length > 0) this.#cutWatch.delivered(inRange);
     const asked = this.#filter?.apply(inRange) ?? inRange;
@@ -292,8 +287,7 @@ class ForwardCursor {
 
   #seek(timestamp: number | undefined): void {
     this.#startTimestamp = timestamp;
-    if (this.#filter === undefined) return;
-    this.#filter.sought = Math.min(timestamp ?? Infinity, this.#start.endTimestamp ?? Infinity);
+    if (this.#filter !== undefined) this.#filter.sought = timestamp ?? Infinity;
   }
 
   #givesUp(): boolean {

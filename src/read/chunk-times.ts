@@ -4,16 +4,13 @@
  */
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import type { ChunkHeader } from '../segment/chunk-format.ts';
-import { partition, type SegmentFooter } from '../segment/footer.ts';
+import type { SegmentFooter } from '../segment/footer.ts';
 import { delayOf, type FooterRun } from '../segment/format.ts';
 import type { ChunkSpan, LocatedRun } from './segment-access.ts';
 import type { TimeFilter } from './time-filter.ts';
 
 /** The two bounds of each chunk whose header was seen, for as long as its footer is cached. */
-const knownTimes = {
-  verified: new WeakMap<SegmentFooter, Float64Array>(),
-  unverified: new WeakMap<SegmentFooter, Float64Array>(),
-};
+const knownTimes = new WeakMap<SegmentFooter, Float64Array>();
 
 /** Chunks are named by their index in the segment. */
 export class ChunkTimes {
@@ -24,15 +21,14 @@ export class ChunkTimes {
   readonly #delay: number;
   readonly #known: Float64Array;
 
-  /** `headers`: what it learns from. Records may be skipped only by those that are verified. */
-  constructor(run: FoundRun, { reader: { footer }, entry }: LocatedRun, headers: 'verified' | 'unverified') {
+  constructor(run: FoundRun, { reader: { footer }, entry }: LocatedRun) {
     this.#run = run;
     this.#footer = footer;
     this.#entry = entry;
     this.#base = entry.relative ? run.firstOffset : 0;
     this.#delay = delayOf(entry.lateness);
-    this.#known = knownTimes[headers].get(footer) ?? new Float64Array(2 * footer.chunks).fill(NaN);
-    knownTimes[headers].set(footer, this.#known);
+    this.#known = knownTimes.get(footer) ?? new Float64Array(2 * footer.chunks).fill(NaN);
+    knownTimes.set(footer, this.#known);
   }
 
   /** The chunks that cover the offsets [`from`, `to`), some of which lie in the run. */
@@ -54,21 +50,12 @@ export class ChunkTimes {
     };
   }
 
-  /** The first of the chunks [`first`, `end`) from which on the footer rules out times before `until`. */
-  endBefore(first: number, end: number, until: number): number {
-    return partition(first, end, (index) => this.#earliestFrom(index) < until);
-  }
-
   isNeeded(index: number, filter: TimeFilter): boolean {
-    const isKnown = this.isKnown(index);
+    const isKnown = !Number.isNaN(this.#known[2 * index]);
     return filter.needs({
       firstTimestamp: isKnown ? (this.#known[2 * index] as number) : this.#earliestFrom(index),
       lastTimestamp: isKnown ? (this.#known[2 * index + 1] as number) : this.#footer.chunkLatestTimestamp(index),
     });
-  }
-
-  isKnown(index: number): boolean {
-    return !Number.isNaN(this.#known[2 * index]);
   }
 
   learn(index: number, { recordCount, firstTimestamp, lastTimestamp }: ChunkHeader): void {

@@ -1,9 +1,9 @@
 /** How a stream is read. */
 import { isDate } from 'node:util/types';
 import { checkFunction, checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
-import { warnIgnored } from '../errors/ignored-options.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
+import { type TimeInput, toTimestamp } from '../units/values.ts';
 
 /** Where reading starts. */
 export type ReadFrom =
@@ -17,8 +17,8 @@ export type ReadFrom =
   | number
   /** At the first record with this timestamp or a later one, in offset order. */
   | {
-      /** Milliseconds since the epoch, or a date. */
-      readonly timestamp: number | Date;
+      /** Later records are returned whatever their time; `since` filters. */
+      readonly timestamp: TimeInput;
     }
   /** Behind the offset stored for this reference; at the oldest record when there is none, or it was overtaken. */
   | {
@@ -26,41 +26,33 @@ export type ReadFrom =
       readonly reference: string;
     };
 
-/** Where reading ends. */
-export type ReadTo =
-  /** Before this offset, which the stream need not have reached. */
-  | number
-  /** Before the first record that the reading meets with this timestamp or a later one. */
-  | {
-      /** Milliseconds since the epoch, or a date. */
-      readonly timestamp: number | Date;
-    };
+/** The offset before which reading ends. The stream need not have reached it. */
+export type ReadTo = number;
 
 /** How a stream is read. */
 export interface ReadOptions {
   /** Default `first`, and `last` with `reverse`. */
   readonly from?: ReadFrom;
   /**
-   * Ends before the record at which the same value as `from` would start, also with `reverse`, so adjacent ranges
-   * return each record once. A time is a place and no filter: a record that was appended after a later one belongs to
-   * the range of that one. With `follow`, the reading waits until the stream gets there. Default no end.
+   * Ends before this offset, also with `reverse`, so adjacent ranges return each record once. With `follow`, the
+   * reading waits until the stream gets there. To end at a time, use `until`. Default no end.
    */
   readonly to?: ReadTo;
   /**
-   * Only records with this timestamp or a later one, wherever they lie between `from` and `to`: milliseconds since the
-   * epoch, or a date. `limit` counts the records that match. Default no lower bound.
+   * Only records with this timestamp or a later one, wherever they lie between `from` and `to`. `limit` counts the
+   * records that match. Default no lower bound.
    */
-  readonly since?: number | Date;
+  readonly since?: TimeInput;
   /**
    * Only records with an earlier timestamp than this; otherwise as `since`. It does not end a reading with `follow`,
    * because such a record may still be appended. Default no upper bound.
    */
-  readonly until?: number | Date;
+  readonly until?: TimeInput;
   /**
    * Read backwards, newest first, also inside a batch. Default false. `from` names the first record returned:
    * - `last` and `next`: the newest durable one. `first`: the oldest, and so the only one.
    * - An offset: the newest record at or below it. Below the log start, and at -1, there is none.
-   * - A timestamp: the record before the first one, in offset order, that is later than it.
+   * - A timestamp: the last record, in offset order, with that timestamp or an earlier one.
    *
    * The reading ends at the log start. If a trim or retention has removed offsets that it was still to read, an
    * explicit `onTrimmed: 'error'` makes it fail; otherwise it calls `skipped` and ends. A truncation of records that
@@ -119,7 +111,7 @@ export const READ_OPTIONS: ReadonlySet<string> = new Set([
   'skipped',
 ]);
 const BATCH_NAMES: ReadonlySet<string> = new Set([...READ_OPTIONS, 'reuse']);
-const TO_NAMES: ReadonlySet<string> = new Set(['timestamp']);
+const FROM_NAMES: ReadonlySet<string> = new Set(['timestamp', 'reference']);
 const PLACES: ReadonlySet<unknown> = new Set(['first', 'last', 'next']);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; offsets and references are judged by the stream. */
@@ -151,7 +143,7 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   if (options.to !== undefined) checkTo(options.to, options.reverse);
   if (options.since !== undefined) timestampOf(options.since, 'since');
   if (options.until !== undefined) timestampOf(options.until, 'until');
-  warnOfIdle(options, from);
+  if (typeof from === 'object') checkFromNames(from);
 }
 
 export function checkFollow({ follow, onCaughtUp }: Pick<ReadOptions, 'follow' | 'onCaughtUp'>): void {
@@ -163,27 +155,17 @@ export function checkFollow({ follow, onCaughtUp }: Pick<ReadOptions, 'follow' |
 }
 
 function checkTo(to: unknown, reverse: boolean | undefined): void {
-  if (typeof to === 'number') {
-    if (to !== -1 || reverse !== true) checkOffset(to);
-    return;
+  if (typeof to !== 'number') {
+    const option = reverse === true ? 'since' : 'until';
+    throw invalid(`to must be an offset, not ${shown(to)}: to end at a time, use option ${option}`);
   }
-  if (typeof to !== 'object' || to === null || !('timestamp' in to)) {
-    const given = shown(to) === 'an object' ? 'an object without that field' : shown(to);
-    throw invalid(`to must be an offset or { timestamp }, not ${given}`);
-  }
-  checkOptionNames(to, TO_NAMES, 'to');
-  timestampOf(to.timestamp);
+  if (to !== -1 || reverse !== true) checkOffset(to);
 }
 
-function warnOfIdle({ skipped, onTrimmed, reverse }: ReadOptions, from: ReadFrom): void {
-  const isConsumer = typeof from === 'object' && 'reference' in from;
-  if (skipped !== undefined && onTrimmed === undefined && reverse !== true && !isConsumer) {
-    warnIgnored('option skipped of this read', "nothing is skipped without onTrimmed: 'skip'");
-  }
-  if (typeof from !== 'object') return;
-  const used = isConsumer ? 'reference' : 'timestamp';
-  for (const [name, value] of Object.entries(from)) {
-    if (name !== used && value !== undefined) warnIgnored(`from.${name} of a read`, `it starts by from.${used} alone`);
+export function checkFromNames(from: object): void {
+  checkOptionNames(from, FROM_NAMES, 'read', 'from.');
+  if ('timestamp' in from && 'reference' in from) {
+    throw invalid('from must not have both reference and timestamp: to filter by time, use option since');
   }
 }
 
@@ -204,8 +186,8 @@ function isPlace(from: unknown): boolean {
 
 /** In milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no time. */
 export function timestampOf(timestamp: unknown, name: string = 'timestamp'): number {
-  const milliseconds = isDate(timestamp) ? timestamp.getTime() : timestamp;
+  const milliseconds = toTimestamp(timestamp);
   if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
   const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`${name} must be a number of milliseconds or a date, not ${given}`);
+  throw invalid(`${name} must be a number of milliseconds, a date or an instant, not ${given}`);
 }

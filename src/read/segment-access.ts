@@ -124,18 +124,6 @@ export class SegmentAccess {
     return this.#fetches === undefined ? 0 : WINDOW_BYTES;
   }
 
-  /** Whether each read is a round trip. */
-  get isRemote(): boolean {
-    return this.#fetches !== undefined;
-  }
-
-  /** A few bytes of the run, unverified. */
-  async peek(run: FoundRun, position: number, length: number): Promise<Uint8Array> {
-    const into = Buffer.allocUnsafe(length);
-    if (this.#objects.readNow?.(run.objectKey, position, into) === true) return into;
-    return readRange(this.#sourceOf(run, undefined), run.objectKey, position, length);
-  }
-
   /** Drops the object from the block cache, for those who must see what the object store holds. */
   uncache(objectKey: string): void {
     this.#blocks?.forget(objectKey);
@@ -331,7 +319,8 @@ export class SegmentAccess {
   /** Where to start streaming: at the run's first chunk, or at the right one when skipping is worth a footer. */
   async #startOf(run: FoundRun, from: number): Promise<ChunkSpan> {
     const whole = wholeSpan(run);
-    const isSmall = run.byteLength <= WHOLE_RUN_BYTES && (this.isRemote || run.chunks <= WHOLE_RUN_CHUNKS);
+    const isSmall =
+      run.byteLength <= WHOLE_RUN_BYTES && (this.#fetches !== undefined || run.chunks <= WHOLE_RUN_CHUNKS);
     if (from <= run.firstOffset || isSmall) return whole;
     // A damaged footer must not cost the records of a run that can be read whole.
     const located = await this.locate(run).catch((error: unknown) => {

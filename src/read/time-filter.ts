@@ -12,7 +12,7 @@ export function hasTimeFilter({ since, until }: TimeOptions): boolean {
 export class TimeFilter {
   readonly since: number;
   readonly until: number;
-  /** A time in `from` or `to` is found among all records, so nothing with this time or a later one may be skipped. */
+  /** A time in `from` is found among all records, so nothing with this time or a later one may be skipped. */
   sought: number = Infinity;
   /** Bytes that were decoded and dropped, and a charge for each look at time bounds. */
   passedBytes: number = 0;

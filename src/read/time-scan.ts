@@ -12,7 +12,7 @@ import type { TimeFilter } from './time-filter.ts';
 const STEP_CHUNKS = 4_096;
 const STEP_BYTES: number = MIB;
 /** What passing a run counts as in `TimeFilter.passedBytes`. */
-export const RUN_COST: number = KIB;
+const RUN_COST: number = KIB;
 
 export class TimeScan {
   readonly #segments: SegmentAccess;
@@ -54,7 +54,7 @@ export class TimeScan {
       yield RecordBatch.empty(this.#isReverse ? from : to);
       return;
     }
-    const times = new ChunkTimes(run, await this.#segments.locate(run), 'verified');
+    const times = new ChunkTimes(run, await this.#segments.locate(run));
     const passed = (first: number, end: number): RecordBatch[] => {
       const { firstOffset, nextOffset } = times.span(first, end);
       const [low, high] = [Math.max(from, firstOffset), Math.min(to, nextOffset)];

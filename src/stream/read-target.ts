@@ -29,7 +29,6 @@ export class ReadStream implements CursorTarget {
   readonly streamId: number;
   readonly name: string;
   readonly handle: ReadHandle;
-  /** A reader that has one warns of late records itself. */
   readonly watch: StartWatch | undefined;
   readonly givesUp: CursorTarget['givesUp'];
   /** As `StreamTail.assignedEnd`. */

@@ -8,10 +8,8 @@ import { ExpiredTombstones } from '../read/expired-tombstones.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
 import { isPromise, type Steps, wait } from '../read/steps.ts';
-import { reliesOnOrder } from '../read/time-order.ts';
 import type { StreamContext } from './context.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
-import { warningOfLateRecords } from './late-warning.ts';
 import type { ReadStream } from './read-target.ts';
 import { backwardPlaceOf, placeOf, withEnd } from './stream-start.ts';
 
@@ -38,7 +36,7 @@ export function* readStream(
             ? backwardPlaceOf(context, stream, options, halt)
             : placeOf(context, stream, options, halt, { begunAt, hasFailed });
         if (isPromise(place)) place = yield* wait(place);
-        if (options.to !== undefined) place = yield* wait(withEnd(context, stream, place, options, halt));
+        if (options.to !== undefined) place = withEnd(place, options.to);
         // The start is put together of several answers: a truncation between two of them may have voided the first.
         if (countTruncations(context, stream) === truncations) start = place;
       } catch (error) {
@@ -74,18 +72,10 @@ function cursorAt(
 ): Steps<RecordBatch> {
   stream.watch?.started?.(start);
   const { from } = options;
-  const batches =
-    typeof from === 'object' && 'reference' in from
-      ? resume(context, stream, from.reference, start, options, halt)
-      : (options.reverse === true ? stepsBefore : stepsFrom)(
-          context,
-          targetOf(context, stream, options),
-          start,
-          options,
-          halt,
-        );
-  const warns = stream.watch === undefined && reliesOnOrder(options);
-  return warns ? warningOfLateRecords(context, stream, start, options, batches) : batches;
+  if (typeof from === 'object' && 'reference' in from)
+    return resume(context, stream, from.reference, start, options, halt);
+  const steps = options.reverse === true ? stepsBefore : stepsFrom;
+  return steps(context, targetOf(context, stream, options), start, options, halt);
 }
 
 function targetOf(context: StreamContext, stream: ReadStream, options: BatchReadOptions): CursorTarget {

@@ -2,6 +2,7 @@
 import { assert } from '../base/assert.ts';
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import { CLOCK_LEAD_MAX, ONE_RUN } from '../coordinator/coordinator.ts';
+import { readBatchesBefore } from '../read/backward-cursor.ts';
 import { type CursorStart, type CursorTarget, readBatchesFrom } from '../read/batch-cursor.ts';
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
@@ -167,32 +168,29 @@ async function searchBackwards(
   const below = (offset: number): CursorStart => movedTo(end, Math.min(end.offset, offset));
   if (typeof from === 'number') return below(from + 1);
   assert(from === 'first' || 'timestamp' in from, 'consumers read forwards');
-  // A search by time passes over the runs without records that may lie in front of the oldest one.
-  const timestamp = from === 'first' ? -Number.MAX_VALUE : Math.floor(timestampOf(from.timestamp)) + 1;
-  const start = await forwards({ timestamp });
   // A place is found among all records, whatever the filter.
   const search = { limit: 1, ...(options.signal && { signal: options.signal }) };
-  for await (const { firstOffset } of readBatchesFrom(context, stream, start, search, halt)) {
-    return below(from === 'first' ? firstOffset + 1 : firstOffset);
-  }
-  return end;
+  // A search by time passes over the runs without records that may lie in front of the oldest one.
+  const batches =
+    from === 'first'
+      ? readBatchesFrom(context, stream, await forwards({ timestamp: -Number.MAX_VALUE }), search, halt)
+      : readBatchesBefore(context, searched(stream), end, { ...search, until: justAfter(from.timestamp) }, halt);
+  for await (const batch of batches) return below(batch.offset(0) + 1);
+  return below(0);
+}
+
+/** Without what makes a page end early. */
+function searched({ streamId, name }: CursorTarget): CursorTarget {
+  return { streamId, name };
+}
+
+function justAfter(time: unknown): number {
+  return Math.floor(timestampOf(time)) + 1;
 }
 
 /** Adds where the option `to` ends the reading. */
-export async function withEnd(
-  context: StreamContext,
-  stream: ReadStream,
-  start: CursorStart,
-  options: ReadOptions,
-  halt: Halt,
-): Promise<CursorStart> {
-  const { to, reverse } = options;
-  if (to === undefined) return start;
-  const { offset, firstOffset, epoch, exact, timestamp } = start;
-  if (typeof to === 'number') return { offset, firstOffset, epoch, exact, timestamp, endOffset: to };
-  if (reverse !== true) return { ...start, endTimestamp: timestampOf(to.timestamp) };
-  const end = await backwardPlaceOf(context, stream, { ...options, from: to }, halt);
-  return { ...start, endOffset: end.offset - 1 };
+export function withEnd({ offset, firstOffset, epoch, exact, timestamp }: CursorStart, endOffset: number): CursorStart {
+  return { offset, firstOffset, epoch, exact, timestamp, endOffset };
 }
 
 /**

@@ -24,10 +24,9 @@ test('every way to read ends before the place', async (t) => {
     [{ from: 3, to: 1 }, []],
     [{ from: 3, to: 99 }, [3, 4]],
     [{ to: 3, limit: 1 }, [0]],
-    [{ to: { timestamp: 20 } }, [0]],
     [{ from: { timestamp: 40 }, to: 2 }, []],
-    [{ from: { reference: 'billing' }, to: { timestamp: new Date(30) } }, [1, 2]],
-    [{ reverse: true, to: { timestamp: 20 } }, [4, 3]],
+    [{ from: { reference: 'billing' }, to: 3 }, [1, 2]],
+    [{ reverse: true, to: 2 }, [4, 3]],
     [{ reverse: true, from: 1, to: -1 }, [1, 0]],
     [{ reverse: true, to: 99 }, []],
   ];
@@ -41,16 +40,11 @@ test('every way to read ends before the place', async (t) => {
 
 test('a follower waits for the end, and needs no record behind an offset', async (t) => {
   const { stream } = await streamWith(t, [10]);
-  const [byOffset, byTime] = [
-    stream.read({ to: 2, follow: true }),
-    stream.read({ to: { timestamp: 30 }, follow: true }),
-  ];
-  await Promise.all([byOffset.next(), byTime.next()]);
-  const rests = [offsetsOf(byOffset), offsetsOf(byTime)];
-  await stream.append('1', { timestamp: 20 });
-  assert.deepEqual(await rests[0], [1]);
-  await stream.append('1', { timestamp: 30 });
-  assert.deepEqual(await rests[1], [1]);
+  const records = stream.read({ to: 2, follow: true });
+  await records.next();
+  const rest = offsetsOf(records);
+  await stream.append('1');
+  assert.deepEqual(await rest, [1]);
 });
 
 test('a trim counts only inside the range', async (t) => {
@@ -73,26 +67,38 @@ test('a trim counts only inside the range', async (t) => {
 
 test('what is no end is refused', async (t) => {
   const { stream } = await streamWith(t, [1]);
-  for (const to of [null, '3', 'last', 3n, new Date(), {}, { timestamp: NaN }, { timestamp: 1, reference: 'a' }]) {
-    assert.throws(() => stream.read({ to } as ReadOptions), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  for (const to of [null, '3', 'last', 3n, new Date(), {}, { timestamp: 1 }]) {
+    assert.throws(() => stream.read({ to } as unknown as ReadOptions), {
+      code: 'ERR_MILLRACE_INVALID_ARGUMENT',
+      message: /option until/,
+    });
   }
   for (const to of [-1, 1.5, NaN]) assert.throws(() => stream.read({ to }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
 });
 
-test('a store warns once of a time range that leaves out a late record that is not flushed yet', async (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  const { stream } = await streamWith(t, [10, 30, ...Array<number>(9_998).fill(50), 35, 15]);
-  const to = { timestamp: 40 };
-  for (const options of [{ to: { timestamp: 15 } }, { to, limit: 1 }, { to, reverse: true }]) {
-    await collect(stream.read(options));
+test('a record from the future hides none from a read that starts at a time', async (t) => {
+  const { stream } = await streamWith(t, [10, 99, 20, 30, 40]);
+  assert.deepEqual(await offsetsOf(stream.read({ from: { timestamp: 30 } })), [1, 2, 3, 4]);
+  assert.deepEqual(await offsetsOf(stream.read({ from: { timestamp: 30 }, reverse: true })), [3, 2, 1, 0]);
+});
+
+test('a time may be an instant, with or without a zone', async (t) => {
+  const { stream } = await streamWith(t, [10, 20, 30]);
+  const instant = Temporal.Instant.fromEpochMilliseconds(20);
+  for (const time of [instant, instant.toZonedDateTimeISO('Asia/Tokyo')]) {
+    assert.deepEqual(await offsetsOf(stream.read({ since: time })), [1, 2]);
+    assert.deepEqual(await offsetsOf(stream.json().read({ until: time })), [0]);
+    assert.deepEqual(await offsetsOf(stream.read({ from: { timestamp: time }, reverse: true })), [1, 0]);
   }
-  assert.equal(mock.callCount(), 0);
-  await stream.storeOffset('billing', 0);
-  assert.deepEqual(await offsetsOf(stream.read({ from: { reference: 'billing' }, to, follow: true })), [1]);
-  assert.match(String(mock.calls[0]?.arguments[0]), /timestamps of s do not ascend.*before offset 2,.*since and until/);
-  assert.deepEqual(await offsetsOf(stream.read({ to })), [0, 1]);
-  assert.deepEqual(
-    mock.calls.map((call) => call.arguments[1]),
-    [{ code: 'MILLRACE_LATE_RECORDS' }],
-  );
+});
+
+test('a start with a second field is refused', async (t) => {
+  const { stream } = await streamWith(t, [1]);
+  for (const from of [
+    { reference: 'a', timestamp: 1 },
+    { reference: 'a', offset: 1 },
+    { timestamp: 1, limit: 1 },
+  ]) {
+    assert.throws(() => stream.read({ from }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
+  }
 });

@@ -96,8 +96,7 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
         await check(from, below, from % 8 === pick % 8 ? Infinity : 2);
       }
       for (const timestamp of [0, pick % 50, 45.5, 50]) {
-        const later = all.findIndex((found) => found.timestamp > timestamp);
-        await check({ timestamp }, later < 0 ? all : all.slice(0, later));
+        await check({ timestamp }, all.slice(0, all.findLastIndex((found) => found.timestamp <= timestamp) + 1));
       }
     });
     await fc.assert(property, { numRuns: shortOrLong(6, 12) });
@@ -111,17 +110,14 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
       const read = async (options: ReadOptions): Promise<string[]> =>
         (await collect(stream.read({ ...options, onTrimmed: 'skip' }))).map(described);
       const offsets = [0, pick % (nextOffset + 1), nextOffset];
-      const times = [0, pick % 45, 45.5, new Date(51)].map((timestamp) => ({ timestamp }));
       for (const reverse of [false, true]) {
-        for (const places of [offsets, times]) {
-          const found: string[] = [];
-          let from: ReadFrom = reverse ? 'last' : 'first';
-          for (const to of reverse ? places.toReversed() : places) {
-            found.push(...(await read({ from, to, reverse })));
-            from = to;
-          }
-          assert.deepEqual([...found, ...(await read({ from, reverse }))], await read({ reverse }));
+        const found: string[] = [];
+        let from: ReadFrom = reverse ? 'last' : 'first';
+        for (const to of reverse ? offsets.toReversed() : offsets) {
+          found.push(...(await read({ from, to, reverse })));
+          from = to;
         }
+        assert.deepEqual([...found, ...(await read({ from, reverse }))], await read({ reverse }));
       }
     });
     await fc.assert(property, { numRuns: shortOrLong(6, 12) });

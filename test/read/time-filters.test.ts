@@ -54,9 +54,10 @@ async function rowsOf(stream: Stream, options: BatchReadOptions): Promise<[offse
 
 async function checkAgainstPlainFilter(stream: Stream): Promise<void> {
   const time = fc.integer({ min: -5, max: 210 });
-  const place = fc.oneof(fc.nat((await stream.info()).nextOffset), fc.record({ timestamp: time }));
+  const offset = fc.nat((await stream.info()).nextOffset);
+  const place = fc.oneof(offset, fc.record({ timestamp: time }));
   const some = { requiredKeys: [] };
-  const ranges = fc.record({ from: place, to: place, reverse: fc.boolean(), reuse: fc.boolean() }, some);
+  const ranges = fc.record({ from: place, to: offset, reverse: fc.boolean(), reuse: fc.boolean() }, some);
   const filters = fc.record({ since: time, until: time, limit: fc.nat(60) }, some);
   const property = fc.property(ranges, filters, async ({ from, to, ...way }, filter) => {
     const { since = -Infinity, until: end = Infinity, limit } = filter;
@@ -71,7 +72,6 @@ async function checkAgainstPlainFilter(stream: Stream): Promise<void> {
 
 for (const hasWal of [true, false]) {
   test(`a filtered read equals a plain read and a filter, ${hasWal ? 'with' : 'without'} a WAL`, async (t) => {
-    t.mock.method(process, 'emitWarning', () => undefined);
     const store = await openInThread(
       t,
       hasWal ? OPTIONS : { wal: false, compaction: false, diskless: { interval: 1 } },
@@ -265,91 +265,3 @@ test('a follower hears of a truncation of records that it has skipped', async (t
     coded('ERR_MILLRACE_STREAM_TRUNCATED'),
   );
 });
-
-const between = (from: number, to: number): ReadOptions => ({ from: { timestamp: from }, to: { timestamp: to } });
-const SORTED = times(60, Number);
-
-for (const [fault, runs, options, message] of [
-  ['too few, in another run', [SORTED, SORTED], between(20, 30), /before offset 30, .* offset 60;/],
-  ['too few, in a far chunk', [[...SORTED, 25, 70]], between(20, 30), /before offset 30, which may leave out/],
-  ['too many', [SORTED, SORTED], between(50, 60), /includes an earlier time at offset 60;/],
-  ['none, newest first', [SORTED.toReversed()], between(20, 30), /before offset 0,/],
-  ['none, in reverse', [SORTED.toReversed()], { ...between(30, 20), reverse: true }, /before offset 0,/],
-] as const) {
-  test(`a store warns once of times in from and to that give ${fault}`, async (t) => {
-    const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-    const store = await openInThread(t, OPTIONS);
-    const sorted = await withRuns(store, [SORTED, times(40, () => 59)], 'sorted');
-    await append(
-      sorted,
-      times(20, (index) => 59 + index),
-    );
-    for (const range of [options, between(0, 59), between(59, 60), between(61, 65)]) await collect(sorted.read(range));
-    const stream = await withRuns(store, runs);
-    await collect(stream.read({ ...options, since: 0 }));
-    assert.equal(mock.callCount(), 0);
-    await Promise.all([collect(stream.read(options)), collect(stream.read(options))]);
-    assert.deepEqual(
-      mock.calls.map((call) => call.arguments[1]),
-      [{ code: 'MILLRACE_LATE_RECORDS' }],
-    );
-    for (const part of [message, /since and until/]) assert.match(String(mock.calls[0]?.arguments[0]), part);
-  });
-}
-
-function warningCodes(t: TestContext): () => unknown[] {
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  return () => mock.calls.map((call) => (call.arguments[1] as { code?: string }).code);
-}
-
-test('the check goes through all runs in steps, and then only through new ones', async (t) => {
-  const codes = warningCodes(t);
-  const { writer, coordinator } = await watchedStores(t);
-  const stream = await withRuns(
-    writer,
-    times(60, Number).map((time) => [time]),
-  );
-  const findRuns = coordinator.findRuns.bind(coordinator);
-  const { mock } = t.mock.method(coordinator, 'findRuns', (id: number, from: number) =>
-    findRuns(id, from, { maxRuns: 3, maxBytes: Infinity }),
-  );
-  for (const time of [20, 10]) await collect(stream.read(between(time, time + 1)));
-  await append(stream, [60]);
-  mock.resetCalls();
-  await collect(stream.read(between(1, 2)));
-  assert.ok(mock.callCount() < 10, `${mock.callCount()} lookups`);
-  assert.deepEqual(codes(), []);
-  await append(stream, [1]);
-  await collect(stream.read(between(1, 2)));
-  assert.deepEqual(codes(), ['MILLRACE_LATE_RECORDS']);
-});
-
-test('the check sees what a truncation has removed, and what has taken its place', async (t) => {
-  const codes = warningCodes(t);
-  const stream = await withRuns(await openInThread(t, OPTIONS), [[...SORTED, 25]]);
-  await stream.truncate({ after: 59 });
-  await append(stream, [60]);
-  for (const time of [20, 2]) await collect(stream.read(between(time, time + 10)));
-  assert.deepEqual(codes(), []);
-  await stream.truncate({ after: 59 });
-  await append(stream, [5]);
-  await collect(stream.read(between(2, 12)));
-  assert.deepEqual(codes(), ['MILLRACE_LATE_RECORDS']);
-});
-
-for (const isRemote of [false, true]) {
-  test(`the check of a long run ${isRemote ? 'says where it stops' : 'sees every chunk'}`, async (t) => {
-    const codes = warningCodes(t);
-    const objects = temporaryDirectory();
-    atEnd(t, () => objects.remove());
-    const store = await openInThread(t, { ...OPTIONS, ...(isRemote && { objects: objects.path }) });
-    await collect((await withRuns(store, [times(700, Number)], 'sorted')).read(between(1, 2)));
-    assert.deepEqual(codes(), []);
-    withoutLateness(t);
-    const stream = await withRuns(store, [times(700, (index) => (index === 650 ? 1 : index))]);
-    await collect(stream.read(between(1, 2)));
-    assert.deepEqual(codes(), [isRemote ? 'MILLRACE_ORDER_UNCHECKED' : 'MILLRACE_LATE_RECORDS']);
-    await collect(stream.read(between(1, 2)));
-    assert.equal(codes().at(-1), 'MILLRACE_LATE_RECORDS');
-  });
-}

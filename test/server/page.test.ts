@@ -1,7 +1,6 @@
 /** Where a page of records ends, and what it says of the next. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { OrderCheck } from '../../src/read/time-order.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { numbered } from '../support/test-store.ts';
 import { served, type ServedStore } from './server-fixture.ts';
@@ -25,7 +24,7 @@ for (const bytes of [1, 50_000]) {
       'from=1&to=49': 48,
       'reverse=true': 50,
       'reverse=true&before=49&to=0': 48,
-      [`to=@${1e12 + 2}`]: 2,
+      [`until=${1e12 + 2}`]: 2,
     })) {
       await expectPage(client, `${range}&limit=${records}`, records, false);
       await expectPage(client, `${range}&limit=${records - 1}`, records - 1, true);
@@ -49,47 +48,11 @@ test('a failure behind a full page is left to the next', async (t) => {
   assert.equal((await client.get(`${PATH}?from=2`)).status, 500);
 });
 
-test('a wrong end is refused, and a doubtful one is remarked on', async (t) => {
+test('an end that is no offset is refused, and so are times in the wrong order', async (t) => {
   const client = await served(t);
   await client.store.stream('orders');
-  for (const to of ['', 'last', '-1', '@', '@2026-02-30'])
+  for (const to of ['', 'last', '-1', '@', `@${1e12}`, '@2026-02-01'])
     assert.equal((await client.get(`${PATH}?to=${to}`)).status, 400, to);
-  assert.match(
-    String((await client.get(`${PATH}?to=@1700000000`)).headers['millrace-warning']),
-    /^to looks like seconds/,
-  );
-});
-
-test('the last page and a follow warn of a late record behind the time in to', async (t) => {
-  const client = await served(t);
-  const stream = await client.store.stream('注文');
-  await stream.appendMany([10, 11, 30, 15].map((time) => ({ value: 'x', timestamp: 1e12 + time })));
-  await Promise.all([stream.storeOffset('before', 0), stream.storeOffset('behind', 2)]);
-  const warning = async (route: string) => {
-    const { headers } = await client.get(`/v1/streams/${encodeURIComponent(stream.name)}/${route}&to=@${1e12 + 20}`);
-    return headers['millrace-warning'];
-  };
-  for (const route of ['records?from=1', 'records?consumer=before', 'follow?from=first']) {
-    assert.match(String(await warning(route)), /before offset 2,.*at offset 3/, route);
-  }
-  for (const query of ['limit=1', 'consumer=behind', 'reverse=true', `from=@${1e12 + 16}`]) {
-    assert.equal(await warning(`records?${query}`), undefined, query);
-  }
-});
-
-test('a follow that begins before its check of the order has ended says so', async (t) => {
-  const client = await served(t);
-  const stream = await client.store.stream('orders');
-  await stream.appendMany([10, 30, 15].map((time) => ({ value: 'x', timestamp: 1e12 + time })));
-  t.mock.method(OrderCheck.prototype, 'ofRange', () => new Promise(() => undefined));
-  const { headers } = await client.get(`/v1/streams/orders/follow?from=first&to=@${1e12 + 20}`);
-  assert.match(String(headers['millrace-warning']), /not checked for their order.*since and until/);
-});
-
-test('a future time in front of the range does not hide a late record behind it', async (t) => {
-  const client = await served(t);
-  const times = [99, ...Array<number>(2_500).fill(10), 30, 15];
-  await (await client.store.stream('orders')).appendMany(times.map((time) => ({ value: 'x', timestamp: 1e12 + time })));
-  const { headers } = await client.get(`${PATH}?from=1400&to=@${1e12 + 20}&limit=2000`);
-  assert.match(String(headers['millrace-warning']), /before offset 2501,.*at offset 2502/);
+  assert.equal((await client.get(`${PATH}?since=${1e12 + 1}&until=${1e12}`)).status, 400);
+  await expectPage(client, `since=${1e12}&until=${1e12}`, 0, false);
 });

@@ -61,13 +61,9 @@ test('read and export filter, and warn of times as places, with and without a se
       const { stdout, stderr } = await run(command, `${rest} ${filter}`);
       assert.deepEqual([offsetsIn(stdout), stderr], [offsets, '']);
     }
-    assert.match(
-      (await run('export', 's --from @2026-01-20 --to @2026-01-21')).stderr,
-      /of s do not .*leave out.*--since/,
-    );
-    assert.match((await run('read', 's --from @2026-01-30 --to @2026-01-31')).stderr, /of s do not .*include.*--since/);
-    assert.match((await run('read', 's --from @2026-01-30 --limit 2')).stderr, /of s do not .*include.*--since/);
-    assert.match((await run('read', 's --since 2026-01-20 --until 2026-01-20')).stderr, /no record matches/);
+    for (const command of ['read', 'export']) {
+      assert.match((await run(command, 's --from @2026-01-20 --to @2026-01-21')).stderr, /--until/);
+    }
     assert.match((await run('read', `--feed f ${filter}`)).stderr, /cannot be read by time/);
     assert.equal((await run('read', 's --since 1700000000')).code, 2);
   }

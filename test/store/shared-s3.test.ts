@@ -200,19 +200,13 @@ if ('missing' in postgres || obstacle !== undefined) {
       await followThroughOutage(writer, reader, proxy);
     });
 
-    test('filters by time in few requests, and warns of times as places', async (t) => {
+    test('filters by time in few requests', async (t) => {
       const schema = newSchema();
       const proxy = new FaultProxy(bucket.endpoint);
       t.after(() => proxy.close());
       await using writer = await openShared(schema, 'times/');
       await using reader = await openShared(schema, 'times/', { endpoint: await proxy.listen() });
       await filterByTime(writer, reader, proxy);
-      const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-      const stream = await reader.stream('s');
-      for (const timestamp of [100, 390])
-        await collect(stream.read({ from: { timestamp }, to: { timestamp: timestamp + 2 } }));
-      assert.equal(mock.callCount(), 1);
-      assert.match(String(mock.calls[0]?.arguments[0]), /do not ascend: the range ends before offset 392,/);
     });
 
     test('has each object in one job, though two agents want them at once', async () => {

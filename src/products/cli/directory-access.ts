@@ -4,25 +4,8 @@ import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
-import type {
-  Feed,
-  ListStreamsOptions,
-  OpenOptions,
-  ReadOptions,
-  RecordBatch,
-  Store,
-  Stream,
-  StreamInfo,
-} from '../../index.ts';
-import {
-  changeOffsets,
-  type CheckOrder,
-  orderCheckOf,
-  type ReadStart,
-  reliesOnOrder,
-  streamPages,
-  unlessGone,
-} from '../../internal.ts';
+import type { Feed, ListStreamsOptions, OpenOptions, RecordBatch, Store, Stream, StreamInfo } from '../../index.ts';
+import { changeOffsets, streamPages, unlessGone } from '../../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
@@ -129,7 +112,7 @@ async function* list(store: Store, options: ListStreamsOptions): AsyncGenerator<
 async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<RecordBatch> {
   const isLast = range.from === 'last';
   const end = isLast ? Infinity : (await stream.info()).durableOffset;
-  for await (const batch of batches(stream, { ...range, limit: isLast ? 1 : Infinity })) {
+  for await (const batch of stream.readBatches({ ...range, limit: isLast ? 1 : Infinity, reuse: true })) {
     yield batch.first(batch.countBefore(end));
     if (batch.nextOffset >= end) return;
   }
@@ -140,36 +123,12 @@ async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequ
   const following = followUntil && { follow: true, signal: followUntil };
   const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
   try {
-    for await (const batch of batches(stream, { ...range, ...following })) {
+    for await (const batch of stream.readBatches({ ...range, ...following, reuse: true })) {
       yield { text: json ? jsonLinesOf(batch, memory) : valueLinesOf(batch), records: batch.length };
     }
   } finally {
     clearInterval(keepAlive);
   }
-}
-
-async function* batches(
-  stream: Stream,
-  { onDisorder, ...options }: ReadOptions & RecordRange,
-): AsyncGenerator<RecordBatch> {
-  let check: CheckOrder | undefined;
-  const started = (start: ReadStart): void => {
-    if (onDisorder && reliesOnOrder(options)) check = orderCheckOf(stream, stream.name, start, options);
-  };
-  const tell = async (): Promise<void> => {
-    const warning = await check?.();
-    if (warning === undefined) return;
-    check = undefined;
-    onDisorder?.(warning);
-  };
-  let isFirst = true;
-  for await (const batch of stream.readWatched({ ...options, reuse: true }, { started })) {
-    if (isFirst) await tell();
-    isFirst = false;
-    yield batch;
-  }
-  // The end of a follower's range may have come only now.
-  if (isFirst || options.follow === true) await tell();
 }
 
 function feedAccessOf(feed: Feed): FeedAccess {

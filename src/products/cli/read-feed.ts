@@ -29,7 +29,6 @@ export async function readFeed(
   const to = options.to?.to ?? Number.MAX_SAFE_INTEGER;
   if (from === 'last' || typeof from === 'object')
     throw usageError('--from of a feed must be first, next or a position');
-  if (typeof to === 'object') throw usageError('--to of a feed must be a position');
   warnOfRange(options);
   let warnedAt = -Infinity;
   const skipped = (position: number): void => {

@@ -6,7 +6,7 @@ import type { End, Place } from '../../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
-import { printRaw, warn } from './output.ts';
+import { printRaw } from './output.ts';
 import { objectsOption } from './place.ts';
 import { warnOfRange } from './range-warnings.ts';
 import { readFeed } from './read-feed.ts';
@@ -40,7 +40,7 @@ export function readCommand(): Command {
       ).conflicts('reverse'),
     )
     .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
-    .option('--to <place>', 'an offset or @time: stop before the record at which --from would start', parseTo)
+    .option('--to <offset>', 'stop before this offset; to stop at a time, use --until', parseTo)
     .addOption(sinceOption())
     .addOption(untilOption())
     .addOption(
@@ -102,28 +102,16 @@ async function read(
     const stream = await existingStream(store, name, until);
     const usual = options.from?.from ?? (reverse ? 'last' : 'first');
     const from = last === undefined ? usual : await startOfLast(stream, last, options);
-    let late: string | undefined;
-    // Records in front of the limit cannot be wrong because of the end.
-    const harmless = typeof from === 'object' ? undefined : limit;
     const request = {
       from,
       reverse,
       json,
       ...(end && { to: end.to }),
       ...timeOptionsOf(options),
-      onDisorder: (warning: string): void => {
-        if (harmless === undefined && until !== undefined) warn(warning, json);
-        else late = warning;
-      },
       ...(limit !== undefined && { limit }),
       ...(until && { followUntil: until }),
     };
-    let printed = 0;
-    for await (const { text, records } of stream.lines(request)) {
-      await printRaw(text);
-      printed += records;
-    }
-    if (late !== undefined && printed !== harmless) warn(late, json);
+    for await (const { text } of stream.lines(request)) await printRaw(text);
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

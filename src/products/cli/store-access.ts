@@ -6,7 +6,6 @@ import type {
   FeedDescription,
   ListStreamsOptions,
   ReadFrom,
-  ReadTo,
   RecordBatch,
   Stream,
   StreamInfo,
@@ -57,22 +56,19 @@ export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, P
   lines(request: FeedLinesRequest): AsyncIterable<Lines>;
 }
 
-export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse' | 'since' | 'until' | 'onDisorder'> {
+export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse' | 'since' | 'until'> {
   readonly from: 'first' | 'next' | number;
-  readonly to?: number;
 }
 
 export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
-export type RecordRange = Pick<LinesRequest, 'from' | 'to' | 'since' | 'until' | 'onDisorder'>;
+export type RecordRange = Pick<LinesRequest, 'from' | 'to' | 'since' | 'until'>;
 
 export interface LinesRequest extends TimeOptions {
   readonly from: ReadFrom;
-  readonly to?: ReadTo;
+  readonly to?: number;
   readonly reverse?: boolean;
   readonly limit?: number;
   readonly json: boolean;
-  /** Told at most once that a time in `from` or `to` does not give the records of that time. */
-  readonly onDisorder?: (warning: string) => unknown;
   /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */
   readonly followUntil?: AbortSignal;
   /** Only for a feed: told where missed records begin, possibly more than once. */

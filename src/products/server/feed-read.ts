@@ -28,7 +28,7 @@ export async function readFeedRange(exchange: Exchange): Promise<void> {
   const range = feedRangeOf(exchange, 'first');
   await checkedFeedToken(exchange, feed, tokenOf(exchange), range.from);
   const source = new FeedSource(exchange, feed, range);
-  await sendPage(exchange, new Page(source, pageLimitOf(exchange)), () => Promise.resolve(source.headers()));
+  await sendPage(exchange, new Page(source, pageLimitOf(exchange)), () => source.headers());
 }
 
 /** What the query says of the range: `from` or `consumer`, `to` and `onTrimmed`. */

@@ -1,7 +1,6 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
-import { notCheckedInTime, type ReadStart, reliesOnOrder } from '../../internal.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import { streamOf } from './context.ts';
 import {
@@ -18,7 +17,7 @@ import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
 import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
 import { partsOf } from './page.ts';
-import { readOptionsOf, warnOfLateRecords } from './read.ts';
+import { readOptionsOf } from './read.ts';
 
 /** How long the start may take to be found, before the answer begins without it. */
 const START_WAIT = 1_000;
@@ -104,14 +103,9 @@ async function send(
       return skips && position.isChosen ? 'skip' : options.onTrimmed;
     },
   } as ReadOptions;
-  let begun: ReadStart | undefined;
-  const { batches, started } = startReading(stream, reading, position, (start) => {
-    begun = start;
-    tell();
-  });
+  const { batches, started } = startReading(stream, reading, position, tell);
   // What cannot be begun is refused with a status; what waits for its first record has begun.
-  const checked = started.then(() => warnOfLateRecords(exchange, stream, options, begun));
-  if (!(await within(START_WAIT, checked)) && reliesOnOrder(options)) exchange.warn(notCheckedInTime('the stream'));
+  await within(START_WAIT, started);
   const events = function* (batch: RecordBatch): Generator<string> {
     position.delivered();
     for (const part of partsOf(batch)) yield eventsOf(part, position);
@@ -125,12 +119,7 @@ interface Reading {
   readonly started: Promise<void>;
 }
 
-function startReading(
-  stream: Stream,
-  options: ReadOptions,
-  position: FollowPosition,
-  onStart?: (start: ReadStart) => void,
-): Reading {
+function startReading(stream: Stream, options: ReadOptions, position: FollowPosition, onStart?: () => void): Reading {
   let resolve: (completed?: Promise<void>) => void;
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
@@ -139,8 +128,8 @@ function startReading(
     started: (start) => {
       position.history?.checkStart(start);
       position.start(start);
-      onStart?.(start);
-      resolve(position.completeToken().then(() => onStart?.(start)));
+      onStart?.();
+      resolve(position.completeToken().then(() => onStart?.()));
     },
   });
   const begun = new Begun(batches);

@@ -127,10 +127,9 @@ export function streamSource(
       }
     },
     async span(first) {
-      const end = typeof options.to === 'number' ? options.to : undefined;
       const { firstOffset, durableOffset } = await rangeOf(stream, first);
-      if (options.reverse === true) return first - Math.max(firstOffset - 1, end ?? -1);
-      return Math.min(durableOffset, end ?? Infinity) - first;
+      if (options.reverse === true) return first - Math.max(firstOffset - 1, options.to ?? -1);
+      return Math.min(durableOffset, options.to ?? Infinity) - first;
     },
   };
 }

@@ -2,8 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { messageOf } from '../../base/any-error.ts';
 import { quote } from '../../errors/quote.ts';
-import type { ReadFrom, ReadOptions, RecordBatch, Stream } from '../../index.ts';
-import { isTime, orderCheckOf, type ReadStart, reliesOnOrder } from '../../internal.ts';
+import type { ReadFrom, ReadOptions, RecordBatch } from '../../index.ts';
+import type { ReadStart } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
@@ -53,11 +53,7 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  let begun: ReadStart | undefined;
-  const started = (start: ReadStart): void => {
-    history?.checkStart(start);
-    begun = start;
-  };
+  const started = (start: ReadStart): void => history?.checkStart(start);
   let next: string | undefined;
   const givesUp = (offset: number, passedBytes: number): boolean => {
     if (passedBytes < PASSED_BYTES_MAX || !page.endEarly()) return false;
@@ -65,9 +61,7 @@ export async function readRange(exchange: Exchange): Promise<void> {
     return true;
   };
   const page = new Page(streamSource(stream, { ...options, skipped }, { started, givesUp }, linesOf), limit);
-  await sendPage(exchange, page, async (hasMore) => {
-    // Later pages start at an offset, and so lack the time in `from`.
-    if (!hasMore || isTime(options.from)) await warnOfLateRecords(exchange, stream, options, begun);
+  await sendPage(exchange, page, () => {
     if (next !== undefined) exchange.response.setHeader('millrace-next', next);
     return gap && skippedHeader(gap);
   });
@@ -75,19 +69,6 @@ export async function readRange(exchange: Exchange): Promise<void> {
 
 function skippedHeader([from, to]: readonly [number, number]): Record<string, string> {
   return { 'millrace-skipped': `from=${from}, to=${to}` };
-}
-
-export async function warnOfLateRecords(
-  exchange: Exchange,
-  stream: Stream,
-  range: ReadOptions,
-  start: ReadStart | undefined,
-): Promise<void> {
-  if (start === undefined || !reliesOnOrder(range)) return;
-  // A header cannot hold every name.
-  const check = orderCheckOf(stream, 'the stream', start, range);
-  const warning = await check();
-  if (warning !== undefined && !exchange.response.headersSent) exchange.warn(warning);
 }
 
 export function pageLimitOf(exchange: Exchange): number {
@@ -98,11 +79,11 @@ export function pageLimitOf(exchange: Exchange): number {
 export async function sendPage(
   exchange: Exchange,
   page: Page,
-  headers?: (hasMore: boolean) => Promise<Record<string, string> | undefined>,
+  headers?: () => Record<string, string> | undefined,
 ): Promise<void> {
   try {
     const hasMore = await page.readAhead();
-    if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': String(hasMore), ...(await headers?.(hasMore)) })) return;
+    if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': String(hasMore), ...headers?.() })) return;
     await page.writeTo((text) => exchange.write(text));
   } finally {
     await page.close();
@@ -137,8 +118,8 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
   const start = consumer ?? placeOf(exchange, 'from', readPlace)?.from;
   const end = placeOf(exchange, 'to', readEnd);
   const [since, until] = [placeOf(exchange, 'since', readTime), placeOf(exchange, 'until', readTime)];
-  if (since !== undefined && until !== undefined && since.timestamp >= until.timestamp) {
-    exchange.warn('since is not before until, which is exclusive, so no record matches');
+  if (since !== undefined && until !== undefined && since.timestamp > until.timestamp) {
+    throw badRequest(400, 'since must not be after until: swap them');
   }
   const filter = { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
   // Whoever follows with a filter wants the stored records of that time too.

@@ -61,7 +61,7 @@ test('a directory and a URL give the same files, prefixes and ranges', async (t)
     assert.equal(await places(store, '--prefix=o-'), 'o-a0 o-b0 o-b1 o-b2 o-b3');
     assert.equal(await places(store, '--prefix=o-', '--from=2', '--to=3'), 'o-b2');
     assert.equal(await places(store, '--prefix=o-', '--from=last'), 'o-a0 o-b3');
-    assert.equal(await places(store, '--prefix=o-', '--to=@2026-01-31T12:01:00Z'), 'o-a0 o-b0');
+    assert.equal(await places(store, '--prefix=o-', '--until=2026-01-31T12:01:00Z'), 'o-a0 o-b0');
     assert.equal(await places(store, 'o-b', '--from=@2026-01-31T12:01:00Z', '--to=3'), 'o-b1 o-b2');
     const file = oldFile();
     await host.succeed(['export', store, '--prefix=', '--format=parquet', '-o', file]);
@@ -156,11 +156,4 @@ test('a stream may be larger than the heap', async () => {
     const args = ['--max-old-space-size=64', MAIN, 'export', dir, 's', '--format', format, '-o', oldFile()];
     assert.match((await finished(spawn(process.execPath, args))).stdout, /^exported 2,500 records of 1 stream/);
   }
-});
-
-test('a time range that leaves out a late record gets a warning', async (t) => {
-  const late = await storeWith({ late: [MINUTES[0]!, MINUTES[3]!, MINUTES[1]!] });
-  t.after(() => late.remove());
-  const { stderr } = await runCli(['export', late.store, '--prefix', 'l', '--to', '@2026-01-31T12:02:00Z']);
-  assert.match(stderr, /timestamps of late do not ascend.*at offset 2/);
 });

@@ -45,8 +45,7 @@ const proxy = createServer((incoming, outgoing) => {
 before(async () => {
   const many = Object.fromEntries(Array.from({ length: 205 }, (_, index) => [`many-${index}`, []]));
   const long = Array.from({ length: 30_000 }, (_, index) => `record ${index}`);
-  const late = [10, 30, 15].map((day) => ({ value: String(day), timestamp: Date.UTC(2026, 0, day) }));
-  fixture = await storeWith({ ...many, mixed: MIXED, [ODD_NAME]: ['odd'], long, late, empty: [] });
+  fixture = await storeWith({ ...many, mixed: MIXED, [ODD_NAME]: ['odd'], long, empty: [] });
   const dir = join(fixture.path, 'twin');
   cpSync(fixture.store, dir, { recursive: true });
   twin = await open({ dir, wal: SMALL_WAL });
@@ -121,21 +120,12 @@ test('read --to', async () => {
     return Array.from(stdout.matchAll(/^\{"offset":(\d+)/gm), ([, offset]) => Number(offset));
   };
   assert.deepEqual(await offsets('mixed --from 1 --to 3'), [1, 2]);
-  assert.deepEqual(await offsets('mixed --to @1969-12-31T23:59:59Z'), [0]);
-  assert.deepEqual(await offsets('mixed --to @1700000001000 --follow'), [0, 1, 2]);
+  assert.deepEqual(await offsets('mixed --to 1'), [0]);
+  assert.deepEqual(await offsets('mixed --to 3 --follow'), [0, 1, 2]);
   assert.deepEqual(await offsets('mixed --from 3 --to 5 --follow'), [3, 4]);
-  assert.deepEqual(await offsets('mixed --to @1700000000000 --reverse'), [4, 3]);
+  assert.deepEqual(await offsets('mixed --to 2 --reverse'), [4, 3]);
   assert.equal((await offsets('long --to 29000')).length, 29_000);
-  for (const to of ['last', '@1700000000', '1.5']) assert.equal((await both(['read', 'mixed', '--to', to])).code, 2);
-});
-
-test('read --to warns when it leaves out a late record of its range', async () => {
-  const cut = await both(['read', 'late', '--to', '@2026-01-20']);
-  assert.deepEqual([cut.code, cut.stdout], [0, '10\n']);
-  assert.match(cut.stderr, /warning: the timestamps of late do not ascend: .* before offset 1, .* at offset 2/);
-  for (const from of ['2', '@2026-01-16']) {
-    assert.equal((await both(['read', 'late', '--from', from, '--to', '@2026-01-20'])).stderr, '');
-  }
+  for (const to of ['last', '@1700000000000', '1.5']) assert.equal((await both(['read', 'mixed', '--to', to])).code, 2);
 });
 
 test('read --reverse', async () => {

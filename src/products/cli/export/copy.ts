@@ -26,7 +26,7 @@ export interface Exported {
   records: number;
   /** Of the output. */
   bytes: number;
-  /** About what was removed meanwhile, and the first stream whose timestamps do not ascend as its range needs. */
+  /** About what was removed meanwhile. */
   readonly warnings: string[];
 }
 
@@ -39,12 +39,10 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
   const isShown = !to.isTerminal && process.stderr.isTTY;
   const progress = isShown ? startProgress('export', await totalBytes(store, selection)) : undefined;
   let doneBytes = 0;
-  let late: string | undefined;
-  const onDisorder = (warning: string): string => (late ??= warning);
   try {
-    for await (const [stream, access, range] of sources(store, selection, exported.warnings)) {
+    for await (const source of sources(store, selection, exported.warnings)) {
       exported.streams += 1;
-      const source: Source = [stream, access, late === undefined ? { ...range, onDisorder } : range];
+      const [stream] = source;
       for await (const page of remainingPages(source, selection.isPrefix, exported.warnings)) {
         for (const part of to.encoder.add(stream, page)) await write(part);
         exported.records += page.length;
@@ -53,7 +51,6 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
         progress.update(doneBytes, counted(exported.records, 'record'));
       }
     }
-    if (late !== undefined) exported.warnings.push(late);
     await write(to.encoder.end());
     return exported;
   } finally {

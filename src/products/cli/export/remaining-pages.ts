@@ -23,18 +23,10 @@ export function deletedMeanwhile(name: string): string {
 }
 
 async function* pastTrims([name, access, range]: Source, isPrefix: boolean, warnings: string[]): Pages {
-  const end = Math.min((await access.info()).durableOffset, typeof range.to === 'number' ? range.to : Infinity);
+  const end = Math.min((await access.info()).durableOffset, range.to ?? Infinity);
   for (let resumed: number | undefined; resumed === undefined || resumed < end;) {
     try {
-      if (resumed === undefined) {
-        yield* access.pages(range);
-        return;
-      }
-      // `to` may be a time, so it cannot also keep the end where it was.
-      for await (const page of access.pages({ ...range, from: resumed })) {
-        yield page.before(end);
-        if (page.countBefore(end - 1) < page.length) break;
-      }
+      yield* access.pages(resumed === undefined ? range : { ...range, from: resumed, to: end });
       return;
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
