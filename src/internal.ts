@@ -27,7 +27,7 @@ export type { GroupSplit } from './append/durability.ts';
 // The engine's own checks and errors, for input that is refused before it reaches a store.
 export { checkStreamName } from './stream/name.ts';
 export { checkReference } from './tracking/reference.ts';
-export { checkFeedName, prefixOf, warnOfPattern } from './store/feed-rules.ts';
+export { checkFeedName, prefixOf, refusePattern } from './store/feed-rules.ts';
 export { exactValueRoom, isBareValue } from './record/record-input.ts';
 export { checkRecordLimits } from './record/header-input.ts';
 export { checkedRecord } from './record/record-snapshot.ts';

@@ -38,17 +38,11 @@ export function prefixOf(options: FeedOptions): string | undefined {
   return prefix;
 }
 
-let lastPattern: string | undefined;
-
-/** Not twice in a row for one prefix, so that the command line can warn first, in its own format. */
-export function warnOfPattern(prefix: string, warn: (text: string) => void): void {
-  if (!prefix.endsWith('*') || prefix === lastPattern) return;
-  lastPattern = prefix;
+/** For a new feed, which would stay empty. One that exists keeps its prefix. */
+export function refusePattern(prefix: string): void {
+  if (!prefix.endsWith('*')) return;
   const [given, meant] = [prefix, prefix.replace(/\*+$/, '')].map((text) => JSON.stringify(text));
-  warn(
-    `the prefix ${given} is not a pattern, so its * matches only a *: ` +
-      `if you meant ${meant}, delete the feed and declare it again`,
-  );
+  throw invalid(`the prefix of a feed is not a pattern, so it must not end in *: write ${meant} in place of ${given}`);
 }
 
 export function checkSamePrefix(feed: FeedDescription, prefix: string = feed.prefix): void {

@@ -118,7 +118,7 @@ test('likely mistakes get one line on standard error', async (t) => {
   await says(/STREAM_NOT_FOUND.*it is a feed/, 'info', 'f');
   await says(/ends in .gz.*uncompressed NDJSON/, 'export', 'empty', '-o', join(folder.parent, 'x.gz'));
   await says(/--from is after --to/, 'export', 'empty', '--from=1', '--to=0');
-  await says(/not a pattern/, 'feeds', 'g', '--prefix', 's*');
+  assert.match((await host.run(['feeds', dir, 'g', '--prefix', 's*'])).stderr, /not a pattern.*write "s"/);
   await says(/--from is after --to/, 'read', 's', '--from=1', '--to=0');
   await says(/--from is after --to/, 'read', '--feed', 'f', '--from=1', '--to=0');
 });

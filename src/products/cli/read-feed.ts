@@ -4,7 +4,7 @@ import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { End, Place } from '../../units/place.ts';
 import { printRaw, warn } from './output.ts';
-import { warnOfRange } from './range-warnings.ts';
+import { checkRange } from './range-checks.ts';
 import { existingFeed } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, type StoreLocation } from './store-location.ts';
@@ -29,7 +29,7 @@ export async function readFeed(
   const to = options.to?.to ?? Number.MAX_SAFE_INTEGER;
   if (from === 'last' || typeof from === 'object')
     throw usageError('--from of a feed must be first, next or a position');
-  warnOfRange(options);
+  checkRange(options);
   let warnedAt = -Infinity;
   const skipped = (position: number): void => {
     if (systemClock.monotonic() - warnedAt < WARNING_INTERVAL) return;

@@ -8,7 +8,7 @@ import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { printRaw } from './output.ts';
 import { objectsOption } from './place.ts';
-import { warnOfRange } from './range-warnings.ts';
+import { checkRange } from './range-checks.ts';
 import { readFeed } from './read-feed.ts';
 import { existingStream, type StreamAccess } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
@@ -96,7 +96,7 @@ async function read(
   const { reverse = false, last, to: end } = options;
   const limit = last === undefined || until !== undefined ? options.limit : Math.min(last, options.limit ?? last);
   const json = options.json === true;
-  warnOfRange(options);
+  checkRange(options);
   const store = await accessStore(location, 'read', options);
   try {
     const stream = await existingStream(store, name, until);

@@ -1,14 +1,11 @@
 /** Reads of a stream's records: a range as lines, and one as it is. */
 import { isUtf8 } from 'node:buffer';
-import { messageOf } from '../../base/any-error.ts';
-import { quote } from '../../errors/quote.ts';
 import type { ReadFrom, ReadOptions, RecordBatch } from '../../index.ts';
 import type { ReadStart } from '../../internal.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
-import { DATE_LENGTH_MAX } from '../../units/dates.ts';
-import { type End, type Place, readEnd, readPlace, readTime, type Time } from '../../units/place.ts';
+import { readEnd, readPlace, readTime } from '../../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
@@ -16,6 +13,7 @@ import { Page, streamSource } from './page.ts';
 import { passes } from './preconditions.ts';
 import { previewLinesOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
+import { placeOf } from './query-time.ts';
 
 const LINES_MEDIA_TYPE = 'application/x-ndjson';
 /** Records of an answer unless the request says otherwise. */
@@ -31,9 +29,6 @@ const HEADER_KEY_BYTES_MAX = 2_048;
 const ENCODED_HEADERS_LENGTH_MAX = 4_096;
 
 const WHOLE = /^\d{1,16}$/;
-/** A `+` that is not percent-encoded arrives as a space: before a year of six digits, or before an offset from UTC. */
-const LOST_YEAR_SIGN = /^(@?) (?=\d{6}(?!\d))/;
-const LOST_OFFSET_SIGN = /(:\d\d.*?|gmt|utc) (?=[01]?\d(?::?\d\d)?(?: \d{4}| utc)?(?: \(.*\))?$)/i;
 
 /** `GET /v1/streams/{stream}/records`. The first batch is read before the answer begins: so errors have a status. */
 export async function readRange(exchange: Exchange): Promise<void> {
@@ -135,34 +130,6 @@ export function consumerOf(exchange: Exchange): { readonly reference: string } |
     throw badRequest(400, 'query parameters from and consumer must not be used together');
   }
   return consumer === undefined ? undefined : { reference: consumer };
-}
-
-/** A time that looks like seconds is answered all the same, since programs may mean it. */
-function placeOf<T extends Place | End | Time>(
-  exchange: Exchange,
-  name: string,
-  read: (text: string, mended: string) => T,
-): T | undefined {
-  const text = exchange.query(name);
-  if (text === undefined) return undefined;
-  let place: T;
-  try {
-    place = read(text, withPlusSigns(text));
-  } catch (error) {
-    const plus = text.includes(' ') ? '; a + in a query must be written as %2B' : '';
-    throw badRequest(400, `${name} cannot be ${quote(text)}: ${messageOf(error)}${plus}`);
-  }
-  if (place.doubt !== undefined) exchange.warn(`${name} looks like seconds, but means ${place.doubt}`);
-  if (place.reading !== undefined) exchange.warn(`${name} is read as ${place.reading}`);
-  if (place.localInstant !== undefined) {
-    const rule = 'a time without a zone is local to the server here, but UTC in timestampField, so add Z or an offset';
-    exchange.warn(`${name} is read as ${place.localInstant}: ${rule}`);
-  }
-  return place;
-}
-
-function withPlusSigns(text: string): string {
-  return text.length > DATE_LENGTH_MAX ? text : text.replace(LOST_YEAR_SIGN, '$1+').replace(LOST_OFFSET_SIGN, '$1+');
 }
 
 /** `GET /v1/streams/{stream}/records/{offset}`: the bytes of the value, and the rest in headers. */

@@ -171,7 +171,7 @@ test('repeated --set and --delete all apply, or none does', async () => {
     const { consumers } = JSON.parse(stdout) as { consumers: { reference: string; offset: number }[] };
     return consumers.map(({ reference, offset }) => `${reference}=${offset}`);
   };
-  assert.deepEqual(await offsets('--set', 'a=1', '--set', 'b=2', '--set', 'a=3', '--set', 'c=0'), [
+  assert.deepEqual(await offsets('--set', 'a=3', '--set', 'b=2', '--set', 'a=3', '--set', 'c=0'), [
     'a=3',
     'b=2',
     'c=0',
@@ -181,8 +181,10 @@ test('repeated --set and --delete all apply, or none does', async () => {
     ['offsets', 'mixed', '--set', 'a=0', '--delete', 'b', '--set', 'c=5'],
     ['offsets', 'mixed', '--set', 'a=0', '--delete', 'b', '--delete', 'nobody'],
   );
+  for (const other of ['--set=a=1', '--delete=a'])
+    assert.equal((await both(['offsets', 'mixed', '--set=a=0', other])).code, 2, other);
   assert.deepEqual(await offsets(), ['a=3', 'b=2', 'c=0']);
-  const rest = await offsets('--delete', 'd', '--set', 'd=1', '--delete', 'a', '--delete', 'a', '--delete', 'b');
+  const rest = await offsets('--delete', 'a', '--delete', 'a', '--delete', 'b');
   assert.deepEqual(rest, ['c=0']);
 });
 
