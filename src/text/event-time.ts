@@ -108,7 +108,7 @@ function dateOrProblem(text: string, order: DateOrder | undefined): number | str
   const parts = ISO.exec(text);
   if (parts !== null) return isoTime(parts) ?? `is ${quote(text)}, but there is no such date or time`;
   try {
-    const { timestamp } = readExactDate(text, order);
+    const timestamp = readExactDate(text, order);
     const isInRange = timestamp >= EARLIEST && timestamp <= LATEST;
     return isInRange ? timestamp : `is ${quote(text)}, which is outside the years 0 to 9999`;
   } catch (error) {

@@ -35,6 +35,7 @@ test('an option that is unknown, does not apply or is contradicted is a usage er
     ['trim http://127.0.0.1:1 s 1 --lock-timeout 1s', /only a directory has a lock/],
     ['read STORE s --from 1 --to 0', /--from must not be after --to/],
     ['export STORE s --since 2026-02-01 --until 2026-01-01', /--since must not be after --until/],
+    ['export STORE --prefix s*', /--prefix is not a pattern/],
     ['export STORE s -o NEW.csv', /ends in .csv.*--format/],
   ] as const) {
     const args = command.split(' ').map((word) => word.replace(/^STORE/, store).replace('NEW', unmade));

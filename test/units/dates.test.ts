@@ -58,7 +58,7 @@ suite('dates', () => {
             const zoned = instant.toZonedDateTimeISO(zone);
             for (const time of [instant, zoned, zoned.withTimeZone('+01:00'), zoned.withCalendar('japanese')]) {
               const text = time.toString();
-              assert.deepEqual([readDate(text), readExactDate(text).timestamp], [+date, +date], text);
+              assert.deepEqual([readDate(text), readExactDate(text)], [+date, +date], text);
             }
           }),
         ),
@@ -154,7 +154,7 @@ suite('dates', () => {
     ['a time such as', '-3600', 'now-3600', 'now-86400'],
     ['no such time', '2026-12-01 25:00', '2026-12-01T24:01', '2026-12-01T10:60', 'Dec 1 2026 13:00 PM'],
     ['2026-12-31 is a Thursday', 'Mon 20261231'],
-    ['give its offset', 'Tue Dec  1 10:00:00 CET 2026', '2026-12-01 10:00 IST'],
+    ['give its offset', 'Tue Dec  1 10:00:00 CET 2026', '2026-12-01 10:00 IST', '1 Dec 2026 10:00 CST'],
     ['contradicts', '20261201T1000+01 EST'],
     ['no such offset', '2026-12-01T10:00+25:00', '2026-12-01T10:00+01:60'],
     ['out of range', '+275760-09-13T00:00:01Z'],

@@ -3,7 +3,12 @@ import { InvalidArgumentError, Option } from 'commander';
 import { duration, size } from '../command/text.ts';
 import { rightSpelling } from '../../errors/option-names.ts';
 import type { CompactionOptions, OpenOptions } from '../../index.ts';
-import { COMPACTION_OPTIONS, type CompactionOptionName, TUNING } from '../../limits/compaction-options.ts';
+import {
+  COMPACTION_OPTIONS,
+  type CompactionOptionName,
+  type CompactionSettings,
+  TUNING,
+} from '../../limits/compaction-options.ts';
 import { readDuration, readSize } from '../../units/quantities.ts';
 import { checked } from './arguments.ts';
 
@@ -29,7 +34,7 @@ function addChange(text: string, before: readonly Change[] = []): readonly Chang
   return [...before, [name, value]];
 }
 
-export function tuningOf({ compaction = [] }: CompactionFlags): Partial<OpenOptions> {
+export function tuningOf({ compaction = [] }: CompactionFlags): Omit<OpenOptions, 'dir'> {
   return { [TUNING]: { changes: Object.fromEntries(compaction) } };
 }
 
@@ -51,7 +56,7 @@ function parseChange(text: string): Change {
 }
 
 export function describeCompaction(options: CompactionOptions = {}): [string, string][] {
-  return Object.entries(options).map(([name, value]) => {
+  return Object.entries(options as Partial<CompactionSettings>).map(([name, value]) => {
     const { unit } = COMPACTION_OPTIONS[name as CompactionOptionName];
     const isPlain = value === 0 || unit === 'ratio' || unit === 'count';
     const show = unit === 'milliseconds' ? duration : size;

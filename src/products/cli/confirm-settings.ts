@@ -44,14 +44,6 @@ export async function confirmSettings(settings: StreamSettings, info: StreamInfo
   );
 }
 
-export async function confirmBesideInput(
-  settings: StreamSettings,
-  info: StreamInfo | undefined,
-  read: ReadRecords,
-): Promise<void> {
-  if (info !== undefined) await confirmSettings(settings, info, read);
-}
-
 async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
   if (typeof maxAge !== 'number' || maxAge >= (info.config.retention.maxAge ?? Infinity)) return undefined;
   const now = Date.now();

@@ -71,6 +71,7 @@ function selectionOf(stream: string | undefined, options: ExportOptions): Select
   if (name === undefined || (stream !== undefined && prefix !== undefined)) {
     throw usageError('specify either a stream or --prefix');
   }
+  if (prefix?.endsWith('*') === true) throw usageError('--prefix is not a pattern: leave out the * at its end');
   const range = { from: from?.from ?? 'first', ...(to && { to: to.to }), ...timeOptionsOf(options) };
   return { name, isPrefix: stream === undefined, range };
 }

@@ -63,7 +63,7 @@ export function withStreamSettings(command: Command): Command {
 }
 
 /** What the settings change in a stream: a limit or time that is not named stays. */
-export function streamOptionsOf(settings: StreamSettings, _config?: StreamConfig): StreamOptions {
+export function streamOptionsOf(settings: StreamSettings): StreamOptions {
   const { maxBytes, maxAge, deleteWhenEmpty, compression, cleanup, deletionDeadline, metadata } = settings;
   const retention = given({ maxBytes, maxAge, deleteWhenEmpty });
   const keyCompaction = given(Object.fromEntries(KEY_TIMES.map((name) => [name, settings[TIME_FLAGS[name]]])));
