@@ -2,22 +2,16 @@
 import { invalid } from '../errors/argument-checks.ts';
 import { readDate } from './dates.ts';
 
-interface Remarks {
-  readonly doubt?: string;
-  readonly reading?: string;
-  readonly localInstant?: string;
-}
-
-export interface Place extends Remarks {
+export interface Place {
   readonly from: 'first' | 'last' | 'next' | number | Time;
 }
 
-export interface End extends Remarks {
+export interface End {
   readonly to: number;
 }
 
 /** A bound of a time filter. */
-export interface Time extends Remarks {
+export interface Time {
   readonly timestamp: number;
 }
 

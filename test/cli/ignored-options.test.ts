@@ -36,6 +36,7 @@ test('an option that is unknown, does not apply or is contradicted is a usage er
     ['read STORE s --from 1 --to 0', /--from must not be after --to/],
     ['export STORE s --since 2026-02-01 --until 2026-01-01', /--since must not be after --until/],
     ['export STORE --prefix s*', /--prefix is not a pattern/],
+    ['feeds NEW f --prefix s*', /write "s" in place of/],
     ['export STORE s -o NEW.csv', /ends in .csv.*--format/],
   ] as const) {
     const args = command.split(' ').map((word) => word.replace(/^STORE/, store).replace('NEW', unmade));

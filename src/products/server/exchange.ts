@@ -28,7 +28,6 @@ export class Exchange {
   /** Ends the waits of a write: aborted once the client has gone and the store is in an outage. */
   readonly withdrawal: AbortSignal;
   readonly #query: URLSearchParams;
-  #warnings: string[] | undefined;
 
   constructor(
     request: IncomingMessage,
@@ -80,16 +79,8 @@ export class Exchange {
     throw badRequest(400, `query parameter ${name} must be ${choices.join(' or ')}, got ${text}`);
   }
 
-  /** Before the answer begins: a remark in ASCII on what was hardly meant. */
-  warn(text: string): void {
-    this.response.appendHeader('millrace-warning', text);
-    (this.#warnings ??= []).push(text);
-  }
-
-  /** Answers with an object. What `warn` was told is added to its `warnings`. */
   json(value: object, status = 200, mediaType: string = JSON_MEDIA_TYPE): void {
-    const warnings = this.#warnings?.concat((value as { warnings?: string[] }).warnings ?? []);
-    this.send(status, mediaType, `${JSON.stringify(warnings === undefined ? value : { ...value, warnings })}\n`);
+    this.send(status, mediaType, `${JSON.stringify(value)}\n`);
   }
 
   send(status: number, mediaType: string, body: string | Buffer, headers: Readonly<Record<string, string>> = {}): void {

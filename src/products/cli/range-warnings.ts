@@ -1,1 +1,0 @@
-export { checkRange as warnOfRange } from './range-checks.ts';
