@@ -38,6 +38,16 @@ describe('a store on a disk that loses power', () => {
     assert.ok(opened > 0 && opened < states, `${opened} of ${states} states were opened`);
   });
 
+  it("goes on writing after a reader's sync of the manifest has failed", async (t) => {
+    const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+    const hasFailed = () => mock.calls.some((call) => JSON.stringify(call.arguments).includes('MANIFEST_UNSYNCED'));
+    const steps = [4, 5, 6, 9, 10, 12, 14];
+    for (let call = 70; call < 100 && !hasFailed(); call += 1) {
+      assert.ifError(await replay({ seed: 2_950_700_932, steps, plan: { call, choice: 3, sticky: false } }));
+    }
+    assert.ok(hasFailed(), "one of these calls is the reader's sync");
+  });
+
   const skip = ONLY_IF_LONG;
   it(
     'does the same again with the same seed and as many workloads, however slow the machine is',

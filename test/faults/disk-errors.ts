@@ -62,10 +62,13 @@ class FaultyCalls {
   /** Writes and syncs of a file after a sync of it had failed. */
   readonly retries: string[] = [];
   healed = false;
-  isReadingBeside = (): boolean => false;
-  #previous: DiskCall | undefined;
   readonly #plan: FaultPlan;
   readonly #unsynced = new Set<string>();
+  /** Files that were written since their writer's last sync. */
+  readonly #written = new Set<string>();
+  /** By file, what a reader's sync has met, and its writer has yet to be told. */
+  readonly #owed = new Map<string, DiskFault>();
+  #isReaderSyncing = false;
   readonly #time: SimulatedTime;
 
   constructor(plan: FaultPlan, time: SimulatedTime) {
@@ -73,19 +76,55 @@ class FaultyCalls {
     this.#plan = plan;
   }
 
-  readonly onCall = (call: DiskCall): DiskFault | undefined => {
-    const faults = ERRORS[call.operation];
-    if (faults === undefined) return undefined;
+  attach(disk: SimulatedDisk): void {
+    disk.onCall = (call) => this.#onCall(call);
+    const open = disk.openSync.bind(disk);
+    disk.openSync = (path, mode) => {
+      const file = open(path, mode);
+      if (mode.access !== 'read') return file;
+      const sync = file.syncSync.bind(file);
+      file.syncSync = () => {
+        this.#isReaderSyncing = true;
+        try {
+          sync();
+        } finally {
+          this.#isReaderSyncing = false;
+        }
+      };
+      return file;
+    };
+  }
+
+  /**
+   * The rule is the writer's. As on Linux, pages that are lost in a reader's sync fail the writer's next sync too,
+   * because the error is reported once to every descriptor that was open.
+   */
+  #onCall(call: DiskCall): DiskFault | undefined {
     const { operation, path } = call;
-    // The writer syncs the WAL right after a write. A reader's sync is not subject to the writer's rule.
-    const followsWrite = this.#previous?.operation === 'write' && this.#previous.path === path;
-    this.#previous = call;
-    if (operation === 'sync' && path.endsWith('.wal') && !followsWrite && this.isReadingBeside()) return undefined;
+    const planned = this.#planned(call);
+    if (this.#isReaderSyncing) {
+      if (planned !== undefined && this.#written.has(path)) this.#owed.set(path, planned);
+      return planned;
+    }
     // Another opening judges the files anew: it begins with the identity of the store, after the last one was closed.
     if (operation === 'open' && path.endsWith('/STORE')) this.#unsynced.clear();
-    if ((operation === 'sync' || operation === 'write') && this.#unsynced.has(path)) {
-      this.retries.push(`${operation} ${path}`);
+    if (operation !== 'sync' && operation !== 'write') return planned;
+    if (this.#unsynced.has(path)) this.retries.push(`${operation} ${path}`);
+    if (operation === 'write') {
+      this.#written.add(path);
+      return planned;
     }
+    const fault = this.#owed.get(path) ?? planned;
+    this.#owed.delete(path);
+    this.#written.delete(path);
+    if (fault !== undefined) this.#unsynced.add(path);
+    return fault;
+  }
+
+  #planned(call: DiskCall): DiskFault | undefined {
+    const { operation } = call;
+    const faults = ERRORS[operation];
+    if (faults === undefined) return undefined;
     this.calls += 1;
     if (this.healed || this.calls <= this.#plan.call) return undefined;
     const isFirst = this.failed === undefined;
@@ -95,9 +134,8 @@ class FaultyCalls {
     if (isFirst && fault !== undefined && 'error' in fault && fault.error === 'EMFILE') {
       this.#time.after(SHORTAGE_DURATION, () => (this.healed = true));
     }
-    if (operation === 'sync') this.#unsynced.add(path);
     return fault;
-  };
+  }
 }
 
 /** Resolves with how many calls could have failed; rejects with what is wrong. */
@@ -107,12 +145,11 @@ export async function runFaultCase({ seed, workload, plan, rings }: FaultCase): 
   const time = new SimulatedTime();
   const disk = new SimulatedDisk({ direct, now: () => time.now() });
   const faulty = new FaultyCalls(plan, time);
-  disk.onCall = faulty.onCall;
+  faulty.attach(disk);
   const worker = new Worker(
     { disk, time, mode, compression, slotBytes, hasSmallJobs, seed: random.uint32(), rings },
     new Oracle(),
   );
-  faulty.isReadingBeside = () => worker.isReadingBeside;
   try {
     const isOpen = await attempt(() => worker.open());
     if (isOpen) await work(worker, workload);

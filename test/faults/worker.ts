@@ -89,7 +89,6 @@ export async function settle<T>(time: SimulatedTime, promise: Promise<T>): Promi
 export class Worker {
   readonly environment: SimulatedEnvironment;
   oracle: Oracle;
-  isReadingBeside = false;
   readonly #options: WorkerOptions;
   readonly #random: SeededRandom;
   readonly #wal = new HeldWal();
@@ -190,7 +189,7 @@ export class Worker {
       const second = openIn(this.environment, optionsFor(this.#options.mode, this.geometry));
       await assert.rejects(this.#settle(second), { code: 'ERR_MILLRACE_LOCKED' });
     } else if (step.do === 'readBeside') {
-      await this.#readBeside().finally(() => (this.isReadingBeside = false));
+      await this.#readBeside();
     } else if (step.do === 'backlog') {
       await this.#backlog(step);
     } else if (step.do === 'transfer') {
@@ -263,7 +262,6 @@ export class Worker {
     const { oracle } = this;
     const { mode } = this.#options;
     const options = { dir: DIRECTORY, readOnly: true, ...(mode === 'diskless' ? { wal: false as const } : {}) };
-    this.isReadingBeside = true;
     const reader = await this.#settle(openIn(this.environment, options));
     for (const { name } of await reader.streams()) {
       if (isLedger(name)) continue;
