@@ -97,6 +97,9 @@ const ENGINE_CODES: Partial<Record<ErrorCode, CodeName>> = {
 export function failureOf(error: unknown, { settings }: Pick<BrokerContext, 'settings'>): Failure {
   const errorMessage = messageOf(error);
   if (error instanceof KafkaError) return { errorCode: error.code, errorMessage };
+  if (isMillraceError(error, 'ERR_MILLRACE_INVALID_ARGUMENT') && error.details['reason'] === 'timestamp') {
+    return { errorCode: CODES.INVALID_TIMESTAMP, errorMessage };
+  }
   const known = isMillraceError(error) ? ENGINE_CODES[error.code] : undefined;
   if (known === undefined) settings.onError(error);
   const other = isMillraceError(error) ? 'KAFKA_STORAGE_ERROR' : 'UNKNOWN_SERVER_ERROR';

@@ -5,6 +5,7 @@ import { checkOptionNames } from '../../errors/option-names.ts';
 import { warn } from '../../errors/warnings.ts';
 import { GIB, KIB, MIB } from '../../limits/limits.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
+import { type DurationInput, type SizeInput, toBytes, toMilliseconds } from '../../units/values.ts';
 import { checkHost, checkToken } from '../server/options.ts';
 import { checkTls } from './network/tls-check.ts';
 
@@ -20,7 +21,7 @@ export interface KafkaListenerOptions {
   readonly advertisedAddress?: string | undefined;
 }
 
-/** How a store is served over the Kafka protocol. Times are in milliseconds. */
+/** How a store is served over the Kafka protocol. A number is milliseconds, or bytes. */
 export interface KafkaOptions {
   /** 0 picks a free one. Default 9092. */
   readonly port?: number;
@@ -41,29 +42,29 @@ export interface KafkaOptions {
   /** Partitions of a topic that is created without a count. Default 1. */
   readonly defaultPartitions?: number;
   /** How long an empty group waits for more members before its first rebalance. Default 0. */
-  readonly initialRebalanceDelay?: number;
+  readonly initialRebalanceDelay?: DurationInput;
   /** The shortest session timeout that a member may ask for. Default 6,000. */
-  readonly minSessionTimeout?: number;
+  readonly minSessionTimeout?: DurationInput;
   /** How long a group without members keeps its commits. Default 7 days. */
-  readonly offsetsRetention?: number;
+  readonly offsetsRetention?: DurationInput;
   /** Bytes of one request. Default 100 MiB. */
-  readonly maxRequestBytes?: number;
+  readonly maxRequestBytes?: SizeInput;
   /** Bytes of one record batch as it is sent, unless the topic sets `max.message.bytes`. Default 1,048,588. */
-  readonly maxMessageBytes?: number;
+  readonly maxMessageBytes?: SizeInput;
   /** Bytes of one record batch after decompression. Default 64 MiB. */
-  readonly maxDecompressedBytes?: number;
+  readonly maxDecompressedBytes?: SizeInput;
   /** Bytes of records that all fetches together keep in memory. Default 256 MiB. */
-  readonly maxBufferedFetchBytes?: number;
+  readonly maxBufferedFetchBytes?: SizeInput;
   /** Connections open at once on each port. Default 4,096. */
   readonly maxConnections?: number;
   /** Members of all groups together. Default 10,000. */
   readonly maxMembers?: number;
   /** How long a connection may stay without a request. Default 10 minutes. */
-  readonly idleTimeout?: number;
+  readonly idleTimeout?: DurationInput;
   /** How long `close` waits for requests that have started. Default 10,000. */
-  readonly shutdownGrace?: number;
+  readonly shutdownGrace?: DurationInput;
   /** On a shared store, how long this listener may be silent before another takes over. Default 10,000. */
-  readonly leaseDuration?: number;
+  readonly leaseDuration?: DurationInput;
   /** Called with true when the listener starts to serve, and with false when it loses the lease of a shared store. */
   readonly onActive?: (active: boolean) => void;
   /** Called with storage errors, internal errors, and the reason whenever a connection is refused. */
@@ -75,10 +76,11 @@ const PORT_MAX = 65_535;
 
 type Optional = 'token' | 'tls' | 'advertisedAddress' | 'extraListeners';
 type NumberName = {
-  [Name in keyof KafkaOptions]-?: KafkaOptions[Name] extends number | undefined ? Name : never;
+  [Name in keyof KafkaOptions]-?: number extends KafkaOptions[Name] ? Name : never;
 }[keyof KafkaOptions];
 
-export interface KafkaSettings extends Required<Omit<KafkaOptions, Optional>> {
+export interface KafkaSettings
+  extends Required<Omit<KafkaOptions, Optional | NumberName>>, Readonly<Record<NumberName, number>> {
   readonly token: string | undefined;
   readonly tls: TlsOptions | undefined;
   /** The main port, then the extra ones. */
@@ -108,6 +110,15 @@ const NUMBERS: Record<NumberName, readonly [fallback: number, least: number, mos
   leaseDuration: [10_000, 1_000, TIMEOUT_MAX],
 };
 
+const DURATIONS: ReadonlySet<NumberName> = new Set([
+  'initialRebalanceDelay',
+  'minSessionTimeout',
+  'offsetsRetention',
+  'idleTimeout',
+  'shutdownGrace',
+  'leaseDuration',
+]);
+
 const OTHERS = [
   'host',
   'token',
@@ -136,7 +147,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   const numbers = (Object.keys(NUMBERS) as NumberName[]).map((name) => {
     const [fallback, least, most] = NUMBERS[name];
     const fitting = name === 'maxBufferedFetchBytes' ? Math.max(least, memoryPlan().kafkaBytes) : Infinity;
-    return [name, whole(name, options[name], Math.min(fallback, fitting), least, most)];
+    return [name, whole(name, numberOf(name, options[name]), Math.min(fallback, fitting), least, most)];
   });
   return {
     ...(Object.fromEntries(numbers) as Record<NumberName, number>),
@@ -154,6 +165,11 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     onActive: callback('onActive', options.onActive),
     onError: callback('onError', options.onError),
   };
+}
+
+function numberOf(name: NumberName, value: KafkaOptions[NumberName]): number | undefined {
+  if (DURATIONS.has(name)) return toMilliseconds(name, value);
+  return (name.endsWith('Bytes') ? toBytes(name, value) : value) as number | undefined;
 }
 
 function extraBindingOf(options: Partial<KafkaListenerOptions>, mainHost: string, prefix: string): Binding {

@@ -5,7 +5,7 @@
 import { required } from '../../../base/assert.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
 import type { Stream } from '../../../index.ts';
-import { rangeOf } from '../../../internal.ts';
+import { ownedOffset, rangeOf } from '../../../internal.ts';
 import { MIB } from '../../../limits/limits.ts';
 import type { BrokerContext } from '../api.ts';
 import { type Checkpoint, type Commit, encode, type Entry } from './format.ts';
@@ -94,8 +94,11 @@ export class CommitLog {
   async #append(writes: readonly Write[]): Promise<void> {
     const entries = writes.map(entryOf);
     const batch = this.#context.fencedBatch().append(this.#prepared, entries.map(encode));
-    for (const write of writes)
-      if ('commit' in write) batch.storeOffset(write.stream, write.commit.group, write.mirror);
+    for (const write of writes) {
+      // A running consumer of `millrace/consume` with the group's name owns that offset.
+      if ('commit' in write && ownedOffset(write.stream, write.commit.group, write.mirror) === undefined)
+        batch.storeOffset(write.stream, write.commit.group, write.mirror);
+    }
     await batch.commit();
     for (const entry of entries) {
       this.table.apply(entry);
@@ -107,7 +110,7 @@ export class CommitLog {
   async #rewrite(): Promise<void> {
     const { store, settings } = this.#context;
     this.#checkpoint = undefined;
-    const options = { cleanup: 'delete', retention: {} } as const;
+    const options = { cleanup: 'delete', retention: null } as const;
     const checkpoints = await store.stream(CHECKPOINT_STREAM, options);
     const stream = (this.#stream = await store.stream(LOG_STREAM, options));
     const { durableOffset: from, epoch } = await rangeOf(stream);

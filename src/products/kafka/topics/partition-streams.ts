@@ -40,7 +40,7 @@ export class PartitionStreams {
 
   /** Throws if a partition would refuse the settings, beside those that the application has given it. */
   check(topic: StoredTopic, settings: StreamOptions): Promise<void> {
-    return this.#each(topic.name, 0, topic.partitionCount, (_, stream) => configOf(settings, stream?.config));
+    return this.#each(topic.name, 0, topic.partitionCount, (_, stream) => configOf({ ...stream?.config, ...settings }));
   }
 
   /** Makes the partitions `from` to `to - 1` exist, with the topic's mark and these settings. */
