@@ -33,5 +33,6 @@ function scenario(name: string, what: string, rate: number, options: LoadOptions
 
 /** The same in one second at a tenth of the rate: shows that it works, and nothing else. */
 export function quick(full: Scenario): Scenario {
-  return { ...full, seconds: 1, rate: full.rate / 10 };
+  const options = full.options.profile === 'burst' ? { ...full.options, period: 1 } : full.options;
+  return { ...full, options, seconds: 1, rate: full.rate / 10 };
 }

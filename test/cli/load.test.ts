@@ -14,20 +14,9 @@ suite('millrace load', () => {
   after(() => {
     directory.remove();
   });
-  const short = [
-    '--seconds',
-    '1',
-    '--warm-up',
-    '0',
-    '--rate',
-    '500',
-    '--size',
-    '200',
-    '--slots',
-    '2',
-    '--slot-bytes',
-    '1MiB',
-  ];
+  // With a threshold on speed, the exit code does not depend on how busy the machine is.
+  const diskless = '--seconds 1 --warm-up 0 --rate 500 --size 200 --threshold rate>0'.split(' ');
+  const short = [...diskless, '--slots', '2', '--slot-bytes', '1MiB'];
 
   test('sends, acknowledges and reads what its rate says, and writes a page that needs nothing else', async () => {
     const [dir, report] = [join(folder, 'store'), join(folder, 'load.html')];
@@ -104,18 +93,20 @@ suite('millrace load', () => {
   test('a diskless store is detected and stays diskless', async () => {
     const dir = join(folder, 'diskless');
     await (await open({ dir, wal: false })).close();
-    const { code, stdout, stderr } = await runCli(['load', dir, ...short, '--json']);
+    const refused = await runCli(['load', dir, ...short]);
+    assert.equal(refused.code, 2);
+    assert.match(refused.stderr, /is diskless: omit --slots/);
+    const { code, stdout, stderr } = await runCli(['load', dir, ...diskless, '--json']);
     assert.equal(code, 0, stderr);
     const result = JSON.parse(stdout) as LoadResult;
     assert.deepEqual([result.acknowledged, result.received], [500, 500]);
-    assert.match(stderr, /--slots is ignored .*diskless.*\n.*--slot-bytes is ignored .*diskless/);
     await (await open({ dir, wal: false })).close();
   });
 
   for (const other of ['audit', 'orders']) {
     test(`a store with the stream ${other} is left alone`, async () => {
       const fixture = await storeWith({ 'load-00000': [], 'load-\uffff': [], [other]: ['a'] });
-      const { code, stderr } = await runCli(['load', fixture.store, ...short, '--remove']);
+      const { code, stderr } = await runCli(['load', fixture.store, ...short]);
       assert.equal(code, 2);
       assert.match(stderr, new RegExp(`INVALID_ARGUMENT: .* holds the stream "${other}".*: use another directory`));
       assert.ok(existsSync(fixture.store));

@@ -68,7 +68,7 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/missing required argument 'stream'/, 'read', ...place);
   await refused(/at least one setting/, 'configure', 's', ...place);
   await refused(/--inline requires --coordinator/, 'serve', 'data', '--inline');
-  await refused(/unknown option '--cordinator=/, 'ls', `--cordinator=${url}`);
+  await refused(/unknown option '--cordinator': write --coordinator/, 'ls', `--cordinator=${url}`);
   await refused(/unknown option/, `--coordinator=${url}`, 'ls');
   await refused(/<stream>/, 'read', 's', url);
   await refused(/'false': --inline takes no value/, 'ingest', 's', '--inline', 'false', ...place);
@@ -199,7 +199,9 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
   test('load writes and removes only its own streams, and does not print the URL of the database', async () => {
     const place = placeOf('loaded');
     await host.run(['ingest', 'load-00000', ...place], 'kept\n');
-    const flags = '--rate 100 --seconds 1 --warm-up 0 --streams 2 --verify --remove --json'.split(' ');
+    const flags = '--rate 100 --seconds 1 --warm-up 0 --streams 2 --threshold rate>0 --verify --remove --json'.split(
+      ' ',
+    );
     const printed = await succeed(['load', ...place, ...flags]);
     assert.match(printed, /"verification":\{"ok":true,"acknowledged":100,"read":100,/);
     assert.doesNotMatch(printed, /postgresql:/);

@@ -2,6 +2,7 @@
 import { count, counted } from '../command/text.ts';
 import { significant } from '../report/format.ts';
 import type { Percentiles } from './histogram.ts';
+import { failsByVerdict } from './outcome.ts';
 import type { LoadComparison, LoadResult, LoadSearch, LoadThreshold, LoadTrial, LoadVerification } from './result.ts';
 import { unitOf } from './thresholds.ts';
 import { windowFlags } from './verdict.ts';
@@ -25,17 +26,17 @@ export function findingsOf(result: LoadResult): Finding[] {
   ].filter((finding) => finding !== undefined);
 }
 
-/** Empty where nothing was judged but the verdict. */
+/** Empty for a test that has passed by its verdict alone. */
 export function outcomeText(result: LoadResult): string {
   const judged = findingsOf(result).filter(({ isGood }) => isGood !== undefined);
-  if (judged.length === 0) return '';
+  if (judged.length === 0 && result.outcome === 'passed') return '';
   if (result.outcome === 'passed') {
-    const caveat = result.verdict.keptUp === false ? ', although it did not keep up: only thresholds judge speed' : '';
+    const caveat = result.verdict.keptUp === false ? ', although it did not keep up: its thresholds allow that' : '';
     return `The test passed${caveat}.`;
   }
   if (result.interrupted !== undefined) return `The test failed: ${result.interrupted} cut it short.`;
   const causes = judged.filter(({ isGood }) => isGood === false).map(({ title }) => title.toLowerCase());
-  if (result.verdict.keptUp === null) causes.unshift('verdict');
+  if (failsByVerdict(result)) causes.unshift('verdict');
   return `The test failed: see the ${causes.join(' and the ') || 'verdict'}.`;
 }
 

@@ -1,14 +1,26 @@
 /** Whether a test has passed. Pure. */
-import { missingLoad } from './plan.ts';
 import { isComplete, type LoadResult } from './result.ts';
+import { backlog, shortfall, slowFollowers } from './verdict.ts';
 
-/** A threshold on errors replaces the rule that there must be none. */
-export function outcomeOf(result: Omit<LoadResult, 'outcome'>): LoadResult['outcome'] {
+type Judged = Omit<LoadResult, 'outcome'>;
+
+export function outcomeOf(result: Judged): LoadResult['outcome'] {
   const { thresholds, verification, search, interrupted } = result;
   // Without anything to judge, a signal that comes after the last acknowledgement has taken nothing away.
   const isCutShort = interrupted !== undefined && (thresholds.length > 0 || search !== undefined);
   if (verification?.ok === false || isCutShort || search?.error !== undefined) return 'failed';
-  if (search === undefined && missingLoad(result.settings) !== undefined) return 'failed';
   if (thresholds.some(({ met }) => !met) || search?.maxRate === null) return 'missed';
-  return isComplete(result) || thresholds.some(({ metric }) => metric === 'errors') ? 'passed' : 'failed';
+  return failsByVerdict(result) ? 'failed' : 'passed';
+}
+
+/** A threshold on errors replaces the rule that there must be none, and any other replaces the limits on speed. */
+export function failsByVerdict(result: Judged): boolean {
+  const { thresholds, verdict, search } = result;
+  if (result.sent === 0) return true;
+  if (!isComplete(result) && thresholds.every(({ metric }) => metric !== 'errors')) return true;
+  // A search has judged the speed of its trials.
+  if (verdict.keptUp !== false || search !== undefined || thresholds.some(({ metric }) => metric !== 'errors')) {
+    return false;
+  }
+  return [...shortfall(result, verdict), ...backlog(result), ...slowFollowers(result)].length > 0;
 }

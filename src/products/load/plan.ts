@@ -43,10 +43,11 @@ export function missingLoad(settings: LoadSettings): string | undefined {
     new Schedule(planOf({ ...settings, ...changed }, false).measured.segments).count;
   const count = countOf({});
   if (count === 0) return `no record is due within ${seconds} s: raise --rate or --seconds`;
+  if (profile === 'burst' && seconds < period) {
+    return `no whole burst is sent within ${seconds} s: raise --seconds to the --period of ${period}`;
+  }
   if (profile === 'steady' || rate === lowRate || count !== countOf({ rate: lowRate })) return undefined;
-  const remedy =
-    profile === 'burst' && seconds < period ? `set --seconds to the --period of ${period}` : 'raise --rate';
-  return `no ${profile} is sent within ${seconds} s, only the low rate: ${remedy}`;
+  return `no ${profile} is sent within ${seconds} s, only the low rate: raise --rate`;
 }
 
 /** A trial of a search may ask for far too much, so it does not work off its backlog. */

@@ -109,7 +109,7 @@ export interface LoadFigures {
 
 /** Whether the test kept up with its schedule, by fixed rules. */
 export interface LoadVerdict {
-  /** `null` for a test that was interrupted, or whose schedule lacks the load that was asked for. */
+  /** `null` for a test that was interrupted, or had no record to send. */
   readonly keptUp: boolean | null;
   /** Records a second, over the whole test. */
   readonly askedRate: number;
@@ -218,7 +218,7 @@ export interface ComparedFigure<Metric = LoadMetric> {
 export interface LoadResult extends LoadFigures {
   /** For these, the command exits with 0, 4 and 1. */
   readonly outcome: 'passed' | 'missed' | 'failed';
-  /** It does not decide the outcome. */
+  /** It decides the outcome where no threshold does. */
   readonly verdict: LoadVerdict;
   /** In the order given. */
   readonly thresholds: readonly LoadThreshold[];

@@ -69,8 +69,9 @@ function trialOf(result: LoadResult): LoadTrial {
   const errors = bounds.some(({ metric }) => metric === 'errors') ? [] : losses(result);
   const isFew = result.acknowledged < RATE_SHARE_MIN * settings.rate * settings.seconds;
   const behind = [...(isFew ? [rateText(verdict)] : shortfall(result, verdict, leastDelay(result))), ...errors];
-  if (bounds.length === 0) behind.push(...backlog(result));
-  const unread = bounds.length === 0 ? slowFollowers(result) : [];
+  const boundsLatency = bounds.some(({ metric }) => metric !== 'errors');
+  if (!boundsLatency) behind.push(...backlog(result));
+  const unread = boundsLatency ? [] : slowFollowers(result);
   const reasons = [
     ...(verification?.ok === false ? ['the verification failed'] : []),
     ...missed.map(({ threshold }) => `missed ${threshold}`),

@@ -4,6 +4,7 @@ import { systemTimers } from '../../base/timers.ts';
 import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openOrMake } from '../command/open-existing.ts';
 import { openShared, type PlaceOptions } from '../command/open-place.ts';
+import { usageError } from '../command/usage.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import type { CompactionOptions, Store, Stream } from '../../index.ts';
 import { hasWal } from '../../internal.ts';
@@ -22,17 +23,14 @@ const EAGER_COMPACTION: CompactionOptions = {
 };
 
 /** Makes the store where there is none. */
-export async function openDirectoryTarget(dir: string, settings: LoadSettings, warn: Warn): Promise<Target> {
+export async function openDirectoryTarget(dir: string, settings: LoadSettings): Promise<Target> {
   const { eagerCompaction, slots, slotBytes, preallocate } = settings;
   const wal = { ...(slots !== undefined && { slots }), ...(slotBytes !== undefined && { slotBytes }), preallocate };
   const store = await openOrMake({ dir, wal, ...(eagerCompaction && { compaction: EAGER_COMPACTION }) });
   try {
     await refuseOthers(store, dir);
-    if (!hasWal(dir)) {
-      const ignored = 'is ignored because the store is diskless';
-      if (slots !== undefined) warn(`--slots ${ignored}`);
-      if (slotBytes !== undefined) warn(`--slot-bytes ${ignored}`);
-      if (preallocate) warn(`--preallocate ${ignored}`);
+    if (!hasWal(dir) && (preallocate || (slots ?? slotBytes) !== undefined)) {
+      throw usageError(`the store in ${dir} is diskless: omit --slots, --slot-bytes and --preallocate`);
     }
     return targetOf(store);
   } catch (error) {

@@ -100,10 +100,10 @@ export class ThreadSender implements LoadSource {
   }
 
   #receive(reply: LoadReply): void {
-    if (reply.type !== 'counts') {
-      this.#done(reply.type === 'done' ? reply.refusal : undefined);
-      return;
-    }
+    if (reply.type === 'ready') this.#done(undefined);
+    if (reply.type === 'done') this.#done(reply.refusal);
+    // Under `--watch`, Node posts messages of its own on this port.
+    if (reply.type !== 'counts') return;
     const { sent, bytes, acknowledged, failed, inFlight, unsent, held, utilization } = reply;
     const [latency, lateness] = [TimeHistogram.unpack(reply.latency), TimeHistogram.unpack(reply.lateness)];
     addCounts(this.#counts, { sent, bytes, acknowledged, failed: new Map(failed), latency, lateness });

@@ -1,7 +1,6 @@
 /** Whether a load test kept up with its schedule, and if not, why. Pure. */
 import { count, counted } from '../command/text.ts';
 import { scaled, significant } from '../report/format.ts';
-import { missingLoad } from './plan.ts';
 import { recordsDue, segmentsOf } from './profile.ts';
 import type { LoadFigures, LoadVerdict } from './result.ts';
 
@@ -27,8 +26,9 @@ export function verdictOf(figures: LoadFigures): LoadVerdict {
     return { keptUp: null, ...rates, behind: null, reasons };
   }
   const lost = losses(figures);
-  const missing = missingLoad(settings);
-  if (missing !== undefined) return { keptUp: null, ...rates, behind: null, reasons: [missing, ...lost] };
+  if (figures.sent === 0 && lost.length === 0) {
+    return { keptUp: null, ...rates, behind: null, reasons: ['no record was sent'] };
+  }
   const late = [...shortfall(figures, rates), ...backlog(figures)];
   if (lost.length > 0 || late.length > 0) {
     const [behind, why] = lost.length > 0 ? (['store', []] as const) : blame(figures);

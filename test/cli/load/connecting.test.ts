@@ -10,7 +10,8 @@ import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
 import { coded } from '../../support/test-store.ts';
 
-const SHORT = { rate: 4, seconds: 1, warmUp: 0, batch: 1, followers: 0 };
+/** With a threshold on speed, the outcome does not depend on how busy the machine is. */
+const SHORT = { rate: 4, seconds: 1, warmUp: 0, batch: 1, followers: 0, thresholds: ['rate>0'] };
 
 /** By default, it is like a proxy that has no route for pings. */
 async function watched(

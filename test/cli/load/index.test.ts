@@ -6,6 +6,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import type { MillraceError } from '../../../src/index.ts';
 import { load, type LoadOptions, type LoadResult } from '../../../src/products/load/index.ts';
 import { loadPage } from '../../../src/products/load/page.ts';
@@ -15,7 +16,8 @@ import { atEnd } from '../../support/at-end.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 import { runCli } from '../cli-process.ts';
 
-const SHORT = { rate: 100, seconds: 1, warmUp: 0 };
+/** With a threshold on speed, the outcome does not depend on how busy the machine is. */
+const SHORT = { rate: 100, seconds: 1, warmUp: 0, thresholds: ['rate>0'] };
 const FLAGS = ['--rate', '100', '--seconds', '1', '--warm-up', '0'];
 const token = 'sixteen-secret-letters';
 
@@ -216,6 +218,14 @@ test('wrong options are refused by their names, before a store is made', async (
     [{ record: String, threads: 1 }, 'threads must not be combined with record'],
     [{ findMax: true, profile: 'ramp' }, 'findMax requires profile steady'],
     [{ baseline: file }, 'cannot be read'],
+    [{ lowRate: 1 }, 'lowRate requires profile ramp or burst'],
+    [{ profile: 'ramp', period: 2 }, 'period requires profile burst'],
+    [{ profile: 'burst', seconds: 4, period: 5 }, 'raise seconds to the period of 5'],
+    [{ profile: 'ramp', seconds: 1, rate: 2, lowRate: 1 }, 'no ramp is sent'],
+    [{ rate: 1, seconds: 1, threads: 2, streams: 2 }, 'no record is due'],
+    [{ seconds: '1500ms' }, 'seconds must be whole seconds'],
+    [{ seconds: '5' }, 'write the unit'],
+    [{ target: parent, remove: true }, 'name a new directory, or omit remove'],
     [{ verify: true, rate: 1e6, seconds: 500 }, 'at most 500000000 records'],
   ];
   for (const [options, text] of cases) {
@@ -226,31 +236,42 @@ test('wrong options are refused by their names, before a store is made', async (
   assert.ok(!existsSync(dir));
 });
 
-test('a test whose schedule lacks the load that was asked for fails, and names the cause', async (t) => {
+test('bursts, and ramps in both directions, are sent', async (t) => {
   const { target } = await served(t);
-  const common = { ...SHORT, target, token, thresholds: ['errors==0'] };
-  const cases: [LoadOptions, RegExp | undefined][] = [
-    [{ profile: 'burst', period: 30 }, /^no burst is sent within 1 s.*--period of 30$/],
-    [{ profile: 'burst', period: 30, lowRate: 200 }, /^no burst is sent/],
-    [{ profile: 'ramp', rate: 2, lowRate: 1 }, /^no ramp is sent/],
-    [{ rate: 1, threads: 2, streams: 2 }, /^no record is due/],
-    [{ profile: 'burst', period: 1 }, undefined],
-    [{ profile: 'ramp' }, undefined],
-    [{ profile: 'ramp', lowRate: 200 }, undefined],
+  const shapes: LoadOptions[] = [
+    { profile: 'burst', period: 1 },
+    { profile: 'ramp' },
+    { profile: 'ramp', lowRate: 200 },
   ];
-  for (const [options, cause] of cases) {
-    const { outcome, verdict } = await load({ ...common, ...options });
-    assert.deepEqual([outcome, verdict.keptUp === null], cause ? ['failed', true] : ['passed', false]);
-    if (cause) assert.match(verdict.reasons.join(), cause);
-  }
-  const flags = ['load', target, ...FLAGS, '--token', token, '--profile', 'burst'];
-  const { code, stdout, stderr } = await runCli([...flags, '--threshold', 'p99<1us']);
-  assert.equal(code, 1);
-  assert.match(stdout, /see the verdict and the thresholds/);
-  for (const output of [stdout, stderr]) assert.match(output, /no burst is sent/);
-  const cut = await runCli([...flags, '--seconds', '4', '--period', '5', '--low-rate', '200']);
-  assert.match(cut.stderr, /it is no peak[^]*the only burst is cut short/);
-  assert.equal(cut.code, 0);
+  const results = await Promise.all(shapes.map((shape) => load({ ...SHORT, target, token, ...shape })));
+  assert.deepEqual(
+    results.map(({ outcome, sent }) => `${outcome} ${sent}`),
+    ['passed 32', 'passed 55', 'passed 150'],
+  );
+});
+
+test('durations, sizes and places may have their readable forms', async (t) => {
+  const { dir, parent } = new StoreFolder(t);
+  const [target, report] = [pathToFileURL(dir), pathToFileURL(join(parent, 'page'))];
+  const forms = { seconds: Temporal.Duration.from('PT1S'), warmUp: '0s', size: '2KiB', slotBytes: '1MiB' };
+  const { settings } = await load({ ...SHORT, ...forms, target, report });
+  const { seconds, warmUpSeconds, recordBytes, slotBytes } = settings;
+  assert.deepEqual([seconds, warmUpSeconds, recordBytes, slotBytes, settings.dir], [1, 0, 2_048, MIB, dir]);
+  assert.ok(existsSync(report));
+});
+
+test('without a threshold, a test that falls behind fails', async (t) => {
+  const record = (index: number): string => {
+    if (index === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_200);
+    return 'a';
+  };
+  const { outcome, verdict, acknowledged } = await load({
+    ...SHORT,
+    thresholds: [],
+    target: new StoreFolder(t).dir,
+    record,
+  });
+  assert.deepEqual([outcome, verdict.keptUp, acknowledged], ['failed', false, 100]);
 });
 
 test('a script names its file as the command does', async (t) => {

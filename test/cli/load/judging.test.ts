@@ -18,7 +18,7 @@ function times(p99: number, count = 1) {
 function resultOf(rate: number, limits: readonly string[], changed: Partial<LoadResult> = {}): LoadResult {
   const figures = {
     ...{ version: 1, startedAt: '2026-01-01T00:00:00Z', seconds: 10, samples: [], latencyCurve: [] },
-    settings: settingsOf({ target: 'http://127.0.0.1:6455', rate }, assert.ifError),
+    settings: settingsOf({ target: 'http://127.0.0.1:6455', rate }),
     ...{ sent: 10 * rate, acknowledged: 10 * rate, unsent: 0, unanswered: 0, failed: {}, followersCaughtUp: 1 },
     ...{ latency: times(10), endToEnd: times(100), lateness: times(0.1), heldSeconds: 0, senderUtilization: 0.2 },
     ...changed,
@@ -56,7 +56,15 @@ test('a malformed threshold is named', () => {
 
 test('the outcome follows the thresholds, and never passes on what was not measured', () => {
   const cases: [string[], Partial<LoadResult>, string][] = [
-    [[], { seconds: 30 }, 'passed'],
+    [[], {}, 'passed'],
+    [[], { seconds: 30 }, 'failed'],
+    [[], { endToEnd: times(2_000) }, 'failed'],
+    [['errors==0'], { latency: times(2_000) }, 'failed'],
+    [['errors<2'], { unsent: 1, seconds: 30 }, 'failed'],
+    [['p99<5s'], { latency: times(2_000) }, 'passed'],
+    [['rate>=100'], { seconds: 30 }, 'passed'],
+    [['errors==0', 'rate>=0'], { sent: 0, acknowledged: 0 }, 'failed'],
+    [['errors<=100%'], { sent: 0, acknowledged: 0, unsent: 10_000 }, 'failed'],
     [['rate>=950'], { seconds: 30 }, 'missed'],
     [['p99<1s'], { unsent: 1 }, 'failed'],
     [['errors<2'], { unsent: 1 }, 'passed'],
@@ -70,7 +78,8 @@ test('the outcome follows the thresholds, and never passes on what was not measu
 
 test('the last line says when a test passed without keeping up, or was cut short', () => {
   assert.equal(outcomeText(resultOf(1_000, ['errors==0'])), 'The test passed.');
-  assert.match(outcomeText(resultOf(1_000, ['errors==0'], { seconds: 30 })), /passed, although it did not keep up/);
+  assert.match(outcomeText(resultOf(1_000, ['p99<1s'], { seconds: 30 })), /passed, although it did not keep up/);
+  assert.equal(outcomeText(resultOf(1_000, [], { seconds: 30 })), 'The test failed: see the verdict.');
   assert.match(outcomeText(resultOf(1_000, ['errors==0'], { interrupted: 'SIGINT' })), /SIGINT cut it short/);
 });
 
@@ -130,6 +139,10 @@ test('a search keeps its trials when the store goes away', async () => {
   const result = await findMax(5, async (rate) => (rate > 10 ? Promise.reject(gone) : resultOf(rate, [])), {});
   assert.equal(result.outcome, 'failed');
   assert.match(findingsOf(result)[0]!.summary, /cut short \(ERR_MILLRACE_UNAVAILABLE: gone\) is 10 records/);
+});
+
+test('a threshold on errors alone leaves the limits on latency in force for trials', async () => {
+  assert.equal((await search(20_000, ['errors==0'], { latency: times(2_000) })).search!.maxRate, 20_000);
 });
 
 test('a trial must reach its rate, whatever errors it may have', async () => {

@@ -38,7 +38,8 @@ async function faultyServer(t: TestContext, fault: (values: string[]) => unknown
   return server.listen();
 }
 
-const SHORT = { rate: 200, seconds: 1, warmUp: 0, followers: 0, verify: true };
+/** With a threshold on speed, the outcome does not depend on how busy the machine is. */
+const SHORT = { rate: 200, seconds: 1, warmUp: 0, followers: 0, verify: true, thresholds: ['rate>=0'] };
 
 test('each kind of fault is found, and taken for no other', async (t) => {
   const cases: [(values: string[]) => unknown, number[]][] = [
