@@ -8,7 +8,10 @@ import type { JobAnswer } from '../src/flush/job-runner.ts';
 import type { PoolJob, PoolResult } from '../src/store/threads/pool-jobs.ts';
 
 if (workerData !== FOREGROUND_THREAD) yieldToForeground();
-const { runPoolJob } = await import('../src/store/threads/pool-jobs.ts');
 
-/** Runs one job. */
-export const run: (job: PoolJob) => Promise<JobAnswer<PoolResult>> = runPoolJob;
+/**
+ * Runs one job. Piscina awaits the export. A top-level `await` would make it load this file through `new Function`,
+ * which `--disallow-code-generation-from-strings` forbids.
+ */
+export const run: Promise<(job: PoolJob) => Promise<JobAnswer<PoolResult>>> =
+  import('../src/store/threads/pool-jobs.ts').then(({ runPoolJob }) => runPoolJob);

@@ -1,11 +1,10 @@
 /** The address-space limit of this process (`RLIMIT_AS`), as Linux reports it. */
 import { readFileSync } from 'node:fs';
 import { KIB, MIB } from '../limits/limits.ts';
+import { nodeFlag } from './node-options.ts';
 
 /** What a store's threads reserve for WebAssembly, with room for merges and reads. */
 const STORE_BYTES: number = 160 * 1024 * MIB;
-/** With this flag, a WebAssembly memory reserves only its maximum, in place of 10 GiB. */
-const SMALL_RESERVATIONS = /--disable[-_]wasm[-_]trap[-_]handler\b/;
 
 export interface AddressSpace {
   readonly limitBytes: number;
@@ -27,5 +26,6 @@ export function limitedAddressSpace(): AddressSpace | undefined {
 export function hasSpareAddressSpace(): boolean {
   const space = limitedAddressSpace();
   if (space === undefined || space.limitBytes - space.usedBytes >= STORE_BYTES) return true;
-  return SMALL_RESERVATIONS.test([...process.execArgv, process.env['NODE_OPTIONS']].join());
+  // With this flag, a WebAssembly memory reserves only its maximum, in place of 10 GiB.
+  return nodeFlag('disable-wasm-trap-handler') === true;
 }

@@ -2,6 +2,7 @@
 import { totalmem } from 'node:os';
 import { resourceLimits } from 'node:worker_threads';
 import { v8 } from '../base/built-ins.ts';
+import { nodeOptions } from '../base/node-options.ts';
 import { MIB } from './limits.ts';
 
 /** The main thread is not told the size of its young generation. By default, that is less than a tenth of the heap. */
@@ -16,7 +17,7 @@ export const SAFE_SHARE = 0.8;
  */
 export function oldSpaceBytes(
   heapLimitBytes: number = v8().getHeapStatistics().heap_size_limit,
-  flags: string = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
+  flags: string = nodeOptions().flat().join(' '),
 ): number {
   const percentage = flagOf(flags, 'max-old-space-size-percentage');
   const oldMib = percentage === undefined ? flagOf(flags, 'max-old-space-size') : (memoryMib() * percentage) / 100;

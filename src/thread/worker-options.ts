@@ -3,7 +3,7 @@ import type { ResourceLimits } from 'node:worker_threads';
 import { limitedAddressSpace } from '../base/address-space.ts';
 import { outOfMemory } from '../errors/out-of-memory.ts';
 import { MIB } from '../limits/limits.ts';
-import { environmentWithoutPreloads } from './preloads.ts';
+import { processSettings, type ProcessSettings } from './process-settings.ts';
 
 /** By default V8 reserves hundreds of MiB for the compiled code of each thread. Ours need a few. */
 const LIMITED_CODE_RANGE_MIB = 32;
@@ -15,20 +15,14 @@ const POOL_THREAD_BYTES: number = 80 * 1024 * MIB;
 /** By default the young generation of each thread grows to 48 MiB. Ours work on buffers, and make few objects. */
 const YOUNG_MIB = 3;
 
-interface WorkerOptions {
-  readonly execArgv: string[];
-  readonly env?: NodeJS.ProcessEnv;
+interface WorkerOptions extends ProcessSettings {
   readonly resourceLimits: ResourceLimits;
 }
 
-/** `runsPreloads`: those in NODE_OPTIONS. */
 export function workerOptions(runsPreloads = false): WorkerOptions {
   checkRoomForThread();
-  const env = runsPreloads ? undefined : environmentWithoutPreloads();
   return {
-    // None of the process's own flags: `--input-type`, for one, is refused for a file and ends the worker.
-    execArgv: [],
-    ...(env === undefined ? {} : { env }),
+    ...processSettings(runsPreloads),
     resourceLimits: {
       maxYoungGenerationSizeMb: YOUNG_MIB,
       ...(limitedAddressSpace() === undefined ? {} : { codeRangeSizeMb: LIMITED_CODE_RANGE_MIB }),

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
 import { StoreFolder, texts } from '../support/test-store.ts';
-import { CLI, LIBRARY } from './project.ts';
+import { CLI, LIBRARY, project } from './project.ts';
 
 const READS = ['--allow-fs-read=*'];
 const WRITES = [...READS, '--allow-fs-write=*'];
@@ -14,6 +14,20 @@ const CODE_ONLY = [`--allow-fs-read=${resolve(import.meta.dirname, '../..')}/*`]
 const REFUSED = /^ERR_MILLRACE_(UNSUPPORTED|READ_FAILED|WRITE_FAILED) .*permission model/;
 const WRONG_ADVICE = /check the disk|check its directory|--allow-child-process \w/;
 const READER = "open('killed', { readOnly: true })";
+
+test('an audit lets a program listen, and is named where Node still refuses', async (t) => {
+  const folder = new StoreFolder(t);
+  await (await folder.open()).close();
+  const run = project(t, {
+    'app.mjs': `
+      import { open } from ${LIBRARY};
+      import { serve } from ${LIBRARY.replace('index.js', 'server.js')};
+      await using store = await open({ dir: ${JSON.stringify(folder.dir)}, readOnly: true });
+      await (await serve(store, { host: '127.0.0.1', port: 0 })).close();
+      await open('new').catch((error) => console.log(error.message));`,
+  });
+  assert.match(run([process.execPath, '--permission-audit', 'app.mjs']), /without --permission-audit$/m);
+});
 
 test('each refusal is a coded error, and leaves the store whole', async (t) => {
   const folder = new StoreFolder(t);

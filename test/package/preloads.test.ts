@@ -1,4 +1,4 @@
-/** What worker threads get of NODE_OPTIONS. */
+/** What worker threads get of Node's options. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CLI, LIBRARY, project, TOUR } from './project.ts';
@@ -24,6 +24,49 @@ for (const NODE_OPTIONS of [
     assert.equal(run([process.execPath, 'app.mjs'], { NODE_OPTIONS }), withoutStore);
   });
 }
+
+test('threads get the options of the configuration file and of the command line, but not their preloads', (t) => {
+  const nodeOptions = { 'use-env-proxy': true, warnings: false, 'max-http-header-size': 1111, require: ['./pre.cjs'] };
+  const files = {
+    ...FILES,
+    'flat.json': JSON.stringify({ nodeOptions }),
+    'versions.json': JSON.stringify({
+      configs: [{ nodeVersion: Number.parseInt(process.versions.node), config: { nodeOptions } }],
+    }),
+    '.pnp.cjs': `
+      const { maxHeaderSize, globalAgent } = require('http');
+      const seen = [maxHeaderSize, Boolean(globalAgent.options.proxyEnv), require('dns').getDefaultResultOrder()];
+      require('fs').writeSync(1, seen + '\\n');`,
+  };
+  const flags = '--title app --stack-size=900 -r ./.pnp.cjs --import ./pre.mjs --dns-result-order ipv6first'.split(' ');
+  const main = ['--disallow-code-generation-from-strings', '--input-type', 'module', '--eval', FILES['app.mjs']];
+  for (const [file, more, size] of [
+    ['flat.json', [], 1111],
+    ['versions.json', ['--max-http-header-size', '2222'], 2222],
+  ] as const) {
+    const run = project(t, files);
+    const output = run([process.execPath, `--config-file=${file}`, ...flags, ...more, ...main], {
+      NODE_OPTIONS: undefined,
+    });
+    const lines = output.trim().split('\n');
+    const reports = lines.filter((line) => line !== 'preloaded');
+    assert.equal(lines.length - reports.length, 2, 'only the main thread runs the two preloads');
+    assert.ok(reports.length >= 4, 'the main thread, two WAL threads and a pool thread');
+    assert.deepEqual([...new Set(reports)], [`${size},true,ipv6first`]);
+  }
+});
+
+test("a load test under --watch takes none of Node's messages for those of its threads", (t) => {
+  const run = project(t, {
+    'load.mjs': `
+      import { load } from ${LIBRARY.replace('index.js', 'load.js')};
+      const options = { target: 'data', rate: 50, seconds: 1, warmUp: 0, threads: 1, verify: true };
+      const { sent, verification } = await load(options);
+      console.log(sent, verification.read);`,
+  });
+  // This is how the watcher tells its child to report modules.
+  assert.equal(run([process.execPath, 'load.mjs'], { WATCH_REPORT_DEPENDENCIES: '1' }), '50 50\n');
+});
 
 test('load threads run no preload', (t) => {
   const load = 'load store --threads 1 --seconds 1 --warm-up 0 --rate 10 --slot-bytes 65536'.split(' ');

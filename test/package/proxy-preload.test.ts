@@ -55,7 +55,7 @@ const FILES = {
 };
 
 /** Flushes twice, merges and backs up. Returns the `via` header of every request, and what the program warned of. */
-async function runApp(t: TestContext, NODE_OPTIONS: string): Promise<[Set<unknown>, string]> {
+async function runApp(t: TestContext, NODE_OPTIONS: string, ...flags: string[]): Promise<[Set<unknown>, string]> {
   const folder = temporaryDirectory();
   const server = new ScriptedServer();
   const bucket = new MemoryBucket();
@@ -67,7 +67,7 @@ async function runApp(t: TestContext, NODE_OPTIONS: string): Promise<[Set<unknow
     env: { ...process.env, NODE_OPTIONS, ENDPOINT: await server.listen() },
     timeout: 300_000,
   };
-  const { stderr } = await promisify(execFile)(process.execPath, ['app.mjs'], options);
+  const { stderr } = await promisify(execFile)(process.execPath, [...flags, 'app.mjs'], options);
   const uploads = server.received.filter(
     ({ method, url }) => method === 'PUT' && /\/(store|backup)\/.*\.seg/.test(url),
   );
@@ -82,6 +82,10 @@ test('flushes, merges and backups take the proxy of a preload', async (t) => {
   const [routes, warnings] = await runApp(t, '--require ./proxy.cjs');
   assert.deepEqual(routes, new Set(['proxy']));
   assert.doesNotMatch(warnings, /MILLRACE_PRELOAD_SKIPPED/);
+});
+
+test('they take it from a preload on the command line too', async (t) => {
+  assert.deepEqual((await runApp(t, '', '--require', './proxy.cjs'))[0], new Set(['proxy']));
 });
 
 for (const preload of ['audit.mjs', 'listener.mjs', 'late.mjs']) {

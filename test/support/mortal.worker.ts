@@ -59,7 +59,7 @@ if (!isMainThread) {
   const mortality = JSON.parse(process.env[MORTALITY] ?? '') as Mortality;
   arm(mortality);
   if (mortality.worker === 'wal') await import('../../workers/wal.worker.ts');
-  else realJob = (await import('../../workers/pool.worker.ts')).run;
+  else realJob = await (await import('../../workers/pool.worker.ts')).run;
 }
 
 /** The job of a pool. */

@@ -18,11 +18,12 @@ export function isProxyUrl(value: unknown): boolean {
   return typeof value === 'string' && WEB_SCHEME.test(value) && !/[\r\n]/.test(value) && URL.canParse(value);
 }
 
-/** `undefined` unless the process has opted in. Throws `ERR_MILLRACE_INVALID_ARGUMENT` for a malformed URL. */
-export function environmentProxies(env: NodeJS.ProcessEnv, execArgv: readonly string[]): ProxyRules | undefined {
-  const flags = [...(env['NODE_OPTIONS'] ?? '').split(' '), ...execArgv];
-  const flag = flags.findLast((word) => /^--(no-)?use-env-proxy$/.test(word));
-  if (flag === undefined ? env['NODE_USE_ENV_PROXY'] !== '1' : flag.startsWith('--no-')) return undefined;
+/**
+ * `undefined` unless the process has opted in. `flag` is Node's `--use-env-proxy`, if it was given. Throws
+ * `ERR_MILLRACE_INVALID_ARGUMENT` for a malformed URL.
+ */
+export function environmentProxies(env: NodeJS.ProcessEnv, flag?: boolean): ProxyRules | undefined {
+  if (!(flag ?? env['NODE_USE_ENV_PROXY'] === '1')) return undefined;
   const variable = (name: string): string | undefined => [env[name.toLowerCase()], env[name]].find(Boolean);
   const url = (name: string): string | undefined => {
     const value = variable(name) ?? '';

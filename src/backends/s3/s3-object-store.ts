@@ -1,6 +1,7 @@
 /** Objects in a bucket of S3, or of any server that speaks it. Loaded only through `millrace/s3`. */
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { inspect, types } from 'node:util';
+import { nodeFlag } from '../../base/node-options.ts';
 import { systemRandom } from '../../base/random.ts';
 import { PageArena } from '../../base/page-arena.ts';
 import { MIB } from '../../limits/limits.ts';
@@ -162,7 +163,7 @@ export function describeS3Store(options: S3Options): ObjectStoreComponent {
   if (typeof shown.proxy === 'string') shown.proxy = new URL(shown.proxy).origin;
   const summary = { ...shown, ...(credentials === undefined ? {} : { credentials: '[redacted]' }) };
   const shared = allocateStoreMemory();
-  const proxies = checked.proxy === undefined ? environmentProxies(process.env, process.execArgv) : undefined;
+  const proxies = checked.proxy === undefined ? environmentProxies(process.env, nodeFlag('use-env-proxy')) : undefined;
   const described = { ...checked, ...(proxies === undefined ? {} : { proxies }) };
   const component = {
     descriptor: { module: S3_MODULE, options: { ...described }, shared },

@@ -44,6 +44,10 @@ export class JobQueue implements TaskQueue {
     this.#tasks.push(task);
   }
 
+  unshift(task: Task): void {
+    this.#tasks.unshift(task);
+  }
+
   shift(): Task | null {
     return this.#tasks.shift() ?? null;
   }

@@ -10,7 +10,7 @@ import { isLoadFailure, isMissingModule } from '../../errors/load-failure.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { entryProblem, startProblem } from '../../thread/entry-check.ts';
-import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/preloads.ts';
+import { hasPreloadsToHandOn, POOL_THREAD } from '../../thread/process-settings.ts';
 import { workerFiles } from '../../thread/worker-files.ts';
 import { checkRoomForThread, threadsThatFit, workerOptions } from '../../thread/worker-options.ts';
 import { JobQueue } from './job-queue.ts';
@@ -131,6 +131,8 @@ export class WorkerGroup {
       atomics: needsPreloads ? 'disabled' : 'sync',
       minThreads: 0,
       taskQueue: new JobQueue(threadsThatFit(this.#threads)),
+      // Otherwise the first job goes to the back whenever no thread is free, which can hit one store every time.
+      stricterFIFO: true,
       idleTimeout: IDLE_TIMEOUT + this.#pause,
       concurrentTasksPerWorker: this.#neverQueues ? Number.MAX_SAFE_INTEGER : this.#jobsPerThread,
       loadBalancer: (_, workers) => {
@@ -202,7 +204,7 @@ export class WorkerGroup {
     this.#preloadFailure.isReported = true;
     warn(
       'MILLRACE_PRELOAD_SKIPPED',
-      `a preload in NODE_OPTIONS failed in a millrace worker (${String(this.#preloadFailure.cause)}), so the workers ` +
+      `a preload failed in a millrace worker (${String(this.#preloadFailure.cause)}), so the workers ` +
         'skip all preloads, and any proxy that they install: check isMainThread in the preload',
     );
   }

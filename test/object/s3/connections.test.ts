@@ -40,12 +40,12 @@ test('the variables count only after an opt-in, and lower case comes first', () 
     { ...env, NODE_USE_ENV_PROXY: '1' },
     { http: lower, https: undefined, except: 'a' },
   ];
-  assert.equal(environmentProxies(env, []), undefined);
-  assert.equal(environmentProxies(enabled, ['--no-use-env-proxy']), undefined);
-  assert.deepEqual(environmentProxies(enabled, []), rules);
-  assert.deepEqual(environmentProxies({ ...env, NODE_OPTIONS: '--use-env-proxy' }, []), rules);
+  assert.equal(environmentProxies(env), undefined);
+  assert.equal(environmentProxies(enabled, false), undefined);
+  assert.deepEqual(environmentProxies(enabled), rules);
+  assert.deepEqual(environmentProxies(env, true), rules);
   assert.throws(
-    () => environmentProxies({ ...enabled, http_proxy: 'http://' }, []),
+    () => environmentProxies({ ...enabled, http_proxy: 'http://' }),
     coded('ERR_MILLRACE_INVALID_ARGUMENT'),
   );
 });

@@ -20,7 +20,7 @@ const TELLING = `
   const { readlinkSync } = require('node:fs');
   const { basename } = require('node:path');
   const { getPriority } = require('node:os');
-  import(${JSON.stringify(ENTRY.href)}).then(({ run }) => {
+  import(${JSON.stringify(ENTRY.href)}).then(({ run }) => run).then((run) => {
     const niceness = getPriority(Number(basename(readlinkSync('/proc/thread-self'))));
     parentPort.postMessage({ niceness, run: typeof run });
   });
@@ -69,6 +69,18 @@ test('a pool that is closed refuses jobs, those too for which it was still loade
   const early = unused.run({ value: 1 });
   await Promise.all([used.close(), unused.close(), assert.rejects(early, /closed/)]);
   for (const group of [used, unused]) await assert.rejects(group.run({ value: 1 }), /closed/);
+});
+
+test('jobs that wait for a thread run in the order in which they came', async (t) => {
+  const file = join(new StoreFolder(t).parent, 'pool.mjs');
+  writeFileSync(file, 'let jobs = 0; export const run = () => jobs++;');
+  const { pool } = workerFiles;
+  setWorkerFiles({ pool: pathToFileURL(file) });
+  t.after(() => setWorkerFiles({ pool }));
+  const group = new WorkerGroup(1, 1);
+  const turns = await Promise.all(Array.from({ length: 6 }, () => group.run({})));
+  await group.close();
+  assert.deepEqual(turns, [0, 1, 2, 3, 4, 5]);
 });
 
 test('a flush worker keeps the priority of the process', async (context) => {

@@ -1,0 +1,81 @@
+/**
+ * Gives worker threads the options of the process, apart from those that run the application's code. Node's own
+ * inheritance is all or nothing, and a preload that opens a store or listens on a port ends a second thread.
+ */
+import { Worker, workerData } from 'node:worker_threads';
+import { messageOf } from '../base/any-error.ts';
+import { type NodeOption, nodeOptions, variableOptions } from '../base/node-options.ts';
+import { FOREGROUND_THREAD } from '../base/thread-priority.ts';
+
+const PRELOAD = /^(-r|--require|--import|--loader|--experimental[-_]loader)(=|$)/;
+/** Under Yarn Plug'n'Play no package can be loaded without these, millrace included. */
+const PACKAGE_RESOLVER = /[\\/]\.pnp\.(c?js|loader\.mjs)$/;
+/** These say how to start the main program, and could keep a thread's file from loading, or make it wait. */
+const OF_MAIN_PROGRAM = /^--(input[-_]type|entry[-_]url|inspect|watch)/;
+const UNKNOWN_FLAG = '--millrace-probe';
+const IS_NODE: boolean = !('Bun' in globalThis || 'Deno' in globalThis);
+
+/** The `workerData` of pool threads. */
+export const POOL_THREAD = 'millrace-pool';
+
+export interface ProcessSettings {
+  readonly execArgv: string[];
+  /** Absent if the thread can inherit the environment as it is. */
+  readonly env?: NodeJS.ProcessEnv;
+}
+
+const accepted = new Map<string, string[]>();
+
+/** A store that a preload opens in a pool thread hands none on, or each thread would start another. */
+export function hasPreloadsToHandOn(): boolean {
+  const isInPool = workerData === POOL_THREAD || workerData === FOREGROUND_THREAD;
+  return !isInPool && nodeOptions().some(isOptionalPreload);
+}
+
+export function processSettings(runsPreloads: boolean): ProcessSettings {
+  const isKept = (option: NodeOption): boolean => runsPreloads || !isOptionalPreload(option);
+  const inVariable = variableOptions();
+  // Node runs the preloads of NODE_OPTIONS by itself. Its other options are repeated to override those of the file.
+  const options = nodeOptions(inVariable.filter((option) => !isPreload(option))).filter(isKept);
+  const execArgv = IS_NODE ? acceptedOf(options) : [];
+  if (inVariable.every(isKept)) return { execArgv };
+  const resolvers = inVariable.filter(isPreload).filter(isKept).flat();
+  const kept = resolvers.map((word) => JSON.stringify(word)).join(' ');
+  // Not a copy: a pool starts threads for as long as it lives, and credentials may have been rotated by then.
+  const env = new Proxy(process.env, { get: (all, name: string) => (name === 'NODE_OPTIONS' ? kept : all[name]) });
+  return { execArgv, env };
+}
+
+function isPreload([name = '']: NodeOption): boolean {
+  return PRELOAD.test(name);
+}
+
+function isOptionalPreload(option: NodeOption): boolean {
+  return isPreload(option) && !PACKAGE_RESOLVER.test(option.join(' '));
+}
+
+/** A setting is what NODE_OPTIONS could hold. Other options choose what the process does, as `--eval` does. */
+function isSetting([name = '']: NodeOption): boolean {
+  return process.allowedNodeEnvironmentFlags.has(name) && !OF_MAIN_PROGRAM.test(name);
+}
+
+function acceptedOf(options: readonly NodeOption[]): string[] {
+  return accepted.getOrInsertComputed(JSON.stringify(options), () => {
+    const words: string[] = [];
+    for (const option of options) if (isSetting(option) && workerAccepts([...words, ...option])) words.push(...option);
+    return words;
+  });
+}
+
+/**
+ * Node refuses process-wide options such as `--use-openssl-ca`, which apply to all threads anyway. It publishes no list
+ * of them, but its error names all that it refuses. Because of the unknown flag, no thread starts.
+ */
+function workerAccepts(words: readonly string[]): boolean {
+  try {
+    new Worker('', { eval: true, env: {}, execArgv: [...words, UNKNOWN_FLAG] });
+    return true;
+  } catch (error) {
+    return messageOf(error).endsWith(`: ${UNKNOWN_FLAG}`);
+  }
+}
