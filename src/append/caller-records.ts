@@ -6,25 +6,26 @@ import { isProxy } from 'node:util/types';
 import type { KeyField } from '../record/header-format.ts';
 import {
   checkRecord,
-  checkRecordList,
   checkRecordObject,
   checkTimestamp,
   isPlainBytes,
-  millisecondsOf,
   type GivenRecord,
+  type RecordList,
   type RecordValue,
+  type ValueInput,
 } from '../record/record-input.ts';
-import { isValue, snapshotKeyField, snapshotValue } from '../record/record-snapshot.ts';
+import { isArrayOfRecords, isValue, snapshotKeyField, snapshotValue } from '../record/record-snapshot.ts';
+import { toTimestamp } from '../units/values.ts';
 import type { GroupInput } from './record-group.ts';
 import { StagedRecords } from './staged-records.ts';
 
 /** Calls `append` with the records, which are valid until it returns. Throws when one of them cannot be taken. */
 export function withCallerRecords<T>(
-  records: readonly GivenRecord[],
+  records: RecordList<GivenRecord>,
   maxRecordBytes: number,
   append: (group: GroupInput) => T,
 ): T {
-  checkRecordList(records);
+  if (!isArrayOfRecords(records)) return withIterated(records, maxRecordBytes, append);
   const { length } = records;
   const isComputed = isProxy(records);
   const read = new Array<GivenRecord>(length);
@@ -57,6 +58,17 @@ function withCopies<T>(
   }
 }
 
+/** Each record is copied before the next is made, which may reuse its memory. */
+function withIterated<T>(records: Iterable<GivenRecord>, maxRecordBytes: number, append: (group: GroupInput) => T): T {
+  const staged = new StagedRecords();
+  try {
+    for (const record of records) stage(staged, record, maxRecordBytes);
+    return append(staged);
+  } finally {
+    staged.release();
+  }
+}
+
 function stage(staged: StagedRecords, record: GivenRecord, maxRecordBytes: number): void {
   if (isValue(record)) {
     staged.add(null, checkedValue(null, record, maxRecordBytes), undefined);
@@ -64,16 +76,16 @@ function stage(staged: StagedRecords, record: GivenRecord, maxRecordBytes: numbe
   }
   checkRecordObject(record);
   const key = snapshotKeyField(record);
-  const timestamp = millisecondsOf(record.timestamp);
+  const timestamp = toTimestamp(record.timestamp);
   if (timestamp !== undefined) checkTimestamp(timestamp);
   // Last, so that no getter runs between reading the value and copying it.
   staged.add(key, checkedValue(key, record.value, maxRecordBytes), timestamp);
 }
 
-function checkedValue(key: KeyField, given: RecordValue, maxRecordBytes: number): RecordValue {
+function checkedValue(key: KeyField, given: ValueInput, maxRecordBytes: number): RecordValue {
   const keyLength = key === null ? 0 : key.length;
   const length = isPlainBytes(given) ? (given as Uint8Array).length : 0;
-  const value = length > 0 ? given : snapshotValue(given);
+  const value = length > 0 ? (given as Uint8Array) : snapshotValue(given);
   if (length === 0 || keyLength + length > maxRecordBytes) checkRecord(value, keyLength, maxRecordBytes);
   return value;
 }

@@ -4,7 +4,6 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
-import { warn } from '../errors/warnings.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import { type FeedDescription, isInFeed } from '../record/feed-definition.ts';
 import { FeedEntries } from '../record/feed-entries.ts';
@@ -70,7 +69,6 @@ export class FeedTap {
   readonly #due: TappedFeed[] = [];
   /** Of the last `closing`. */
   readonly #unpaged: Unpaged[] = [];
-  #hasWarned = false;
 
   constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable, clock: Clock) {
     this.#producer = producer;
@@ -115,16 +113,9 @@ export class FeedTap {
     return bytes + this.roomFor(stream) <= blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
   }
 
-  /** The room to reserve for an atomic group. One that a feed overfills is not refused, as no larger one is. */
+  /** The room to reserve for a group. Its entries count like its framing: if they overfill a slot, it is divided. */
   blockFor(stream: TappedStream, bytes: number): number {
-    if (this.keepsWhole(stream, bytes)) return bytes + this.roomFor(stream);
-    if (!this.#hasWarned) {
-      this.#hasWarned = true;
-      const problem = `an append to ${JSON.stringify(stream.name)} may not fit in a slot with its feed entries`;
-      const message = `${problem}, so a crash may keep only its first records: raise wal.slotBytes`;
-      warn('MILLRACE_NOT_ATOMIC', message);
-    }
-    return blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
+    return Math.min(bytes + this.roomFor(stream), blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES));
   }
 
   /** As the producer's `reserve` for the stream's next frame. It also sets aside the room for the frame's entries. */

@@ -30,7 +30,7 @@ import { contentBytes, type StagingCursor } from './staging-arena.ts';
 export interface WritableStreamState extends RefusalOwner {
   readonly streamId: number;
   readonly name?: string;
-  /** Its `retention.maxAge`, for a warning. */
+  /** Its `retention.maxAge`, which timestamps are checked against. */
   maxAge?: number | undefined;
   /** Offset of the next record. */
   nextOffset: number;
@@ -140,7 +140,7 @@ export class FrameAppender {
   }
 
   /**
-   * As `append`, for an unchecked record, but writes it later. Returns false, with nothing appended, unless it is sure
+   * As `append`, for an unchecked value, but writes it later. Returns false, with nothing appended, unless it is sure
    * to be valid and extends the open frame.
    */
   join(
@@ -151,7 +151,7 @@ export class FrameAppender {
     timestamp: number,
     publisher?: PublisherTag,
   ): boolean {
-    if (typeof value !== 'string' || !Number.isSafeInteger(timestamp)) return false;
+    if (typeof value !== 'string') return false;
     const run = this.#run;
     const room = textRoom(key, value);
     if (room > maxRecordBytes) return false;

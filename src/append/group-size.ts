@@ -14,6 +14,7 @@ import {
   recordTooLarge,
   valueRoom,
 } from '../record/record-input.ts';
+import { checkTimestampUnit } from '../record/timestamp-units.ts';
 import { timeOf } from './frame-appender.ts';
 import type { StagedRecords } from './staged-records.ts';
 import { contentBytes } from './staging-arena.ts';
@@ -25,6 +26,8 @@ export interface GroupContext {
   readonly maxRecordBytes: number;
   /** The timestamp of records that set none. */
   readonly now: number;
+  /** The `retention.maxAge` of the stream. */
+  readonly maxAge?: number | undefined;
   /** Bytes of the extension that each frame of the group carries. */
   readonly extensionBytes: number;
 }
@@ -78,7 +81,10 @@ export function measureGroup(
     bytes += recordBytes(keyRoom(key), room);
     userBytes += keyLength + room;
     const timestamp = isBare ? undefined : record.timestamp;
-    if (timestamp !== undefined) checkTimestamp(timestamp);
+    if (timestamp !== undefined) {
+      checkTimestamp(timestamp);
+      checkTimestampUnit(timestamp, context.maxAge, context.now);
+    }
     stretches.add(timestamp ?? context.now);
   }
   const eachInAFrame = bytes + records.length * frameOverhead(context);
@@ -106,8 +112,12 @@ export function measureStaged(records: StagedRecords, context: GroupContext): Gr
   const { length, bytes, userBytes, times } = records;
   records.checkSizes(context.maxRecordBytes);
   const stretches = new TimeStretches();
-  if (times !== undefined)
-    for (let index = 0; index < length; index += 1) stretches.add(timeOf(times, index, context.now));
+  const { maxAge, now } = context;
+  for (let index = 0; times !== undefined && index < length; index += 1) {
+    const timestamp = timeOf(times, index, now);
+    checkTimestampUnit(timestamp, maxAge, now);
+    stretches.add(timestamp);
+  }
   const eachInAFrame = bytes + length * frameOverhead(context);
   return {
     bytes: Math.min(withFrames(bytes, stretches.breaks, context), eachInAFrame),

@@ -6,7 +6,6 @@
 import { required } from '../base/assert.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { warn } from '../errors/warnings.ts';
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
 
 /** Milliseconds that a sender has for its retry before it counts as having dropped the refused ids. */
@@ -108,6 +107,10 @@ export class RefusedIds {
     return (this.#contested[partitionPoint(this.#contested, ([, to]) => to < id)]?.[0] ?? Infinity) <= id;
   }
 
+  isUnknown(id: number): boolean {
+    return id >= this.#unknown[0] && id <= this.#unknown[1];
+  }
+
   notFound([from, to]: IdRange): void {
     this.#unknown = [Math.min(this.#unknown[0], from), Math.max(this.#unknown[1], to)];
   }
@@ -207,19 +210,9 @@ export class RefusedIds {
   checkDuplicate(publishingId: number): void {
     const { gaps } = this.state;
     const gap = gaps[partitionPoint(gaps, ([, to]) => to < publishingId)];
-    if (gap === undefined || gap[0] > publishingId) {
-      if (publishingId >= this.#unknown[0] && publishingId <= this.#unknown[1]) this.#warnOfUnknown();
-      return;
-    }
+    if (gap === undefined || gap[0] > publishingId) return;
     this.#isShedding = false;
     throw notStored(this.#reference, publishingId);
-  }
-
-  #warnOfUnknown(): void {
-    const ids = `ids ${this.#unknown.join(' to ')} of publisher ${JSON.stringify(this.#reference)}`;
-    this.#unknown = EMPTY;
-    const problem = 'it has passed them through another process, but their records could not be looked up';
-    warn('MILLRACE_UNCONFIRMED_ID', `${ids} count as duplicates: ${problem}`);
   }
 
   accepted(last: number, ids: readonly number[]): void {

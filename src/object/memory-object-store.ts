@@ -87,7 +87,8 @@ class MemoryWriter implements ObjectWriter {
   async commit(): Promise<number> {
     assert(this.#open, 'a writer commits once');
     this.#open = false;
-    const bytes = Buffer.concat(this.#parts);
+    // A slice of Node's buffer pool would keep all of the pool.
+    const bytes = new Uint8Array(Buffer.concat(this.#parts));
     this.#publish(bytes);
     return bytes.length;
   }

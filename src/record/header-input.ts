@@ -15,6 +15,7 @@ import {
   type RecordOptions,
   checkAttached,
   checkKeyBytes,
+  checkKeyText,
   checkRecord,
   isBytes,
   isPlainBytes,
@@ -103,6 +104,7 @@ function addHeader(encoder: KeyEncoder, header: unknown, index: number): number 
 }
 
 function addKey(encoder: KeyEncoder, key: RecordValue): number {
+  if (typeof key === 'string') checkKeyText(key);
   const bytes = key === null ? -1 : encoder.addContent(key, KEY_BYTES_MAX);
   checkKeyBytes(bytes);
   return bytes;

@@ -1,23 +1,29 @@
 /** Records as callers hand them in. */
 import { textBytes } from '../base/write-text.ts';
 import { Buffer } from 'node:buffer';
-import { isDate, isUint8Array } from 'node:util/types';
+import { isUint8Array } from 'node:util/types';
 import { ADVICE } from '../errors/advice.ts';
 import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
-import { warnIgnored } from '../errors/ignored-options.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { KEY_BYTES_MAX } from '../limits/limits.ts';
+import type { TimeInput } from '../units/values.ts';
 
 /** A value: text goes in as UTF-8; `null` is a tombstone. */
 export type RecordValue = string | Uint8Array | null;
+
+/** A value in any form that appends take. Of a view, the bytes that it spans are stored. */
+export type ValueInput = RecordValue | ArrayBufferLike | ArrayBufferView;
+
+/** An array or any other iterable of records, but not a string. */
+export type RecordList<Item> = Iterable<Item> & object;
 
 /** A header as it is appended: a name, and a value or `null`. Text goes in as UTF-8. */
 export type HeaderInput = readonly [name: string, value: string | Uint8Array | null];
 
 /** What may be said of a record beside its value. */
 export interface RecordOptions {
-  /** Key for compaction and readers; text goes in as UTF-8. At most 64 KiB; none by default. */
+  /** Key for compaction and readers; text goes in as UTF-8, and must be well formed. At most 64 KiB; default none. */
   readonly key?: string | Uint8Array | null;
   /**
    * A plain object, or pairs, which keep order and may repeat names. At most 1,024, with names of 1 to 255 bytes, and
@@ -25,8 +31,11 @@ export interface RecordOptions {
    * `ERR_MILLRACE_RECORD_TOO_LARGE`. None by default.
    */
   readonly headers?: readonly HeaderInput[] | Readonly<Record<string, RecordValue>> | null;
-  /** Milliseconds since the epoch, or a date. Default: now. */
-  readonly timestamp?: number | Date;
+  /**
+   * Default: now. Refused beyond the year 9999, and if it has expired under the stream's `maxAge` but would be fresh as
+   * seconds.
+   */
+  readonly timestamp?: TimeInput;
 }
 
 /** `RecordOptions` with one form for each, the one that readers get. */
@@ -44,7 +53,7 @@ export interface NewRecord<Value = RecordValue> extends RecordOptions {
 }
 
 /** A record in any form that `appendMany` takes. */
-export type GivenRecord = RecordValue | NewRecord;
+export type GivenRecord = ValueInput | NewRecord<ValueInput>;
 
 /** A `GivenRecord` whose options are `AppendOptions`. */
 export type RecordInput =
@@ -89,11 +98,18 @@ export function exactValueRoom(value: RecordValue): number {
 /** The key as bytes; throws `ERR_MILLRACE_INVALID_ARGUMENT` or `ERR_MILLRACE_RECORD_TOO_LARGE`. */
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
+  if (typeof key === 'string') checkKeyText(key);
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
   if (!isBytes(bytes)) throw invalid(`key must be a string, a Uint8Array or null, not ${describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
   checkKeyBytes(bytes.length);
   return bytes;
+}
+
+/** UTF-8 would replace half a surrogate pair, and could make two keys one. */
+export function checkKeyText(key: string): void {
+  if (key.isWellFormed()) return;
+  throw invalid('key must not contain an unpaired surrogate: cut text between characters, or call toWellFormed()');
 }
 
 export function checkKeyBytes(bytes: number): void {
@@ -146,7 +162,7 @@ function checkAnyRecord(value: unknown, keyLength: number, maxRecordBytes: numbe
     bytes += value.length;
   } else if (value !== null) {
     const advice = isPlainObject(value) || Array.isArray(value) ? JSON_ADVICE : '';
-    throw invalid(`value must be a string, a Uint8Array or null, not ${describe(value)}${advice}`);
+    throw invalid(`value must be a string, an ArrayBuffer, a view of one or null, not ${describe(value)}${advice}`);
   }
   if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);
 }
@@ -160,23 +176,11 @@ export function recordTooLarge(bytes: number, maxRecordBytes: number): MillraceE
   );
 }
 
-/** Converts a date. What is invalid stays as it is, for `checkTimestamp` to refuse. */
-export function millisecondsOf(timestamp: number | Date | undefined): number | undefined {
-  if (typeof timestamp !== 'object') return timestamp;
-  const time = isDate(timestamp) ? Date.prototype.getTime.call(timestamp) : NaN;
-  return (Number.isNaN(time) ? timestamp : time) as number;
-}
-
-/** Checks a timestamp that a caller set. */
+/** Checks the type of a timestamp that a caller set. */
 export function checkTimestamp(timestamp: unknown): void {
   if (Number.isSafeInteger(timestamp)) return;
-  const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`timestamp must be an integer number of milliseconds or a Date, not ${given}`);
-}
-
-/** Checks what `appendMany` was given, its records aside. */
-export function checkRecordList(records: unknown): asserts records is readonly GivenRecord[] {
-  if (!Array.isArray(records)) throw invalid('appendMany expects an array of records');
+  const given = Number.isNaN(timestamp) ? 'NaN or an invalid date' : shown(timestamp);
+  throw invalid(`timestamp must be an integer number of milliseconds, a Date or a Temporal.Instant, not ${given}`);
 }
 
 /** Checks that an input which is no bare value is an object with one. Its fields are those of records that are read. */
@@ -193,19 +197,12 @@ function checkOtherFields(record: object | null, isPublished: boolean): void {
   }
   checkOptionNames(record, RECORD_FIELDS, 'a record');
   const fields = record as Record<string, unknown>;
-  if (!isPublished && fields.publishingId !== undefined) {
-    warnIgnored(
-      'publishingId outside a publisher',
-      'nothing is deduplicated unless it goes through stream.publisher()',
-    );
-  }
+  if (!isPublished && fields.publishingId !== undefined)
+    throw invalid('a record with a publishingId must be appended through stream.publisher(), which deduplicates it');
   // A record that was read has both.
   if ((fields.offset === undefined) === (fields.epoch === undefined)) return;
   const name = fields.offset === undefined ? 'epoch' : 'offset';
-  warnIgnored(
-    `the ${name} of an appended record`,
-    'the stream assigns it, and expectedOffset makes an append conditional',
-  );
+  throw invalid(`the stream assigns a record's ${name}: remove it, or pass option expectedOffset as a condition`);
 }
 
 /** Runs for each record, and saves a set lookup per field. */
@@ -216,8 +213,8 @@ function hasUsualFields(record: object | null): boolean {
   return record !== null && !Array.isArray(record);
 }
 
-/** Whether an input is a bare value. `checkRecord` refuses views other than bytes. */
-export function isBareValue(input: GivenRecord): input is RecordValue {
+/** Whether a snapshot is a bare value. */
+export function isBareValue(input: RecordInput): input is RecordValue {
   return input === null || typeof input === 'string' || ArrayBuffer.isView(input);
 }
 

@@ -2,46 +2,52 @@
  * Reads a caller's records once, into plain data. Getters, proxies and subclasses run here, before any state changes,
  * so they may append, close the store or throw.
  */
-import { isProxy } from 'node:util/types';
+import { isAnyArrayBuffer, isProxy, isStringObject } from 'node:util/types';
 import { invalid } from '../errors/argument-checks.ts';
+import { type TimeInput, toTimestamp } from '../units/values.ts';
 import { headersIn, type KeyField, keyIn } from './header-format.ts';
 import { keyField } from './header-input.ts';
 import {
   type AppendOptions,
   type RecordOptions,
   checkRecord,
-  checkRecordList,
   checkRecordObject,
   checkTimestamp,
   isBareValue,
   isBytes,
   isPlainBytes,
   type GivenRecord,
-  millisecondsOf,
   type RecordInput,
+  type RecordList,
   type RecordValue,
+  type ValueInput,
   valueRoom,
 } from './record-input.ts';
 import { type AppendKey, encodedKey, textKey } from './text-key.ts';
 import { isShortText } from './text-run.ts';
 
 type Key = string | Uint8Array | null | undefined;
+type Snapshot<T> = Exclude<T, ArrayBufferLike | ArrayBufferView> | Uint8Array;
 
 /** The value in a form that runs no user code when it is measured or copied. The lane checks its type. */
-export function snapshotValue<T>(value: T): T | Uint8Array {
-  return typeof value === 'object' && !isPlainBytes(value) && actsAsBytes(value) ? copyOddBytes(value) : value;
+export function snapshotValue<T>(value: T): Snapshot<T> {
+  const isOdd = typeof value === 'object' && value !== null && !isPlainBytes(value) && actsAsBytes(value);
+  return isOdd ? plainBytes(value) : (value as Snapshot<T>);
 }
 
 /** Also true of a proxy of bytes. */
-function actsAsBytes(value: unknown): value is Uint8Array {
-  return ArrayBuffer.isView(value)
-    ? isBytes(value)
-    : Object.prototype.isPrototypeOf.call(Uint8Array.prototype, value as object);
+function actsAsBytes(value: object): value is ArrayBufferLike | ArrayBufferView {
+  if (ArrayBuffer.isView(value)) return true;
+  return (
+    'byteLength' in value &&
+    (isAnyArrayBuffer(value) || Object.prototype.isPrototypeOf.call(Uint8Array.prototype, value))
+  );
 }
 
-function copyOddBytes(value: Uint8Array): Uint8Array {
+function plainBytes(value: ArrayBufferLike | ArrayBufferView): Uint8Array {
   try {
-    return new Uint8Array(value);
+    if (!ArrayBuffer.isView(value) || isBytes(value)) return new Uint8Array(value as Uint8Array);
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
   } catch (error) {
     throw invalid(`the bytes of a record cannot be read: ${String(error)}`);
   }
@@ -66,8 +72,8 @@ export function appendKey(
 }
 
 /** A plain record of fields that were already read. Its `key` holds the headers too, and is read with `keyField`. */
-export function plainRecord(value: RecordValue, field: AppendKey, time: number | Date | undefined): RecordInput {
-  const timestamp = millisecondsOf(time);
+export function plainRecord(value: RecordValue, field: AppendKey, time: TimeInput | undefined): RecordInput {
+  const timestamp = toTimestamp(time);
   const key = encodedKey(field) as Uint8Array | null;
   if (timestamp !== undefined) return { value, key, timestamp };
   return key === null && isBareValue(value) ? value : { value, key };
@@ -87,18 +93,29 @@ function snapshotOther(record: GivenRecord, isPublished: boolean): RecordInput {
   return plainRecord(snapshotField(record, 'value', record.value), key, record.timestamp);
 }
 
-/** As `isBareValue`, and also true of a proxy of bytes. */
-export function isValue(record: GivenRecord): record is RecordValue {
-  return isBareValue(record) || (typeof record === 'object' && !('value' in record) && actsAsBytes(record));
+/** Whether a caller's record is a bare value. */
+export function isValue(record: GivenRecord): record is ValueInput {
+  if (record === null || typeof record === 'string' || ArrayBuffer.isView(record)) return true;
+  return typeof record === 'object' && !('value' in record) && actsAsBytes(record);
 }
 
 export function snapshotKeyField(record: RecordOptions): KeyField {
   return keyField(snapshotField(record, 'key', record.key), record.headers);
 }
 
+/** Throws unless it is at least an iterable. A value is iterable too, but must not be taken apart. */
+export function isArrayOfRecords<T>(records: RecordList<T>): records is readonly T[] {
+  if (Array.isArray(records)) return true;
+  if (isValue(records as never) || isStringObject(records))
+    throw invalid('records must be an array or another iterable, not one value: write [value], or use append');
+  if (typeof (records as Partial<Iterable<T>> | undefined)?.[Symbol.iterator] === 'function') return false;
+  throw invalid('records must be an array or another iterable: pipe an asynchronous one into writable()');
+}
+
 /** Reads the length and each element once. `read` makes the snapshot of one element. */
-export function snapshotRecords<T>(records: readonly T[], read: (record: T) => RecordInput): RecordInput[] {
-  checkRecordList(records);
+export function snapshotRecords<T>(records: RecordList<T>, read: (record: T) => RecordInput): RecordInput[] {
+  // A generator may fill the same buffer for its next record.
+  if (!isArrayOfRecords(records)) return Array.from(records, (record) => copyRecord(read(record)));
   const { length } = records;
   const isComputed = isProxy(records);
   const snapshots = new Array<RecordInput>(length);
@@ -116,7 +133,7 @@ export function copyRecord(record: RecordInput): RecordInput {
 }
 
 /** A caller's records as snapshots with bytes of their own. */
-export function copyRecords(records: readonly GivenRecord[]): RecordInput[] {
+export function copyRecords(records: RecordList<GivenRecord>): RecordInput[] {
   return snapshotRecords(records, (record) => copyRecord(snapshotRecord(record)));
 }
 
@@ -145,8 +162,8 @@ export function snapshotBytes(record: RecordInput): number {
   return (record.key?.length ?? 0) + (isBareValue(record.value) ? snapshotBytes(record.value) : 0);
 }
 
-function snapshotField<T>(record: object, name: 'key' | 'value', content: T): T | Uint8Array {
-  if (typeof content !== 'object' || content === null) return content;
+function snapshotField<T>(record: object, name: 'key' | 'value', content: T): Snapshot<T> {
+  if (typeof content !== 'object' || content === null) return content as Snapshot<T>;
   const snapshot = snapshotValue(content);
   return Object.getOwnPropertyDescriptor(record, name)?.value === content ? snapshot : copyBytes(snapshot);
 }

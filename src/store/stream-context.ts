@@ -99,6 +99,7 @@ export function streamContext(
     offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
     configured: ({ streamId, config }) => {
       parts.wal?.erasure.noteDeadline(config.deletionDeadline);
+      parts.wal?.producers.configured(streamId, config.retention.maxAge);
       if (config.compression === 'lz4') compression.delete(streamId);
       else compression.set(streamId, config.compression);
     },

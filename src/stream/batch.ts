@@ -6,8 +6,8 @@ import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { namingFeed } from '../errors/feed-names.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
-import { checkOptionNames } from '../errors/option-names.ts';
-import type { GivenRecord, NewRecord } from '../record/record-input.ts';
+import { checkOptionNames, refuseOptions } from '../errors/option-names.ts';
+import type { GivenRecord, NewRecord, RecordList } from '../record/record-input.ts';
 import { copyRecords } from '../record/record-snapshot.ts';
 import { checkReference } from '../tracking/reference.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';
@@ -46,16 +46,19 @@ export class Batch {
    * Adds records, as `appendMany` takes them. `expectedOffset` counts the batch's earlier appends to the stream; with
    * no records it is only a condition.
    */
-  append(stream: Stream, records: readonly GivenRecord[], options?: AppendCondition): this;
+  append(stream: Stream, records: RecordList<GivenRecord>, options?: AppendCondition): this;
   /** The same for the JSON view of a stream. */
-  append<T>(stream: JsonStream<T>, records: readonly NewRecord<T>[], options?: AppendCondition): this;
+  append<T>(stream: JsonStream<T>, records: RecordList<NewRecord<T>>, options?: AppendCondition): this;
   /** Both forms. */
-  append(stream: Stream | JsonStream<unknown>, records: readonly unknown[], options: AppendCondition = {}): this {
+  append(stream: Stream | JsonStream<unknown>, records: RecordList<unknown>, options: AppendCondition = {}): this {
     return this.#add(() => {
       checkOptionNames(options, APPEND_OPTIONS, 'append of a batch');
-      if (!Array.isArray(records)) throw invalid('append of a batch expects an array of records');
       const expectedOffset = expectedOffsetOf(options);
-      const copies = copyRecords(stream instanceof JsonStream ? jsonInputs(records) : records);
+      const copies = copyRecords(
+        stream instanceof JsonStream
+          ? jsonInputs(records as RecordList<NewRecord>)
+          : (records as RecordList<GivenRecord>),
+      );
       this.#appends.push({ stream: this.#join(stream), records: copies, expectedOffset });
     });
   }
@@ -75,6 +78,7 @@ export class Batch {
     offset: number,
   ): this {
     return this.#add(() => {
+      refuseOptions('storeOffset of a batch', arguments[3]);
       checkReference(reference);
       const isFeed = stream instanceof Feed || stream instanceof JsonFeed;
       checkOffset(offset, isFeed ? 'position' : 'offset');

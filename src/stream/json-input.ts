@@ -1,6 +1,12 @@
 /** Records of the JSON view on their way into a stream. */
 import { invalid } from '../errors/argument-checks.ts';
-import { checkRecordObject, type NewRecord, type RecordInput, type RecordOptions } from '../record/record-input.ts';
+import {
+  checkRecordObject,
+  type NewRecord,
+  type RecordInput,
+  type RecordList,
+  type RecordOptions,
+} from '../record/record-input.ts';
 import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
 
 /** One record of `appendMany`. Its value is what is written as JSON, or `TOMBSTONE`; it must not be `undefined`. */
@@ -10,8 +16,8 @@ export type JsonInput<T> = NewRecord<T>;
 const MARK = Symbol.for('millrace.tombstone');
 
 /**
- * As the value of a record with a key, it makes the JSON view write a tombstone. Its type is `never` so that it fits a
- * view of any type.
+ * As the value of a record with a key, it makes the JSON view write a tombstone, as `null` does. Its type is `never` so
+ * that it fits a view of any type.
  */
 export const TOMBSTONE: never = Object.defineProperty({ toJSON: refuseNested }, MARK, { value: true }) as never;
 
@@ -20,7 +26,7 @@ function refuseNested(): never {
 }
 
 /** Snapshots of the records, with their values as JSON text. */
-export function jsonInputs(records: readonly NewRecord<unknown>[]): RecordInput[] {
+export function jsonInputs(records: RecordList<NewRecord<unknown>>): RecordInput[] {
   return snapshotRecords(records, (record) => jsonInput(record, false));
 }
 
@@ -36,11 +42,12 @@ export function jsonInput(record: NewRecord<unknown>, isPublished: boolean): Rec
   return typeof key === 'object' ? copyRecord(input) : input;
 }
 
-/** What is stored for `value`. The key of `record` is read only for a tombstone. */
+/** What is stored for `value`. With a key, `null` is a tombstone, because that is how one is read. */
 export function storedValue(value: unknown, record: RecordOptions | undefined): string | null {
-  if (typeof value !== 'object' || value === null || !Object.hasOwn(value, MARK)) return textOf(value);
-  if ((record?.key ?? null) === null) throw invalid('a tombstone must have the key that it deletes');
-  return null;
+  if (typeof value !== 'object' || (value !== null && !Object.hasOwn(value, MARK))) return textOf(value);
+  if ((record?.key ?? null) !== null) return null;
+  if (value === null) return 'null';
+  throw invalid('a tombstone must have the key that it deletes');
 }
 
 function textOf(value: unknown): string {

@@ -1,6 +1,6 @@
 /** A stream as a `Writable` of records. */
 import { Writable } from 'node:stream';
-import { warnIgnored } from '../errors/ignored-options.ts';
+import { invalid, shown } from '../errors/argument-checks.ts';
 import { MIB } from '../limits/limits.ts';
 import type { RecordInput } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes, snapshotRecord } from '../record/record-snapshot.ts';
@@ -27,6 +27,7 @@ export class RecordWritable extends Writable {
   #ahead: { readonly records: number; readonly appended: Promise<unknown> } | undefined;
   /** An append was refused, so nothing that was written after it may be stored. */
   #isRefused = false;
+  #encoding = 'utf8';
 
   /** `appendMany` throws if it refuses the records. The writable is in `buffering` while it holds records. */
   constructor(appendMany: AppendMany, buffering: Set<RecordWritable>) {
@@ -89,16 +90,21 @@ export class RecordWritable extends Writable {
     return super.end(last, encoding as BufferEncoding, done as Done);
   }
 
+  override setDefaultEncoding(encoding: BufferEncoding): this {
+    super.setDefaultEncoding(encoding);
+    this.#encoding = encoding;
+    return this;
+  }
+
   /** Copies a record, which may wait in Node's buffer while the caller reuses its bytes. */
   #take(record: unknown, encoding: unknown): unknown {
-    if (typeof encoding === 'string' && typeof record === 'string' && !UTF8.test(encoding)) {
-      warnIgnored('the encoding of text written to writable()', 'text is stored as UTF-8, so pass a Buffer');
-    }
     if (record === null) return null;
     if (this.writableLength === 0 && this.writable) this.#buffering.add(this);
     try {
+      const given =
+        typeof record === 'string' ? decoded(record, typeof encoding === 'string' ? encoding : this.#encoding) : record;
       // A bare `null` would be an error of the `Writable`, not a tombstone.
-      const copy = copyRecord(snapshotRecord(record as RecordInput)) ?? { value: null };
+      const copy = copyRecord(snapshotRecord(given as RecordInput)) ?? { value: null };
       this.#waitingBytes += snapshotBytes(copy);
       return copy;
     } catch (error) {
@@ -117,4 +123,11 @@ export class RecordWritable extends Writable {
     this.#wantsDrain = false;
     if (!this.writableNeedDrain) this.emit('drain');
   }
+}
+
+/** In object mode, Node leaves the encoding of text to us. */
+function decoded(text: string, encoding: string): string | Buffer {
+  if (UTF8.test(encoding)) return text;
+  if (Buffer.isEncoding(encoding)) return Buffer.from(text, encoding);
+  throw invalid(`the encoding of text must be one of Node's, such as 'base64', not ${shown(encoding)}`);
 }

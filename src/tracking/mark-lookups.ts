@@ -1,9 +1,8 @@
-/** Asks the coordinator for the publishers of a shared stream. In an outage, callers go by what they remember. */
+/** Asks the coordinator for the publishers of a shared stream. What cannot be confirmed is a retryable error. */
 import { type IdRange, notStored } from '../append/refused-ids.ts';
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import type { NotedMark } from '../coordinator/runs.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
-import { warn } from '../errors/warnings.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
 import type { Patience } from './patience.ts';
 import type { Duplicate } from './publisher-call.ts';
@@ -30,30 +29,23 @@ export class MarkLookups {
   readonly #doubted = new Map<string, Duplicate[]>();
   /** By conflict. */
   readonly #notes = new WeakMap<object, Note>();
-  /** Until a lookup succeeds. */
-  #hasWarnedOfMark = false;
-  #hasWarnedOfOriginals = false;
 
   constructor(streamId: number, host: MarkLookupsHost) {
     this.#streamId = streamId;
     this.#host = host;
   }
 
-  /** Rejects only if the stream was deleted. */
-  async ask(reference: string): Promise<NotedMark | undefined> {
-    try {
-      return await this.#look(reference);
-    } catch (error) {
-      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
-      if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) this.#failed(reference, String(error));
-      return undefined;
-    }
+  ask(reference: string): Promise<NotedMark | undefined> {
+    const { coordinator, lookups } = this.#host;
+    return lookups.share(`${this.#streamId} ${reference}`, () => coordinator.publisherMark(this.#streamId, reference));
   }
 
   /** See `PublisherReferences.confirm`. */
   async confirm(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> {
     const { refusedIds = [], missingIds = [] } = (await this.#askBriefly(reference)) ?? {};
-    const doubted = duplicates.filter(({ publishingId: id, isRefuted }) => isRefuted || covers(refusedIds, id));
+    const doubted = duplicates.filter(
+      (each) => each.isRefuted || each.isDoubted || covers(refusedIds, each.publishingId),
+    );
     if (doubted.length === 0) return;
     for (const record of doubted) record.isRefuted ||= covers(missingIds, record.publishingId);
     await earlier;
@@ -74,12 +66,11 @@ export class MarkLookups {
     const { coordinator, lookups, patience } = this.#host;
     const write = (): Promise<void> =>
       coordinator.noteRefusedIds(this.#streamId, reference, note.ids, []).catch((error: unknown) => {
-        // The conflict has warned of a coordinator that takes no notes.
+        // A coordinator that takes no notes must not stop the store.
         if (!isMillraceError(error) || error.retryable) throw error;
       });
-    const failed = (cause: string): void => {
+    const failed = (): void => {
       note.written = undefined;
-      this.#failed(reference, cause);
     };
     return (note.written = patience.ask(() => lookups.share(note.key, write), failed).catch(() => undefined));
   }
@@ -92,43 +83,30 @@ export class MarkLookups {
     const parts = ascendingParts(waiting.filter(({ publishingId }) => publishingId <= mark.publishingId));
     const searches = parts.map((part) => new OriginalsSearch(this.#streamId, reference, mark, part));
     await OriginalsSearch.runAll(this.#host, searches);
-    for (const [index, { refuted, unknown }] of searches.entries()) {
+    for (const [index, { refuted, unknown, wasInterrupted }] of searches.entries()) {
       const ids = new Set(refuted);
-      let isGuessed = false;
       for (const record of parts[index] ?? []) {
         const id = record.publishingId;
         if (ids.has(id) || id < unknown[0] || id > unknown[1]) record.isRefuted = ids.has(id);
-        else isGuessed ||= !record.isRefuted;
+        // An original that is gone for good leaves only the last id to go by, as in a local store.
+        else if (wasInterrupted && !record.isRefuted) throw unconfirmed(reference, 'the originals could not be read');
       }
-      if (!isGuessed || this.#hasWarnedOfOriginals) continue;
-      this.#hasWarnedOfOriginals = true;
-      const which = `ids ${unknown.join(' to ')} of publisher ${JSON.stringify(reference)}`;
-      const problem = 'a conflict has refused them before, and their records could not be looked up';
-      warn('MILLRACE_UNCONFIRMED_ID', `${which} count as duplicates: ${problem}`);
     }
   }
 
   #askBriefly(reference: string): Promise<NotedMark | undefined> {
     return this.#host.patience.ask(
-      () => this.#look(reference),
-      (cause) => this.#failed(reference, cause),
+      () => this.ask(reference),
+      (cause) => {
+        throw unconfirmed(reference, cause);
+      },
     );
   }
+}
 
-  #look(reference: string): Promise<NotedMark | undefined> {
-    const { coordinator, lookups } = this.#host;
-    return lookups.share(`${this.#streamId} ${reference}`, async () => {
-      const mark = await coordinator.publisherMark(this.#streamId, reference);
-      this.#hasWarnedOfMark = false;
-      return mark;
-    });
-  }
-
-  #failed(reference: string, cause: string): void {
-    const message = `the last id of publisher ${JSON.stringify(reference)} may be out of date: ${cause}`;
-    if (!this.#hasWarnedOfMark) warn('MILLRACE_UNCONFIRMED_ID', message);
-    this.#hasWarnedOfMark = true;
-  }
+function unconfirmed(reference: string, cause: string): MillraceError {
+  const message = `the duplicates of publisher ${JSON.stringify(reference)} cannot be confirmed, so retry: ${cause}`;
+  return new MillraceError('ERR_MILLRACE_UNAVAILABLE', message, { details: { reference } });
 }
 
 function covers(ranges: readonly IdRange[], id: number): boolean {

@@ -8,6 +8,7 @@ import { sideBySide } from '../base/side-by-side.ts';
 import type { Timers } from '../base/timers.ts';
 import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
 import type { PublisherMark } from '../coordinator/coordinator.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { BackwardScan } from '../read/backward-scan.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
@@ -39,6 +40,8 @@ export class OriginalsSearch {
   readonly reference: string;
   /** The ids that the publisher has passed over or given to other records, descending. */
   readonly refuted: number[] = [];
+  /** Whether an outage or the time limit has ended it, so that another search may find more. */
+  wasInterrupted: boolean = true;
   /** Those that are not accounted for yet. */
   readonly #left: Resent[];
   /** Ids, descending, that equal records compete for: a frame does not tell which of them it holds. */
@@ -86,10 +89,17 @@ export class OriginalsSearch {
   /** Never rejects: what cannot be read stays unconfirmed, which is reported to its sender and stops nobody else. */
   static async runAll(source: OriginalsSource, searches: readonly OriginalsSearch[]): Promise<void> {
     const work = sideBySide(searches, (search) =>
-      withoutLosing(source.coordinator, () => search.#run(source)).catch(() => undefined),
+      withoutLosing(source.coordinator, () => search.#run(source)).then(
+        () => search.#ended(false),
+        (error: unknown) => search.#ended(isMillraceError(error) && error.retryable),
+      ),
     );
     await finishesWithin(work, SEARCH_TIME, source.timers);
     for (const search of searches) search.#isOver = true;
+  }
+
+  #ended(wasInterrupted: boolean): void {
+    if (!this.#isOver) this.wasInterrupted = wasInterrupted;
   }
 
   async #run({ coordinator, segments }: OriginalsSource): Promise<void> {

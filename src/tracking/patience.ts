@@ -18,7 +18,7 @@ export class Patience {
     this.#timers = timers;
   }
 
-  /** Without an answer, it tells `failed` why and resolves with `undefined`. Rejects only if the stream was deleted. */
+  /** Without an answer, it tells `failed` why, which may throw, and resolves with `undefined`. */
   async ask<Found>(look: () => Promise<Found>, failed?: (cause: string) => void): Promise<Found | undefined> {
     // Otherwise a loop of calls would keep the process from seeing the end of the outage.
     if (this.#outage !== undefined) await new Promise<void>((resolve) => setImmediate(resolve));

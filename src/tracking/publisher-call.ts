@@ -49,6 +49,8 @@ export interface Call<Answer> {
 export interface Duplicate extends Resent {
   /** Whether it counts as not stored. Before its original is looked up: whether a conflict here has refused its id. */
   isRefuted: boolean;
+  /** A conflict here has refused its id, and nothing is known of its original. */
+  readonly isDoubted: boolean;
 }
 
 /** Of the store's `CallOrder`, what publishers need. */
@@ -86,6 +88,7 @@ export function duplicatesOf(
       key: copied(key),
       value: copied(value),
       isRefuted: refusals?.isContested(publishingId) === true,
+      isDoubted: refusals?.isUnknown(publishingId) === true,
     };
   });
 }

@@ -104,7 +104,8 @@ export class PublisherClaims implements Publishing, PublisherTag {
   #forgottenUpTo: number = 0;
 
   constructor(publisher: Claimant, stream: WritableStreamState) {
-    this.reference = Buffer.from(publisher.reference);
+    // A slice of Node's buffer pool would keep all of the pool.
+    this.reference = new Uint8Array(Buffer.from(publisher.reference));
     this.#publisher = publisher;
     this.#stream = stream;
   }

@@ -11,7 +11,11 @@ const text = fc.oneof(fc.string(), fc.constantFrom('é', '🌾', '\ud83c', '\udf
 const anyCall = fc.record({
   name: fc.constantFrom(...NAMES),
   reference: fc.constantFrom(...REFERENCES),
-  parts: fc.tuple(text, text, text),
+  parts: fc.tuple(
+    text,
+    text.map((key) => key.toWellFormed()),
+    text,
+  ),
   isGroup: fc.nat(9).map((draw) => draw === 0),
 });
 type Call = typeof anyCall extends fc.Arbitrary<infer T> ? T : never;

@@ -89,7 +89,7 @@ test('the ring holds the same bytes as for buffers, wherever the text is not ASC
   for (const key of texts) {
     for (const value of texts) {
       for (const parts of [
-        [key, value],
+        [key.toWellFormed(), value],
         ['k', value, key],
       ]) {
         assert.ok((await ringOf(parts, String)).equals(await ringOf(parts, bytesOf)), JSON.stringify(parts));

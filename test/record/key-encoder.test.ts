@@ -25,7 +25,8 @@ test('key fields have their plain encoding, whichever others are released', asyn
   const text = fc.oneof(fc.string(), fc.string({ unit }), repeated);
   const name = fc.constantFrom('a', 'type', 'trace', 'é', '€'.repeat(85), ...[40, 41, 255].map((n) => 'n'.repeat(n)));
   const header = fc.tuple(name, fc.oneof(text, fc.constant(null), fc.uint8Array()));
-  const record = fc.tuple(text, fc.array(header, { maxLength: 18, size: 'max' }), fc.nat(3));
+  const anyKey = text.map((given) => given.toWellFormed());
+  const record = fc.tuple(anyKey, fc.array(header, { maxLength: 18, size: 'max' }), fc.nat(3));
   const property = fc.property(fc.array(record), (records) => {
     const kept: [EncodedKey, Buffer][] = [];
     for (const [key, headers, released] of records) {

@@ -4,6 +4,7 @@ import * as fc from 'fast-check';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { KEY_BYTES_MAX } from '../../src/limits/limits.ts';
 import { checkRecord, checkTimestamp, isBareValue, keyBytes, valueRoom } from '../../src/record/record-input.ts';
+import { toTimestamp } from '../../src/units/values.ts';
 
 const INVALID = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
 const TOO_LARGE = { code: 'ERR_MILLRACE_RECORD_TOO_LARGE' };
@@ -65,6 +66,6 @@ describe('the timestamp of a record', () => {
     for (const timestamp of [NaN, Infinity, 0.5, 2 ** 53, '5', null, undefined, new Date(0)]) {
       assert.throws(() => checkTimestamp(timestamp), INVALID);
     }
-    assert.throws(() => checkTimestamp(new Date(NaN)), { ...INVALID, message: /an invalid date/ });
+    assert.throws(() => checkTimestamp(toTimestamp(new Date(NaN))), { ...INVALID, message: /an invalid date/ });
   });
 });

@@ -168,8 +168,7 @@ test('the largest record fits with the most feeds, and a batch that their entrie
   assert.throws(() => checkRoomForFeed(most, { name: 'x', prefix: 'x' }), coded('ERR_MILLRACE_TOO_MANY_STREAMS'));
 });
 
-test('a group that only its entries overfill is stored with a warning, and does not count as atomic', async (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
+test('a group that only its entries overfill is stored like a larger one, and does not count as atomic', async (t) => {
   const store = await openStore(t);
   const [a] = await twoOrders(store);
   const halves = (bytes: number) => stagedOf([Buffer.alloc(bytes), Buffer.alloc(bytes)]);
@@ -179,10 +178,9 @@ test('a group that only its entries overfill is stored with a warning, and does 
   await publisher.appendPacked(0, halves(bytes));
   for (const name of numbered(FEEDS_PER_STREAM_MAX, 'feed-')) await store.feed(name, ORDERS);
   await publisher.appendPacked(2, halves(bytes - 400));
-  assert.deepEqual([mock.callCount(), publisher.isAtomic(halves(bytes - 400))], [0, true]);
+  assert.equal(publisher.isAtomic(halves(bytes - 400)), true);
   for (const id of [4, 6]) await publisher.appendPacked(id, halves(bytes));
-  assert.deepEqual([mock.callCount(), publisher.isAtomic(halves(bytes))], [1, false]);
-  assert.deepEqual(mock.calls[0]?.arguments[1], { code: 'MILLRACE_NOT_ATOMIC' });
+  assert.equal(publisher.isAtomic(halves(bytes)), false);
   assert.equal((await contents(store, 'feed-0')).length, 8);
 });
 

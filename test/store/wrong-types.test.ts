@@ -84,7 +84,7 @@ const CALLS: readonly (readonly [name: string, right: readonly string[], call: C
   ['publisher, id', [], ({ stream }, value) => stream.publisher('p').append(value, 'v')],
   ['publisher, records', ['array'], ({ stream }, value) => stream.publisher('p').appendMany(value)],
   ['configure', OBJECTS, ({ stream }, value) => stream.configure(value)],
-  ['configure, maxBytes', [], ({ stream }, value) => stream.configure({ retention: { maxBytes: value } })],
+  ['configure, maxBytes', ['null'], ({ stream }, value) => stream.configure({ retention: { maxBytes: value } })],
   ['configure, deletionDeadline', ['null'], ({ stream }, value) => stream.configure({ deletionDeadline: value })],
   ['stream', TEXTS, ({ store }, value) => store.stream(value)],
   ['findStream', TEXTS, ({ store }, value) => store.findStream(value)],

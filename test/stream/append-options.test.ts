@@ -46,7 +46,7 @@ test('a deletion deadline is switched off with null, and kept when it is left ou
 });
 
 test('a text key is UTF-8 at every length', () => {
-  for (const unit of ['a', '\x7f', '\x80', 'é', '€', '\u{1f33e}', '\ud800']) {
+  for (const unit of ['a', '\x7f', '\x80', 'é', '€', '\u{1f33e}']) {
     for (const key of ['', unit, `key-${unit}`, 'k'.repeat(39) + unit, 'k'.repeat(40) + unit]) {
       assert.deepEqual(Buffer.from((keyField(key, undefined) as EncodedKey).bytes), Buffer.from(key));
     }

@@ -21,7 +21,7 @@ for (const kind of ['directory', 'shared']) {
     assert.equal(same, stream);
     assert.deepEqual({ ...stream.config }, { compression: 'lz4', cleanup: 'delete', ...ifNew });
     assert.equal(hasConfigured(store), false);
-    await stream.configure({ retention: { maxBytes: 5 } });
+    await stream.configure({ retention: { maxBytes: 5, maxAge: null } });
     assert.equal(hasConfigured(store), true);
     assert.deepEqual((await store.stream('a', { ifNew })).config.retention, { maxBytes: 5 });
     await store.deleteStream('a');
@@ -33,7 +33,7 @@ test('options beside ifNew win, and apply to an existing stream too', async (t) 
   const store = await openStore(t);
   for (const maxBytes of [1, 2]) {
     const { config } = await store.stream('a', { ifNew, retention: { maxBytes } });
-    assert.deepEqual([config.retention, config.metadata], [{ maxBytes }, ifNew.metadata]);
+    assert.deepEqual([config.retention, config.metadata], [{ maxBytes, ...ifNew.retention }, ifNew.metadata]);
   }
 });
 

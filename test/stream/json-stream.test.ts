@@ -87,7 +87,7 @@ suite('signals', () => {
 
 const INVALID = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' } as const;
 
-test('the JSON view writes tombstones in every kind of append, and null stays JSON', async (t) => {
+test('the JSON view writes tombstones in every kind of append, and null without a key stays JSON', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('orders');
   const orders = stream.json<Order | null>();
@@ -102,6 +102,8 @@ test('the JSON view writes tombstones in every kind of append, and null stays JS
   const module = import.meta.resolve('../../src/stream/json-input.ts');
   const copy = (await import(`${module}?copy`)) as { TOMBSTONE: never };
   await orders.publisher('p').append(1, copy.TOMBSTONE, { key: 'f' });
+  await orders.appendMany([{ value: null }, { key: 'g', value: null }]);
+  await orders.publisher('p').append(2, null, { key: 'h' });
   await assert.rejects(orders.append(TOMBSTONE), INVALID);
   await assert.rejects(orders.appendMany([{ value: TOMBSTONE }]), INVALID);
   await assert.rejects(orders.append({ item: TOMBSTONE }, { key: 'k' }), coded(INVALID.code, 'the whole value'));
@@ -109,7 +111,7 @@ test('the JSON view writes tombstones in every kind of append, and null stays JS
   const records = await collect(stream.read());
   assert.deepEqual(
     records.map(({ key, value }) => `${String(key)}=${value?.toString() ?? ''}`),
-    ['a=null', 'b=', 'c=', 'd=', 'e=', 'f='],
+    ['a=', 'b=', 'c=', 'd=', 'e=', 'f=', 'null=null', 'g=', 'h='],
   );
   assert.deepEqual([records[2]?.timestamp, String(records[2]?.headers)], [5, 'h,v']);
 });

@@ -27,7 +27,7 @@ suite('stream metadata', () => {
     for (const none of [null, {}]) {
       await orders.configure({ metadata: { before: true } });
       await Promise.all([store.stream('orders', { metadata }), orders.configure({ compression: 'none' })]);
-      await store.stream('orders', { retention: { maxAge: 1_000 } });
+      await orders.configure({ retention: { maxAge: 1_000 } });
       assert.deepEqual(await metadataOf(store), metadata);
       assert.deepEqual((await store.streams())[0]?.config.metadata, metadata);
       await orders.configure({ metadata: none });

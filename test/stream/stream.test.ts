@@ -229,7 +229,7 @@ test('options of a read that mean nothing are refused, each by its name', async 
 
 test('records that are none are refused with nothing appended, one by one and among good ones', async (t) => {
   const stream = await (await openStore(t)).stream('a');
-  const wrong = [undefined, 5, true, {}, { value: 5 }, { value: undefined }, [], new Date(0), new ArrayBuffer(4)];
+  const wrong = [undefined, 5, true, {}, { value: 5 }, { value: undefined }, [], new Date(0)];
   for (const value of wrong) {
     await assert.rejects(stream.append(value as string), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
     await assert.rejects(stream.appendMany(['good', value as string]), coded('ERR_MILLRACE_INVALID_ARGUMENT'));

@@ -15,3 +15,9 @@ export function collectGarbage(): void {
   // Another thread frees the buffers that a collection found dead; the next collection waits for it.
   collect();
 }
+
+/** In the heap and outside it, where one small buffer can keep all of Node's pool. Collect the garbage first. */
+export function usedBytes(): number {
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}

@@ -1,6 +1,5 @@
 /** Ids that a publisher has reached through another process are duplicates only if their records are stored. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -74,16 +73,14 @@ for (const ignoresFirstId of [false, true]) {
   });
 }
 
-test('an id that a conflict held back is looked up too, and one that a higher id passed here warns', async (t) => {
+test('an id that a conflict held back is looked up too, and so is one that a higher id passed here', async (t) => {
   const { stream, other } = await behind(t, [(rival) => rival.publisher('p').append(0, 'theirs')]);
   for (const ids of [[0, 1], [2], [3]]) await assert.rejects(send(stream, ids), CONFLICT);
   await send(other, [1, 9]);
   await send(stream, [1]);
   await assert.rejects(send(stream, [2]), CONFLICT);
   await send(stream, [10]);
-  const warned = once(process, 'warning');
-  await send(stream, [3]);
-  assert.match(String((await warned)[0]), /ids 3 to 3 of publisher "p" count as duplicates/);
+  await assert.rejects(send(stream, [3]), NOT_STORED);
 });
 
 test('no record is a duplicate in a stream that another process has deleted', async (t) => {
@@ -122,14 +119,12 @@ test('a stored id below a gap inside a frame stays a duplicate', async (t) => {
   assert.ok((await send(stream, [0, 1])).every(({ duplicate }) => duplicate));
 });
 
-test('equal records around a gap inside a frame conflict, and their resend warns', async (t) => {
+test('equal records around a gap inside a frame conflict, and their resend is a duplicate', async (t) => {
   const sendEqual = (to: Stream, ids: number[]) =>
     to.publisher('p').appendMany(ids.map((publishingId) => ({ publishingId, value: 'same' })));
   const { stream } = await behind(t, [(rival) => sendEqual(rival, [0, 2])]);
   await assert.rejects(sendEqual(stream, [0, 1]), CONFLICT);
-  const warned = once(process, 'warning');
   assert.equal((await sendEqual(stream, [0]))[0]?.duplicate, true);
-  assert.match(String((await warned)[0]), /count as duplicates/);
 });
 
 test('a call fails whose rest is overtaken during its second commit', async (t) => {
@@ -154,8 +149,6 @@ for (const fate of ['trimmed', 'unreadable']) {
     };
     const { stream, objects } = await behind(t, [publish]);
     const [latest] = await Promise.all([send(stream, [0, 1]), assert.rejects(send(stream, [0], 'q'), CONFLICT)]);
-    const warned = once(process, 'warning');
     assert.ok([...latest, ...(await send(stream, [0], 'q'))].every(({ duplicate }) => duplicate));
-    assert.match(String((await warned)[0]), /ids 0 to 0 of publisher "q" count as duplicates/);
   });
 }

@@ -54,17 +54,17 @@ test('duplicates and empty batches of all streams wait once for a coordinator th
   const store = await openStore(t, { ...options, coordinator: { open } });
   const streams = [await store.stream('a'), await store.stream('b')];
   for (const stream of streams) await stream.publisher('p').append(0, 'v');
-  const warn = t.mock.method(process, 'emitWarning', () => undefined);
   // The store's timers keep no process alive, and this coordinator has no socket that would.
   const alive = setInterval(() => undefined, 1_000);
   t.after(() => clearInterval(alive));
   hanging = true;
   for (let call = 0; call < 1_000; call += 1) {
     const stream = streams[call % 2]!;
-    assert.deepEqual([(await stream.publisher('p').append(0, 'v')).duplicate, await stream.appendMany([])], [true, 1]);
+    await assert.rejects(stream.publisher('p').append(0, 'v'), { code: DOWN.code });
+    assert.equal(await stream.appendMany([]), 1);
   }
   await store.close();
-  assert.deepEqual([asked, warn.mock.callCount()], [1, streams.length]);
+  assert.equal(asked, 1);
 });
 
 test('an empty batch gives the known end while the coordinator fails, and the true one afterwards', async (t) => {

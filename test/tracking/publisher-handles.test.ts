@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { attachProducer, type ProducerStream, type Stream } from '../../src/index.ts';
 import { RECENT_PUBLISHERS } from '../../src/tracking/publisher-handles.ts';
 import { until } from '../support/child-processes.ts';
-import { collectGarbage } from '../support/garbage.ts';
+import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { numbered, openStore, texts } from '../support/test-store.ts';
 
@@ -64,4 +64,23 @@ test('a truncation reaches an older publisher that is still held', async (t) => 
   crowdOut(stream);
   await stream.truncate({ after: -1 });
   assert.deepEqual(await publisher.append(7, 'a'), { offset: 0, duplicate: false });
+});
+
+test('a stream with a publisher takes a few KB, memory outside the heap included', async (t) => {
+  const store = await openStore(t);
+  const publish = async (index: number): Promise<unknown> => {
+    const stream = await store.stream(`device-${index}`);
+    // As the other requests of a server do, these use up Node's buffer pool.
+    for (let request = 0; request < 4; request += 1) Buffer.allocUnsafe(Buffer.poolSize / 4);
+    const publisher = stream.publisher('gateway');
+    await publisher.append(1, 'on');
+    return publisher;
+  };
+  await publish(-1);
+  collectGarbage();
+  const before = usedBytes();
+  const kept = await Promise.all(Array.from({ length: 1_000 }, (_, index) => publish(index)));
+  collectGarbage();
+  const each = (usedBytes() - before) / kept.length;
+  assert.ok(each < 8_000, `${each} bytes for each`);
 });

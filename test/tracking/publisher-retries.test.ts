@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { attachProducer } from '../../src/index.ts';
+import { until } from '../support/child-processes.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { useThreads } from '../support/single-thread.ts';
 import { coded, collect, openStore, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
@@ -126,7 +127,7 @@ test('refused ids that were resent through another process stop holding others b
   assert.deepEqual(await ours.append(4, 'e'), { offset: 4, duplicate: false });
 });
 
-test('a sender that comes back from another process is told its true last id, or in an outage the known one', async (t) => {
+test('a sender that comes back from another process is told its true last id, or in an outage to retry', async (t) => {
   const { options, service } = await sharedStores();
   const folder = new StoreFolder(t);
   const ours = (await (await folder.open(options)).stream('s')).publisher('p');
@@ -136,13 +137,15 @@ test('a sender that comes back from another process is told its true last id, or
   assert.equal(await ours.lastPublishingId({ durable: true }), 1);
   assert.deepEqual(await ours.append(2, 'c'), { offset: 2, duplicate: false });
   service.setRates({ unavailable: 1 });
-  const warn = t.mock.method(process, 'emitWarning', () => undefined);
-  for (let call = 0; call < 2; call += 1) assert.equal(await ours.lastPublishingId({ durable: true }), 2);
-  assert.deepEqual(
-    warn.mock.calls.map((call) => call.arguments[1]),
-    [{ code: 'MILLRACE_UNCONFIRMED_ID' }],
-  );
+  await assert.rejects(ours.lastPublishingId({ durable: true }), { retryable: true });
+  await assert.rejects(ours.append(2, 'c'), { code: 'ERR_MILLRACE_UNAVAILABLE', message: /cannot be confirmed/ });
+  assert.equal(await ours.lastPublishingId(), 2);
   service.setRates({});
+  await until(
+    'the end of the outage',
+    async () => (await ours.append(2, 'c').catch(() => undefined))?.duplicate === true,
+  );
+  assert.deepEqual(await ours.append(3, 'd'), { offset: 3, duplicate: false });
 });
 
 test('appends that wait for the last id to load are bounded', async (t) => {

@@ -91,6 +91,8 @@ export type StoreRequest =
   | { readonly type: 'closing' }
   /** Answered when the appends that were called on the stream are durable. Fails if one is lost. */
   | { readonly type: 'appends'; readonly streamId: number }
+  /** The settings of a stream that the producer holds have changed. Told. */
+  | { readonly type: 'configured'; readonly streamId: number; readonly maxAge: number | undefined }
   /** Writes tracking of a stream that the producer holds; answered when it is durable. */
   | { readonly type: 'track'; readonly streamId: number; readonly contents: readonly Uint8Array[] }
   /** Nothing more becomes durable. Told. */

@@ -157,6 +157,10 @@ export class ProducerHost {
     await this.#ending;
   }
 
+  configured(streamId: number, maxAge: number | undefined): void {
+    if (this.#held.has(streamId)) this.#calls.tell({ type: 'configured', streamId, maxAge });
+  }
+
   /** Asks the producer to end its filling, without waiting for a thread that may be busy. */
   sealSoon(reason: FlushReason): void {
     if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal', due: reason });

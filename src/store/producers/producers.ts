@@ -222,6 +222,11 @@ export class Producers {
     if (this.#closed !== undefined) throw this.#closed;
   }
 
+  /** A producer checks timestamps against the `maxAge` of its streams. */
+  configured(streamId: number, maxAge: number | undefined): void {
+    if (this.#holders.has(streamId)) for (const host of this.#hosts()) host.configured(streamId, maxAge);
+  }
+
   #hosts(): ProducerHost[] {
     return [...this.#lanes.values()].flatMap(({ host }) => (host === undefined ? [] : [host]));
   }

@@ -5,7 +5,6 @@ import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
 import type { PublisherMark } from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { warn } from '../../errors/warnings.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
@@ -68,8 +67,6 @@ export class FillingResends {
       await this.#source.coordinator.noteRefusedIds(streamId, reference, idsOf(claims), addIds([], missing));
     } catch (error) {
       if (!isMillraceError(error) || error.retryable) throw error;
-      const problem = `other processes may call the refused ids of publisher ${JSON.stringify(reference)} duplicates`;
-      warn('MILLRACE_UNCONFIRMED_ID', `${problem}: ${error.message}`);
     }
   }
 

@@ -13,7 +13,7 @@ const VALUES = [
   ...[500, 20_000].map((depth) => '['.repeat(depth) + ']'.repeat(depth)),
 ].map((text) => Buffer.from(text));
 const CONTENTS = [null, Buffer.alloc(0), Buffer.from('"ké\ny'), BINARY];
-const TIMESTAMPS = [1_769_860_800_123, 0, -1, Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER];
+const TIMESTAMPS = [1_769_860_800_123, 0, -1, Date.UTC(10_000, 0) - 1, Number.MIN_SAFE_INTEGER];
 
 export const AWKWARD: readonly Omit<StreamRecord, 'offset' | 'epoch'>[] = [
   ...VALUES,

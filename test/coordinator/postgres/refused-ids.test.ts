@@ -1,6 +1,5 @@
 /** Every process of a shared store knows of the ids that a conflict has refused in one of them. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { MISSING_RANGES_MAX, OffsetStamps, REFUSED_RANGES_MAX } from '../../../src/backends/postgres/offset-stamps.ts';
 import type { Stream } from '../../../src/index.ts';
@@ -153,7 +152,7 @@ describe('a resend through another process after a conflict', { skip }, () => {
     assert.equal(again?.duplicate, true);
   });
 
-  test('stays refused when the records go, and gets a warning beyond the latest ranges', async (t) => {
+  test('stays refused when the records go, within the latest ranges', async (t) => {
     const { one, other, join } = await twoProcesses(t);
     const third = await join();
     await third.publisher('p').lastPublishingId();
@@ -163,9 +162,7 @@ describe('a resend through another process after a conflict', { skip }, () => {
     await assert.rejects(send(third, 999), CONFLICT);
     await other.trim(2);
     for (const id of [3, 999]) await assert.rejects(send(other, id), notStored(id));
-    const warned = once(process, 'warning');
     assert.equal((await send(other, 1))[0]?.duplicate, true);
-    assert.match(String((await warned)[0]), /ids 1 to 1 /);
   });
 
   test('stays a duplicate for the sender that stored it, when the records go', async (t) => {
@@ -176,14 +173,12 @@ describe('a resend through another process after a conflict', { skip }, () => {
     assert.equal((await send(other, 1))[0]?.duplicate, true);
   });
 
-  test('is a duplicate with a warning if the records were gone before the conflict', async (t) => {
+  test('is a duplicate if the records were gone before the conflict', async (t) => {
     const { one, other } = await twoProcesses(t);
     await send(other, 2);
     await other.trim(2);
     await assert.rejects(send(one, 1), CONFLICT);
-    const warned = once(process, 'warning');
     assert.equal((await send(other, 1))[0]?.duplicate, true);
-    assert.match(String((await warned)[0]), /ids 1 to 1 of publisher "p" count as duplicates/);
   });
 
   test('is refused after many conflicts, whose notes are bounded, expire and go with the stream', async (t) => {

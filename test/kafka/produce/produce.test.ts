@@ -73,7 +73,7 @@ it('keeps nulls, empty fields, repeated headers and timestamps, in every version
   const sent = [
     { key: null, value: null, headers: [], timestampDelta: 0 },
     { key: Buffer.of(), value: Buffer.of(), headers, timestampDelta: -5_000 },
-    { key: ODD_FLOATS, value: null, headers: [], timestampDelta: 2 ** 52 + 1 },
+    { key: ODD_FLOATS, value: null, headers: [], timestampDelta: 2 ** 47 + 1 },
     { key: null, value: Buffer.alloc(9_000, 'abc'), headers, timestampDelta: 64 },
   ];
   for (let version = 0; version <= 11; version += 1) {

@@ -185,8 +185,8 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   {
     name: 'settings of a stream changed as this process knows them',
     file: 'src/stream/stream.ts',
-    source: `=> configOf(options, config)`,
-    replacement: '=> configOf(options, config === undefined ? config : this.config)',
+    source: `=> configOf(changes, config)`,
+    replacement: '=> configOf(changes, config === undefined ? config : this.config)',
     breaks: "processes that configure a stream at once keep each other's changes",
     caughtBy: test('store/shared', 'keeps what several processes configure of a stream at once'),
   },
