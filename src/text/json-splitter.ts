@@ -1,7 +1,7 @@
 /**
  * Turns JSON that arrives in chunks into JSON lines: the values of a sequence, the elements of an array, or those of
  * the array at a path. It keeps one element at most, and changes nothing but the white space outside strings. The
- * kernel takes the elements that lie within a chunk, and leaves all errors to this code.
+ * kernel takes the values that lie within a chunk, and leaves all errors to this code.
  */
 import { isUtf8 } from 'node:buffer';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
@@ -22,6 +22,8 @@ const HEX_DIGITS: ReadonlySet<number> = new Set(Buffer.from('0123456789abcdefABC
 const SHORT_ESCAPES: ReadonlySet<number> = new Set(Buffer.from('"\\/bfnrt'));
 const WHOLE_SCALAR = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
 const SCALAR_LENGTH_MAX = 10;
+/** The kernel takes values of 63 levels, which must not pass the limit unseen. */
+const KERNEL_DEPTH_MAX: number = JSON_DEPTH_MAX - 64;
 /** The size of the kernel's input. */
 const SLICE_BYTES: number = 256 * KIB;
 
@@ -127,7 +129,7 @@ export class JsonSplitter {
     const origin = this.#position;
     for (let at = 0; at < slice.length; at += 1) {
       if (this.#state === STRING) at = this.#afterPlain(slice, at);
-      else if (memory !== undefined && this.#isAtElement(slice[at] as number)) at = this.#split(memory, at, slice);
+      else if (memory !== undefined && this.#state <= FIRST_NAME) at = this.#afterSure(memory, at, slice);
       this.#position = origin + at;
       if (at < slice.length) this.#take(slice[at] as number);
       this.#position += Number(at < slice.length);
@@ -135,10 +137,20 @@ export class JsonSplitter {
     if (this.heldBytes > this.#maxBytes) throw this.#tooLarge();
   }
 
-  #isAtElement(byte: number): boolean {
-    if (this.#state > FIRST_VALUE || byte <= SPACE) return false;
+  /** Lets the kernel take what it is sure of, at the start of a value or a member. */
+  #afterSure(memory: TextMemory, from: number, slice: Buffer): number {
     const depth = this.#closers.length;
-    return depth === this.#listDepth || (depth === 0 && this.#path === undefined);
+    if ((slice[from] as number) <= SPACE || depth > KERNEL_DEPTH_MAX) return from;
+    if (depth === this.#listDepth || (depth === 0 && this.#path === undefined)) return this.#split(memory, from, slice);
+    const isObject = this.#state >= NAME;
+    // The names on the path are for this code, and so is a value behind a name.
+    if (depth === this.#steps.length || (!isObject && this.#closers.at(-1) !== CLOSE_BRACKET)) return from;
+    const { kernel, output } = memory;
+    const at = kernel.skim(from, slice.length, Number(isObject));
+    if (at === from) return from;
+    if (this.#isCopying) this.#length += output.copy(this.#output, this.#length, 0, kernel.staged_bytes());
+    this.#state = isObject ? NAME : VALUE;
+    return at;
   }
 
   #split({ kernel, output, offsets }: TextMemory, from: number, slice: Buffer): number {

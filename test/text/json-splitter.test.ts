@@ -111,11 +111,11 @@ test('only the open element is held, and nothing of what lies beside the path', 
   assert.deepEqual(parts.map(push), [0, 0, 0, 0, 6]);
 });
 
-test('the kernel takes the elements that lie within a chunk', (t) => {
+test('the kernel takes the elements, and the parts of a longer one, that lie within a chunk', (t) => {
   const copy = t.mock.method(textMemory()!.output, 'copy');
-  Array.from(new JsonSplitter(undefined, 100).push(Buffer.from('[\n {"a": 1},\n {"a": 2},\n {"a"')));
+  Array.from(new JsonSplitter(undefined, 100).push(Buffer.from('[\n {"a": 1},\n {"a": 2},\n {"a": 3, "b": [4, 5, 6')));
   assert.deepEqual(
     copy.mock.calls.map(({ result }) => result),
-    ['{"a":1}\n{"a":2}\n'.length],
+    ['{"a":1}\n{"a":2}\n'.length, '"a":3,'.length, '4,5,'.length],
   );
 });

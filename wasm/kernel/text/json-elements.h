@@ -32,3 +32,19 @@ EXPORT("split") u32 split(u32 from, u32 length, u32 is_array, u32 bytes_max, dou
   staged.records = count, staged.bytes = out - output;
   return at - input;
 }
+
+/*
+ * Inside a value that is longer than the input: writes the members or elements from `from` on to the output, each with
+ * the comma behind it. Returns where it stopped, in front of one.
+ */
+EXPORT("skim") u32 skim(u32 from, u32 length, u32 is_object) {
+  u8 *start = input + from, *end = input + length, *done = start;
+  *end = 0;
+  scanned.has_space = 0;
+  for (u8 *at = start;; at = done = after_space(at + 1)) {
+    if (is_object && (*at != '"' || (at = after_string(at, end)) == 0 || *(at = after_space(at)) != ':')) break;
+    if (scan_ended(at + is_object, end, outer, 1) != VALID || *(at = after_space(scanned.end)) != ',') break;
+  }
+  staged.bytes = (scanned.has_space ? put_compact(output, start, done) : put_bytes(output, start, done - start)) - output;
+  return done - input;
+}
