@@ -9,7 +9,7 @@ import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Batch, Feed, Stream } from '../../index.ts';
-import { checkStreamName, ownedOffset, stagingTogether } from '../../internal.ts';
+import { checkStreamName, stagingTogether } from '../../internal.ts';
 import { expiredWarning } from '../../errors/expired-warning.ts';
 import { refuse } from '../../text/json-line.ts';
 import { elementsOf, JsonProblem, OPEN_BRACKET, QUOTE, scanJson } from '../../text/json-scanner.ts';
@@ -84,9 +84,6 @@ export async function commitBatchBody(
   for (const { name, isFeed, consumer, offset } of offsets) {
     const source = isFeed ? required(feeds.get(name), 'the feeds of a batch were found') : streamOf(name);
     batch.storeOffset(source, consumer, offset);
-    // Not refused, because the rest of the batch takes effect.
-    const ignored = ownedOffset(source, consumer, offset);
-    if (ignored !== undefined) warnings.push(ignored.message);
   }
   return { firstOffsets: await batch.commit(signal && { signal }), ...(warnings.length > 0 && { warnings }) };
 }
