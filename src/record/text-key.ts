@@ -27,7 +27,7 @@ const NAMES: { readonly name: string; readonly heads: (string | undefined)[] }[]
 export function textKey(key: string | null | undefined, headers: RecordOptions['headers']): AppendKey {
   let text = key ?? '';
   const keyLength = typeof key === 'string' ? key.length : -1;
-  if (keyLength > LENGTH_MAX || !text.isWellFormed()) return keyField(key, headers);
+  if (keyLength > LENGTH_MAX || (keyLength > 0 && !text.isWellFormed())) return keyField(key, headers);
   if (headers === undefined) return keyLength < 0 ? null : { text, keyLength, count: 0 };
   if (!Array.isArray(headers)) return keyField(key, headers);
   const count = headers.length;

@@ -1,6 +1,7 @@
 /** Random histories of a store, as plain data that can be printed, shrunk and pasted into a test. */
 import * as fc from 'fast-check';
-import type { StreamOptions, WalCompression } from '../../src/index.ts';
+import type { StreamChanges, WalCompression } from '../../src/index.ts';
+import type { StreamChanges } from '../../src/stream/stream-options.ts';
 
 export const MINUTE = 60_000;
 export const HOUR: number = 60 * MINUTE;
@@ -23,7 +24,7 @@ export interface Batch {
 export type Change =
   | { readonly do: 'append' | 'publish'; readonly stream: Name; readonly batches: readonly Batch[] }
   | { readonly do: 'trim' | 'truncate' | 'storeOffset'; readonly stream: Name; readonly percent: number }
-  | { readonly do: 'configure'; readonly stream: Name; readonly options: StreamOptions }
+  | { readonly do: 'configure'; readonly stream: Name; readonly options: StreamChanges }
   | { readonly do: 'delete'; readonly stream: Name }
   | { readonly do: 'flush' };
 
@@ -60,7 +61,7 @@ export interface History {
   /** Jobs have small limits, and outputs of this size. Default: both are as in production. */
   readonly smallJobs?: { readonly targetBytes: number };
   /** What a stream is created with. */
-  readonly streams: Readonly<Record<Name, StreamOptions>>;
+  readonly streams: Readonly<Record<Name, StreamChanges>>;
   readonly steps: readonly Step[];
 }
 
@@ -75,7 +76,10 @@ function weighted<T>(...choices: [number, fc.Arbitrary<T>][]): fc.Arbitrary<T> {
 const stream = oneOf(...NAMES);
 const percent = oneOf(100, 0, 10, 30, 50, 70, 90, 99);
 const deletionDeadline = oneOf(null, 30 * MINUTE, 30 * MINUTE, 2 * HOUR, 2 * DAY);
-const retention = oneOf({}, {}, {}, { maxAge: HOUR }, { maxAge: 2 * DAY }, { maxBytes: 50_000 });
+// Each names both limits, so that it replaces the last.
+const NO_LIMITS = { maxAge: null, maxBytes: null };
+const LIMITS = [{}, {}, {}, { maxAge: HOUR }, { maxAge: 2 * DAY }, { maxBytes: 50_000 }];
+const retention = oneOf(...LIMITS.map((limits) => ({ ...NO_LIMITS, ...limits })));
 const options = record({ deletionDeadline, retention });
 const batch = record({
   count: oneOf(1, 2, 5, 12),

@@ -1,6 +1,6 @@
 /** What must, may and must not remain of a stream's records. Pure. Times are true ones, except for timestamps. */
-import type { StreamOptions } from '../../src/index.ts';
 import { DAY } from './history.ts';
+import type { StreamChanges } from '../../src/stream/stream-options.ts';
 
 const TOMBSTONE_RETENTION = DAY;
 
@@ -23,14 +23,14 @@ export class ModelStream {
   /** From the log start on, as far as the store has told of it. */
   records: ModelRecord[] = [];
   nextOffset = 0;
-  options: StreamOptions = {};
+  options: StreamChanges = {};
   /** Records outside the log, and when they died. */
   readonly #removed = new Map<ModelRecord, number>();
   readonly #changedAt = { deletionDeadline: 0, retention: 0, cleanup: 0 };
   /** Size retention counts a truncated run in full. */
   #truncatedBytes = 0;
 
-  configure(options: StreamOptions, now: number): void {
+  configure(options: StreamChanges, now: number): void {
     for (const name of ['deletionDeadline', 'retention', 'cleanup'] as const) {
       const isSame = JSON.stringify(options[name]) === JSON.stringify(this.options[name]);
       if (name in options && !isSame) this.#changedAt[name] = now;
@@ -71,7 +71,7 @@ export class ModelStream {
 
   /** Marks what the store may remove by itself if it takes the time to be `clock`. */
   allowRemovals(clock: number): void {
-    const { maxBytes = Infinity } = this.options.retention ?? {};
+    const maxBytes = this.options.retention?.maxBytes ?? Infinity;
     for (const record of this.records) {
       // A tombstone ages from its append at the earliest, whatever its timestamp.
       const aged = { ...record, timestamp: record.appendedAt };
@@ -103,7 +103,7 @@ export class ModelStream {
    * one that is not, unless key compaction drops that first. `earliest` assumes that it does not.
    */
   expiries(records: readonly ModelRecord[], clock: number, earliest = false): Map<ModelRecord, number> {
-    const { maxAge = Infinity } = this.options.retention ?? {};
+    const maxAge = this.options.retention?.maxAge ?? Infinity;
     const expiries = new Map<ModelRecord, number>();
     const waiting: ModelRecord[] = [];
     let expiry = 0;

@@ -1,6 +1,7 @@
 /** A store and its model, changed together. */
 import { SeededRandom } from '../../src/base/random.ts';
-import type { OpenOptions, Store, Stream, StreamOptions } from '../../src/index.ts';
+import type { OpenOptions, Store, Stream } from '../../src/index.ts';
+import type { StreamChanges } from '../../src/stream/stream-options.ts';
 import { SMALL_JOB_LIMITS } from '../support/small-jobs.ts';
 import { collect } from '../support/test-store.ts';
 import type { Batch, Change, History, Name } from './history.ts';
@@ -8,7 +9,7 @@ import type { Machine } from './machine.ts';
 import { ModelStream } from './model.ts';
 import { checkExpired, checkRead, valueOf } from './oracle.ts';
 
-const KINDS: Readonly<Record<Name, StreamOptions>> = {
+const KINDS: Readonly<Record<Name, StreamChanges>> = {
   plain: { compression: 'none' },
   packed: { compression: 'lz4' },
   keyed: { compression: 'lz4', cleanup: 'compact' },

@@ -103,7 +103,7 @@ export async function makeMetadata(dir: string): Promise<void> {
     // Its erasure takes a snapshot.
     await store.stream('erased', { metadata: METADATA, deletionDeadline: 1_000 });
     await store.deleteStream('erased');
-    await store.stream('replaced', { metadata: { owner: 'shipping' }, cleanup: 'compact' });
+    await (await store.stream('replaced')).configure({ metadata: { owner: 'shipping' }, cleanup: 'compact' });
     await store.stream('cleared', { metadata: null });
     await store.stream('created', { metadata: METADATA });
   });

@@ -300,9 +300,12 @@ test('a backup from the middle of a declaration has the records and no feed', as
 test('errors and warnings speak of feeds and positions', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
-  const warned = t.mock.method(process, 'emitWarning', () => undefined);
-  const feed = await store.feed('f', { prefix: 'order-*' });
-  assert.match(String(warned.mock.calls[0]?.arguments[0]), /not a pattern/);
+  await assert.rejects(store.feed('f', { prefix: 'order-*' }), {
+    code: 'ERR_MILLRACE_INVALID_ARGUMENT',
+    message: /write "order-"/,
+  });
+  assert.deepEqual(await store.feeds(), []);
+  const feed = await store.feed('f', { prefix: 'order-' });
   await assert.rejects(collect(feed.read({ from: 99 })), /feed "f": position 99 .* next position is 0/);
   for (const position of [-1, 99]) {
     await assert.rejects(feed.storeOffset('c', position), /position/);

@@ -141,11 +141,33 @@ suite('settings in a shared store', { skip }, () => {
     assert.deepEqual((await held.info()).metadata, { owner: 'there' });
     await held.configure({ cleanup: 'compact' });
     assert.deepEqual([held.config.compression, held.config.metadata], ['none', { owner: 'there' }]);
-    await theirs.configure({ cleanup: 'delete' });
-    await here.stream('s', { cleanup: 'compact' });
-    assert.equal((await theirs.info()).config.cleanup, 'compact');
+    await held.configure({ cleanup: 'delete' });
+    await theirs.configure({ cleanup: 'compact' });
+    await here.stream('s', { cleanup: 'delete' });
+    assert.equal((await theirs.info()).config.cleanup, 'delete');
     await theirs.configure({ compression: 'lz4' });
     await until('the handle knows', () => Promise.resolve(held.config.compression === 'lz4'));
+  });
+
+  test('a change elsewhere at the last moment is neither undone by an opening nor lost by a merge', async (t) => {
+    const { here, held, theirs } = await knownStream(t, { retention: { maxAge: '7d' } });
+    const { coordinator } = held.readParts().context;
+    const overtake = (options: StreamOptions): void => {
+      const { mock } = t.mock.method(
+        coordinator,
+        'configureStream',
+        async (...given: Parameters<typeof coordinator.configureStream>) => {
+          mock.restore();
+          await theirs.configure(options);
+          return coordinator.configureStream(...given);
+        },
+      );
+    };
+    overtake({ retention: { maxAge: 8e9 } });
+    await assert.rejects(here.stream('s', { retention: { maxAge: '7d' } }), /ifNew/);
+    overtake({ retention: { maxAge: 9e9 } });
+    await held.configure({ retention: { maxBytes: 1e9 } });
+    assert.deepEqual((await theirs.info()).config.retention, { maxBytes: 1e9, maxAge: 9e9 });
   });
 
   test("a slow answer to the poll does not undo the handle's own change", async (t) => {

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import type { Stream } from '../../src/index.ts';
+import { MillraceError, type Stream } from '../../src/index.ts';
+import { RunsBefore } from '../../src/read/runs-before.ts';
 import { withRival } from '../support/rival-writers.ts';
 import { coded, openStore, texts } from '../support/test-store.ts';
 
@@ -152,3 +153,14 @@ for (const fate of ['trimmed', 'unreadable']) {
     assert.ok([...latest, ...(await send(stream, [0], 'q'))].every(({ duplicate }) => duplicate));
   });
 }
+
+test('a resend whose original cannot be read in an outage is told to retry, and then gets the true answer', async (t) => {
+  const { stream } = await behind(t, [(rival) => send(rival, [0]).then(() => send(rival, [2]))]);
+  const down = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'down');
+  const { mock } = t.mock.method(RunsBefore.prototype, 'find', () => Promise.reject(down));
+  await assert.rejects(send(stream, [0, 1]), CONFLICT);
+  await assert.rejects(send(stream, [1]), coded(down.code, 'cannot be confirmed'));
+  mock.restore();
+  assert.equal((await send(stream, [0]))[0]?.duplicate, true);
+  await assert.rejects(send(stream, [1]), NOT_STORED);
+});

@@ -138,7 +138,7 @@ test("a tombstone retention equal to the store's is kept beside a lag, and other
   const seen = [stream.config.keyCompaction];
   expectCodes(await edit(entries({ 'min.compaction.lag.ms': '0' })), 'NONE');
   seen.push(stream.config.keyCompaction);
-  await stream.configure({ cleanup: 'delete', keyCompaction: { minLag: 9 } });
+  await stream.configure({ cleanup: 'delete', keyCompaction: { minLag: 9, tombstoneRetention: null } });
   expectCodes(await edit(entries({ 'segment.ms': '100' })), 'NONE');
   seen.push(stream.config.keyCompaction);
   assert.deepEqual(seen, [{ minLag: 5, tombstoneRetention }, { tombstoneRetention }, { minLag: 9 }]);
@@ -206,7 +206,7 @@ test('retention applies only while the cleanup policy includes delete', async (t
 test("the application's settings are reported, and an unrelated change neither undoes nor spreads them", async (t) => {
   const { create, edit, described, store } = await start(t);
   await create([{ numPartitions: 2 }]);
-  await store.stream('x', { retention: { maxAge: 77 } });
+  await (await store.stream('x')).configure({ retention: { maxAge: 77 } });
   expectCodes(await edit(entries({ 'segment.ms': '1' })), 'NONE');
   assert.deepEqual(await described('retention.ms'), ['77', 1]);
   assert.deepEqual((await store.stream('x@1')).config.retention, {});
@@ -246,7 +246,7 @@ test('CreatePartitions raises the count, also of an ordinary stream, whose id st
   const grow = async (topic: Fields, validateOnly = false) =>
     (await client.call('CreatePartitions', 3, { topics: [{ name: 'x', ...topic }], validateOnly })).results;
   expectCodes(await grow({ count: 2 }), 'UNKNOWN_TOPIC_OR_PARTITION');
-  await store.stream('x', { cleanup: 'compact' });
+  await (await store.stream('x')).configure({ cleanup: 'compact' });
   const [{ topicId }] = await metadata(12, null);
   for (const count of [1, 10_001]) expectCodes(await grow({ count }), 'INVALID_PARTITIONS');
   const assignments = [{ brokerIds: [1] }];

@@ -145,7 +145,10 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
 test('the option needs maxAge and a boolean, and false is the default', async (t) => {
   const { store } = await simulated(t);
   const stream = await store.stream('order', ENDING);
-  for (const retention of [{ deleteWhenEmpty: true }, { maxAge: 1, deleteWhenEmpty: 'yes' as never }]) {
+  for (const retention of [
+    { maxAge: null, deleteWhenEmpty: true },
+    { maxAge: 1, deleteWhenEmpty: 'yes' as never },
+  ]) {
     await assert.rejects(stream.configure({ retention }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'deleteWhenEmpty'));
   }
   await stream.configure({ retention: { maxAge: DAY, deleteWhenEmpty: false } });

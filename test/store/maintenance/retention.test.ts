@@ -147,7 +147,7 @@ test('limits can be changed and lifted, and survive openings', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await store.stream('a', { retention: { maxBytes: 100, maxAge: HOUR } });
-  await stream.configure({ retention: { maxAge: 5 } });
+  await stream.configure({ retention: { maxAge: 5, maxBytes: null } });
   await store.close();
   store = await folder.open();
   stream = await store.stream('a');
@@ -252,7 +252,7 @@ test('info counts exactly after any mixture of appends, flushes, trims and limit
     fc.record({ do: fc.constant('trim' as const), share: anyShare() }),
     fc.record({
       do: fc.constant('limit' as const),
-      retention: fc.constantFrom<Retention>({}, { maxBytes: 1 }, { maxBytes: 20_000 }, { maxAge: HOUR }),
+      retention: fc.constantFrom<Retention | null>(null, { maxBytes: 1 }, { maxBytes: 20_000 }, { maxAge: HOUR }),
     }),
     fc.constantFrom({ do: 'flush' as const }, { do: 'compact' as const }),
   );

@@ -108,7 +108,8 @@ suite('the automatic flush interval', () => {
     time.passAtOnce(10_000);
     assert.equal(after.mock.calls.at(-1)?.arguments[0], 30_000);
     await until('the slot is checked', async () => store.stats().background['flushes']?.lastSuccessAt !== undefined);
-    const stream = await store.stream('device-0', { retention: { maxAge: DAY } });
+    const stream = await store.stream('device-0');
+    await stream.configure({ retention: { maxAge: DAY } });
     const { lastTimestamp, runs } = await stream.info();
     assert.deepEqual([lastTimestamp, runs], [5, 0]);
     time.passAtOnce(10_000);
