@@ -1,6 +1,6 @@
 /** Random histories of a store, as plain data that can be printed, shrunk and pasted into a test. */
 import * as fc from 'fast-check';
-import type { StreamChanges, WalCompression } from '../../src/index.ts';
+import type { WalCompression } from '../../src/index.ts';
 import type { StreamChanges } from '../../src/stream/stream-options.ts';
 
 export const MINUTE = 60_000;

@@ -47,7 +47,8 @@ async function take({ store, workload }: Cast, name: string, step: Step): Promis
     return;
   }
   const keyed = workload.owned?.keyed === true;
-  const stream = await store.stream(name, keyed ? { cleanup: 'compact' } : {});
+  const stream = await store.stream(name);
+  if (keyed && stream.config.cleanup !== 'compact') await stream.configure({ cleanup: 'compact' });
   if (step.kind === 'append') {
     const recordsOf = (append: string, count: number): RecordInput[] =>
       valuesOf(append, count).map((value) => (keyed ? { value, key: keyOf(append, workload.owned?.keys) } : value));

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { attachProducer, isMillraceError, type ProducerHandle, type StreamOptions } from '../../src/index.ts';
+import { attachProducer, isMillraceError, type ProducerHandle, type OpenStreamOptions } from '../../src/index.ts';
 import { packError } from '../../src/errors/millrace-error.ts';
 import { pause } from './actors.ts';
 import { chooseAppends } from './owner.ts';
@@ -15,7 +15,7 @@ export interface ProducerTask {
   /** A stream is given back, and taken again, after so many bursts. */
   readonly held: number;
   /** What they are made with. */
-  readonly options: StreamOptions;
+  readonly options: OpenStreamOptions;
 }
 
 async function produce(handle: ProducerHandle): Promise<void> {

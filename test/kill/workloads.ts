@@ -1,5 +1,5 @@
 /** The kinds of work that processes are killed in, each with the threads and files that a program has. */
-import type { OpenOptions, Retention, StreamOptions, WalCompression } from '../../src/index.ts';
+import type { OpenOptions, Retention, OpenStreamOptions, WalCompression } from '../../src/index.ts';
 
 /** What goes on in a process, each in a loop of its own. */
 export type ActorName =
@@ -187,8 +187,8 @@ export function producedNames({ produced }: Workload): string[] {
 }
 
 /** Of shared and produced streams. */
-export function streamOptions({ retention }: Workload): StreamOptions {
-  return retention === undefined ? {} : { retention };
+export function streamOptions({ retention }: Workload): OpenStreamOptions {
+  return retention === undefined ? {} : { ifNew: { retention } };
 }
 
 /** Every other seed compresses all that it can. The process that checks its store has the default. */

@@ -152,20 +152,15 @@ suite('settings in a shared store', { skip }, () => {
   test('a change elsewhere at the last moment is neither undone by an opening nor lost by a merge', async (t) => {
     const { here, held, theirs } = await knownStream(t, { retention: { maxAge: '7d' } });
     const { coordinator } = held.readParts().context;
-    const overtake = (options: StreamOptions): void => {
-      const { mock } = t.mock.method(
-        coordinator,
-        'configureStream',
-        async (...given: Parameters<typeof coordinator.configureStream>) => {
-          mock.restore();
-          await theirs.configure(options);
-          return coordinator.configureStream(...given);
-        },
-      );
-    };
-    overtake({ retention: { maxAge: 8e9 } });
+    const configure = coordinator.configureStream.bind(coordinator);
+    let next: StreamOptions = {};
+    t.mock.method(coordinator, 'configureStream', async (...given: Parameters<typeof configure>) => {
+      await theirs.configure(next);
+      return configure(...given);
+    });
+    next = { retention: { maxAge: 8e9 } };
     await assert.rejects(here.stream('s', { retention: { maxAge: '7d' } }), /ifNew/);
-    overtake({ retention: { maxAge: 9e9 } });
+    next = { retention: { maxAge: 9e9 } };
     await held.configure({ retention: { maxBytes: 1e9 } });
     assert.deepEqual((await theirs.info()).config.retention, { maxBytes: 1e9, maxAge: 9e9 });
   });

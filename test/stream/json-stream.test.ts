@@ -167,7 +167,7 @@ function instance<const T extends object>(fields: T): T {
 test('a wrapper that is typed from the view may read the value of every record', async (t) => {
   const orders = (await (await openStore(t)).stream('orders')).json<Order>();
   const wrapper: Pick<typeof orders, 'appendMany'> = {
-    appendMany: (records) => orders.appendMany(records.filter(({ value }) => value.item !== '')),
+    appendMany: (records) => orders.appendMany([...records].filter(({ value }) => value.item !== '')),
   };
   await wrapper.appendMany([{ value: { item: '' } }, { value: { item: 'rye' } }]);
   assert.deepEqual((await orders.get(0))?.value, { item: 'rye' });
