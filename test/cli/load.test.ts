@@ -31,7 +31,8 @@ suite('millrace load', () => {
     assert.equal(result.latency.count, 500);
     const page = readFileSync(report, 'utf8');
     assert.equal(result.verdict.askedRate, 500);
-    assert.ok(page.includes(result.verdict.keptUp === true ? '"met">Kept up' : '"missed">Did not keep up'));
+    assert.match(page, /"met">The test passed/);
+    assert.ok(page.includes(result.verdict.keptUp === true ? 'Verdict: kept up' : 'Verdict: did not keep up'));
     assert.doesNotMatch(page, /(src|href)=|@import|url\(|https?:\/\/|NaN|Infinity|undefined/);
     for (const title of ['Memory', 'Ring', 'Compaction backlog', 'By percentile', 'Records per second']) {
       assert.ok(page.includes(`<figcaption>${title}`), title);

@@ -65,7 +65,12 @@ async function refuseOthers(store: Store, dir: string): Promise<void> {
 
 function targetOf(store: Store): Target {
   return {
-    stream: async (name, options) => streamOf(await store.stream(name, options)),
+    stream: async (name, options) => {
+      const stream = await store.stream(name, { ifNew: options });
+      // An earlier test without keys may have left it.
+      if (options.cleanup === 'compact' && stream.config.cleanup !== 'compact') await stream.configure(options);
+      return streamOf(stream);
+    },
     deleteStream: (name) => store.deleteStream(name),
     feeds: () => store.feeds(),
     stats: () => store.stats(),

@@ -109,6 +109,12 @@ test('threads are verified with their warm-up, which followers do not count', as
   assert.deepEqual([outcome, received, verification!.acknowledged], ['passed', 100, 200]);
 });
 
+test('a test with keys takes the streams that one without keys has left', async (t) => {
+  const folder = new StoreFolder(t);
+  for (const keys of [0, 5]) assert.equal((await load({ ...SHORT, target: folder.dir, keys })).outcome, 'passed');
+  assert.equal((await (await folder.open({ wal: {} })).stream('load-00000')).config.cleanup, 'compact');
+});
+
 test('a function may reuse its buffer, and gives every field of a record', async (t) => {
   const folder = new StoreFolder(t);
   const value = Buffer.alloc(1);
@@ -278,6 +284,9 @@ test('a script names its file as the command does', async (t) => {
   const { target, pathOf } = await served(t);
   const file = pathOf('songs');
   writeFileSync(file, 'a\tb\n"1\t2\n');
+  writeFileSync(pathOf('wrapped'), '{"Records": [{"a": 1}, {"a": 2}]}');
+  const wrapped = await load({ ...SHORT, target, token, records: pathOf('wrapped'), jsonPath: 'Records' });
+  assert.equal(wrapped.settings.recordBytes, '{"a":1}'.length);
   const common = { ...SHORT, target, token, csv: true, quote: 'none' } as const;
   const { settings } = await load({ ...common, records: file });
   assert.deepEqual([settings.records, settings.recordBytes], ['file', String.raw`{"a":"\"1","b":"2"}`.length]);
