@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { type KafkaOptions, serveKafka } from '../../src/products/kafka/index.ts';
+import { kafkaSettings } from '../../src/products/kafka/options.ts';
 import { until } from '../support/child-processes.ts';
 import { rawClient, startKafka } from '../support/kafka.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
@@ -20,6 +21,8 @@ suite('serveKafka', () => {
       [{ token: 'short' }, 'token'],
       [{ port: '9092' }, 'port'],
       [{ prot: 1 }, 'prot'],
+      [{ idleTimeout: '30' }, 'write the unit'],
+      [{ offsetsRetention: Temporal.Duration.from('P1M') }, 'months'],
       [{ defaultPartitions: 0 }, 'defaultPartitions'],
       [{ autoCreateTopics: 'no' }, 'autoCreateTopics'],
       [{ onError: true }, 'onError'],
@@ -35,6 +38,12 @@ suite('serveKafka', () => {
       await assert.rejects(serving, coded('ERR_MILLRACE_INVALID_ARGUMENT', mention));
     }
     assert.equal((await startKafka(t, {}, store)).broker.active, true);
+  });
+
+  test('takes durations and sizes in their readable forms', () => {
+    const options = { offsetsRetention: '2d', idleTimeout: Temporal.Duration.from('PT1M'), maxMessageBytes: '2MiB' };
+    const { offsetsRetention, idleTimeout, maxMessageBytes } = kafkaSettings(options);
+    assert.deepEqual([offsetsRetention, idleTimeout, maxMessageBytes], [172_800_000, 60_000, 2_097_152]);
   });
 
   test('refuses a store that is served, read-only or closed, and a port in use', async (t) => {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { attachProducer, type ConsumerOffset } from '../../../src/index.ts';
+import { consume } from '../../../src/products/consume/index.ts';
 import { serve } from '../../../src/products/server/server.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -83,6 +84,26 @@ test('a mirror that cannot be stored fails neither its commit nor other mirrors'
   assert.deepEqual(await Promise.all(groups.map((group) => subject.commit(group, 4))), [0, 0, 0, 0]);
   assert.deepEqual([await stream.queryOffset('known'), await stream.queryOffset('surplus')], [3, undefined]);
   assert.equal(await subject.fetch('surplus'), 4);
+});
+
+test('a commit that steps back survives a crash, and so does its mirror', async (t) => {
+  const subject = await Subject.open(t);
+  assert.deepEqual([await subject.commit('g', 9), await subject.commit('g', 3)], [0, 0]);
+  subject.store = await subject.folder.open({ dir: subject.folder.kill() });
+  await subject.restart();
+  assert.deepEqual([await subject.fetch('g'), await (await subject.store.stream('t')).queryOffset('g')], [3, 2]);
+});
+
+test('a commit succeeds beside a running consumer of the same name, and does not move it', async (t) => {
+  const subject = await Subject.open(t);
+  const stream = await subject.store.stream('t');
+  const [stop, done] = [new AbortController(), Promise.withResolvers<void>()];
+  const running = consume(stream, 'g', ({ offset }) => void (offset === 9 && done.resolve()), { signal: stop.signal });
+  await done.promise;
+  assert.deepEqual([await subject.commit('g', 3), await subject.fetch('g')], [0, 3]);
+  stop.abort();
+  await running;
+  assert.equal(await stream.queryOffset('g'), 9);
 });
 
 test('a group commits on a stream that a producer thread holds', async (t) => {
