@@ -98,7 +98,10 @@ test('a commit succeeds beside a running consumer of the same name, and does not
   const subject = await Subject.open(t);
   const stream = await subject.store.stream('t');
   const [stop, done] = [new AbortController(), Promise.withResolvers<void>()];
-  const running = consume(stream, 'g', ({ offset }) => void (offset === 9 && done.resolve()), { signal: stop.signal });
+  const handle = ({ offset }: { offset: number }): void => {
+    if (offset === 9) done.resolve();
+  };
+  const running = consume(stream, 'g', handle, { signal: stop.signal });
   await done.promise;
   assert.deepEqual([await subject.commit('g', 3), await subject.fetch('g')], [0, 3]);
   stop.abort();
