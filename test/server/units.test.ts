@@ -151,3 +151,13 @@ test('a time without a zone is refused where it is not the instant that an appen
       assert.equal((await ask(time)).status, 200, time);
   }
 });
+
+test('a query that is not UTF-8 is refused', async (t) => {
+  const client = await served(t);
+  const record = { body: 'v', headers: { 'content-type': 'text/plain' } };
+  const append = (key: string) => client.ask('POST', `/v1/streams/s/records?create=true&key=${key}`, record);
+  for (const key of ['caf%E9', 'a%ED%A0%BC']) assert.equal((await append(key)).status, 400, key);
+  assert.deepEqual(await client.store.streams(), []);
+  await append('caf%C3%A9+100%');
+  assert.equal(String((await (await client.store.stream('s')).get(0))?.key), 'café 100%');
+});

@@ -25,7 +25,7 @@ import { routePasses } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import { PublisherOrder } from './publisher-order.ts';
 import { RequestMetrics } from './request-metrics.ts';
-import { type Match, type Route, Router } from './router.ts';
+import { decoded, type Match, type Route, Router } from './router.ts';
 import { ROUTES } from './routes.ts';
 import { Sampler } from './sampler.ts';
 
@@ -178,7 +178,7 @@ class Handler {
       const match = this.#router.match(request.method, path);
       operation = match.route.operation;
       this.#admit(request, match);
-      const given = new URLSearchParams(query);
+      const given = parametersOf(query);
       checkQuery(given, match.route.query);
       checkHeaders(request, match.route.headers ?? []);
       const exchange = new Exchange(request, response, this.#context, match.parameters, given);
@@ -245,6 +245,12 @@ function discardRest(request: IncomingMessage): void {
 /** Whom a request with two is for depends on who reads it: a proxy in front may have gone by the other one. */
 function checkSingleHost({ headersDistinct }: IncomingMessage): void {
   if ((headersDistinct.host?.length ?? 0) > 1) throw badRequest(400, 'request must have only one Host header');
+}
+
+/** `URLSearchParams` alone would make U+FFFD of bytes that are not UTF-8, and so one key of several. */
+function parametersOf(query: string): URLSearchParams {
+  for (const escapes of query.match(/(?:%[\da-f]{2})+/gi) ?? []) decoded(escapes);
+  return new URLSearchParams(query);
 }
 
 /** A misspelt parameter must not be passed over in silence, nor one of two. */
