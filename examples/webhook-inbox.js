@@ -65,7 +65,7 @@ async function replay() {
     let replayed = 0;
     // Without an end, events that fail again could go round for ever.
     const to = (await dead.info()).durableOffset;
-    for await (const letters of dead.readBatches({ from: { reference: 'replay' }, to })) {
+    for await (const letters of dead.readBatches({ from: { reference: 'replay' }, to, onTrimmed: 'skip' })) {
       const records = [...letters].filter((letter) => !isNote(letter)).map(({ key, value }) => ({ key, value }));
       await store
         .batch()

@@ -1,6 +1,6 @@
 /** Views of memory as buffers, for records: one each for key and value. */
 
-type BufferOver = (memory: ArrayBufferLike, at: number, length: number) => Buffer;
+type BufferOver = (memory: ArrayBufferLike, at: number, length: number) => Buffer<ArrayBuffer>;
 
 /**
  * The buffer over `length` bytes of `memory` from `at`. `subarray` of a buffer and `Buffer.from` give the same, and
@@ -9,4 +9,4 @@ type BufferOver = (memory: ArrayBufferLike, at: number, length: number) => Buffe
 export const bufferOver: BufferOver = (memory, at, length) => new View(memory, at, length);
 
 /** The class that Node makes buffers of is no global: it is what their own methods look up to make more of them. */
-const View = Reflect.get(Buffer, Symbol.species) as new (...of: Parameters<BufferOver>) => Buffer;
+const View = Reflect.get(Buffer, Symbol.species) as new (...of: Parameters<BufferOver>) => ReturnType<BufferOver>;

@@ -129,6 +129,7 @@ class BackwardCursor {
   }
 
   #deliver(batch: RecordBatch): RecordBatch {
+    batch.forbidTransfer();
     this.#left -= batch.length;
     if (this.#deliveredEnd > 0) return batch;
     this.#deliveredEnd = batch.firstOffset + 1;

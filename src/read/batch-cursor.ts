@@ -21,7 +21,7 @@ import type { Halt } from './halt.ts';
 import { DirectLocator, type Locator } from './locator.ts';
 import { LostObjects } from './lost-objects.ts';
 import { type Outages, Patience } from './outages.ts';
-import type { BatchReadOptions } from './read-options.ts';
+import { type BatchReadOptions, skipsTrimmed } from './read-options.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
 import { batchesOf, close, type Steps, wait } from './steps.ts';
@@ -278,6 +278,7 @@ class ForwardCursor {
     if (inRange.length > 0) this.#cutWatch.delivered(inRange);
     const asked = this.#filter?.apply(inRange) ?? inRange;
     if (asked.length === 0) return undefined;
+    asked.forbidTransfer();
     this.#hasDelivered = true;
     this.#hasToldCaughtUp = false;
     this.#left -= asked.length;
@@ -381,7 +382,7 @@ class ForwardCursor {
   /** The reader goes on at the log start, also where that is in no segment yet: it is looked for in memory then. */
   #skipTo(firstOffset: number): RecordBatch {
     if (this.#start.exact || this.#hasDelivered) {
-      if (this.#options.onTrimmed !== 'skip') throw trimmed(this.#target, this.#offset, firstOffset);
+      if (!skipsTrimmed(this.#options)) throw trimmed(this.#target, this.#offset, firstOffset);
       this.#options.skipped?.(this.#offset, Math.min(firstOffset, this.#endOffset));
     }
     return RecordBatch.empty(firstOffset);
@@ -409,10 +410,12 @@ export function truncated(target: CursorTarget, offset: number): MillraceError {
   );
 }
 
-function trimmed(target: CursorTarget, offset: number, firstOffset: number): MillraceError {
+/** `reference` names the consumer that was to resume at `offset`. */
+export function trimmed(target: CursorTarget, offset: number, firstOffset: number, reference?: string): MillraceError {
+  const subject = reference === undefined ? target.name : `consumer ${JSON.stringify(reference)} of ${target.name}`;
   return new MillraceError(
     'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
-    `${target.name}: offset ${offset} was removed, the stream starts at ${firstOffset}: ` + ADVICE.offsetRemoved,
-    { details: { stream: target.name, offset, firstOffset } },
+    `${subject}: offset ${offset} was removed, the stream starts at ${firstOffset}: ` + ADVICE.offsetRemoved,
+    { details: { stream: target.name, offset, firstOffset, ...(reference !== undefined && { reference }) } },
   );
 }

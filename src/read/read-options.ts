@@ -20,7 +20,7 @@ export type ReadFrom =
       /** Later records are returned whatever their time; `since` filters. */
       readonly timestamp: TimeInput;
     }
-  /** Behind the offset stored for this reference; at the oldest record when there is none, or it was overtaken. */
+  /** Behind the offset stored for this reference; at the oldest record when there is none. */
   | {
       /** The name that the offset was stored under. */
       readonly reference: string;
@@ -75,15 +75,12 @@ export interface ReadOptions {
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /**
-   * When retention or a trim has removed the next record: `error` (default) ends the reading with
-   * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`; `skip` goes on at the oldest record that is left. With `reverse` the default
-   * is `skip`, which ends the reading.
+   * When retention or a trim has removed the next record, also a consumer's: `error` ends the reading with
+   * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`; `skip` goes on at the oldest record that is left. Default `error`, and `skip`
+   * with `skipped` or with `reverse`, where it ends the reading.
    */
   readonly onTrimmed?: 'error' | 'skip';
-  /**
-   * Told of the offsets that were passed over, [from, to): by `skip`, and whatever `onTrimmed` says, by a consumer that
-   * resumes after it was overtaken.
-   */
+  /** Told of the offsets that were passed over, [from, to), and for a consumer also of expired tombstones. */
   readonly skipped?: (from: number, to: number) => void;
 }
 
@@ -146,6 +143,11 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   if (typeof from === 'object') checkFromNames(from);
 }
 
+/** Whether a forward reading goes on behind removed records. */
+export function skipsTrimmed({ onTrimmed, skipped }: Pick<ReadOptions, 'onTrimmed' | 'skipped'>): boolean {
+  return onTrimmed === undefined ? skipped !== undefined : onTrimmed === 'skip';
+}
+
 export function checkFollow({ follow, onCaughtUp }: Pick<ReadOptions, 'follow' | 'onCaughtUp'>): void {
   flag('follow', follow);
   checkFunction('onCaughtUp', onCaughtUp);
@@ -162,7 +164,7 @@ function checkTo(to: unknown, reverse: boolean | undefined): void {
   if (to !== -1 || reverse !== true) checkOffset(to);
 }
 
-export function checkFromNames(from: object): void {
+function checkFromNames(from: object): void {
   checkOptionNames(from, FROM_NAMES, 'read', 'from.');
   if ('timestamp' in from && 'reference' in from) {
     throw invalid('from must not have both reference and timestamp: to filter by time, use option since');

@@ -14,7 +14,7 @@ import { HEADER_NAME_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX } 
 import { ABSENT, FRAME_FLAG } from './frame-format.ts';
 
 /** A header as it is read: its name, and its value or `null`. */
-export type RecordHeader = [name: string, value: Buffer | null];
+export type RecordHeader = [name: string, value: Buffer<ArrayBuffer> | null];
 
 /** The headers of every record that has none. */
 export const NO_HEADERS: readonly never[] = Object.freeze([]);

@@ -1,4 +1,5 @@
 /** Records as a reader gets them: a batch of one stream over private bytes, decoded in place. */
+import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -25,9 +26,9 @@ export interface StreamRecord {
   /** Milliseconds since the epoch. */
   readonly timestamp: number;
   /** `null` when the record has no key. */
-  readonly key: Buffer | null;
+  readonly key: Buffer<ArrayBuffer> | null;
   /** `null` marks a tombstone. */
-  readonly value: Buffer | null;
+  readonly value: Buffer<ArrayBuffer> | null;
   /** In the order in which they were appended; names may repeat. Empty, and frozen, when the record has none. */
   readonly headers: readonly RecordHeader[];
   /** Epoch it was written in; 0 unless the stream is truncated by its writer. */
@@ -47,8 +48,8 @@ export interface BatchOrigin {
 
 /**
  * Consecutive records, with `reverse` newest first. Keys, values and header values are views of the batch's own bytes:
- * they stay valid, and keep the whole batch in memory as long as one of them is held. With the option `reuse` they are
- * valid until the next batch is asked for.
+ * they stay valid, and keep the whole batch in memory as long as one of them is held. They cannot be transferred. With
+ * the option `reuse` they are valid until the next batch is asked for.
  */
 export class RecordBatch implements Iterable<StreamRecord> {
   readonly #index: RecordIndex;
@@ -132,12 +133,12 @@ export class RecordBatch implements Iterable<StreamRecord> {
   }
 
   /** Value of record `index`, without building the record. */
-  value(index: number): Buffer | null {
+  value(index: number): Buffer<ArrayBuffer> | null {
     return valueAt(this.#index, this.#at(index));
   }
 
   /** Key of record `index`, without building the record. */
-  key(index: number): Buffer | null {
+  key(index: number): Buffer<ArrayBuffer> | null {
     return keyAt(this.#index, this.#at(index));
   }
 
@@ -261,6 +262,11 @@ export class RecordBatch implements Iterable<StreamRecord> {
     return Array.from({ length: this.length }, (_, index) => bounds.get(fields.positions[this.#at(index)] as number));
   }
 
+  /** @internal For a batch that a reader gets: whoever moved the memory of one record would empty all others. */
+  forbidTransfer(): void {
+    markAsUntransferable(this.#index.memory);
+  }
+
   /** @internal The same records over bytes of their own. */
   copy(): RecordBatch {
     const { memory, start, view, fields, hasHeaders } = this.#index;
@@ -280,7 +286,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
   }
 }
 
-function keyAt(records: RecordIndex, at: number): Buffer | null {
+function keyAt(records: RecordIndex, at: number): Buffer<ArrayBuffer> | null {
   const position = records.fields.positions[at] as number;
   const keyWord = records.view.getUint32(position + 4, true);
   if (keyWord === ABSENT) return null;
@@ -298,7 +304,7 @@ function headersAt(records: RecordIndex, at: number): readonly RecordHeader[] {
   return readHeaders(records.view, position + (records.fields.headerBytes[at] as number), keyWord);
 }
 
-function valueAt(records: RecordIndex, at: number): Buffer | null {
+function valueAt(records: RecordIndex, at: number): Buffer<ArrayBuffer> | null {
   const position = records.fields.positions[at] as number;
   const valueBytes = records.view.getUint32(position, true);
   if (valueBytes === ABSENT) return null;

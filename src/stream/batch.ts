@@ -129,7 +129,14 @@ export class Batch {
   /** The batch waits for the marks, or a crash could keep its offsets without the replay that they ask for. */
   #noteMoves(): void {
     const { consumers, order } = this.#context;
+    // A consumer may have started since its offset was added.
+    for (const [{ streamId }, offsets] of this.#offsets) {
+      for (const [reference, offset] of offsets) {
+        if (consumers.guards.ignores(streamId, reference, offset)) offsets.delete(reference);
+      }
+    }
     for (const [source, offsets] of this.#offsets) {
+      if (offsets.size === 0) this.#offsets.delete(source);
       for (const reference of offsets.keys()) {
         const marked = consumers.moves.note(source.streamId, reference);
         void marked?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.hold(source));

@@ -39,12 +39,12 @@ export async function deleteConsumer(
   context: StreamContext,
   stream: StreamState,
   references: StreamReferences,
-  { reference, durable }: { readonly reference: string; readonly durable: boolean },
+  reference: string,
 ): Promise<boolean> {
   const [{ consumers, order }, { streamId }] = [context, stream];
   const release = consumers.areKnown ? order.hold(stream, (other) => other === reference) : undefined;
   try {
-    const wasVisible = await deleteOffset(context, references, { streamId, reference, durable });
+    const wasVisible = await deleteOffset(context, references, streamId, reference);
     return (
       (await consumers.forget(streamId, reference, async () => references.store(reference, undefined, true))) ||
       wasVisible
@@ -58,11 +58,8 @@ export async function deleteConsumer(
 async function deleteOffset(
   context: StreamContext,
   references: StreamReferences,
-  {
-    streamId,
-    reference,
-    durable,
-  }: { readonly streamId: number; readonly reference: string; readonly durable: boolean },
+  streamId: number,
+  reference: string,
 ): Promise<boolean> {
   const isBatched = references.isBatched(reference);
   const admit = ({ offset }: ConsumerPosition): boolean => {
@@ -71,15 +68,11 @@ async function deleteOffset(
     return true;
   };
   const position = references.position(reference);
-  // Another process may have buffered an offset, which a durable deletion supersedes.
-  if ('then' in position)
-    await references.store(
-      reference,
-      undefined,
-      durable,
-      position.then((at) => admit(at) || durable),
-    );
-  else if (admit(position)) await references.store(reference, undefined, durable);
+  // Another process may have buffered an offset, which the deletion supersedes.
+  if ('then' in position) {
+    const check = position.then((at) => void admit(at));
+    await references.store(reference, undefined, true, check);
+  } else if (admit(position)) await references.store(reference, undefined, true);
   const wasVisible = visibleOffset(await position) !== undefined;
   await forgetStart(context.coordinator, streamId, reference).catch(unlessCoded);
   return wasVisible;

@@ -2,6 +2,7 @@
 import { ADVICE } from '../errors/advice.ts';
 import { termsOf } from '../errors/feed-names.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { runningConsumer } from '../tracking/offset-guards.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import { Feed } from './feed/feed.ts';
@@ -33,26 +34,25 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
       `${subject} has no consumer ${JSON.stringify(reference)}: ${ADVICE.consumerMissing}`,
     );
   }
-  // Beside a change that takes effect, an offset of a running consumer is only ignored.
-  const refusals = [...set].flatMap(([reference, offset]) => ownedOffset(source, reference, offset) ?? []);
-  if (refusals[0] !== undefined && refusals.length === set.size + deleted.size) throw refusals[0];
+  for (const [reference, offset] of set) {
+    const refusal = ownedOffset(source, reference, offset);
+    if (refusal !== undefined) throw refusal;
+  }
+  const { context } = stream.readParts();
+  // A single change refuses itself.
+  for (const [reference, offset] of context.shared && set.size + deleted.size > 1 ? set : []) {
+    if (await context.consumers.runsElsewhere(context, stream.streamId, reference))
+      throw runningConsumer(stream.name, reference, offset);
+  }
   // Deletions go first to make room in a stream that is at its limit of consumers.
-  for (const reference of deleted) await stream.deleteOffset(reference, { durable: true });
+  for (const reference of deleted) await stream.deleteOffset(reference);
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
 }
 
-/**
- * For a remote caller, who gets no warning: the error that says so if `storeOffset` would ignore this offset. There is
- * none for a record that is being handled, whose progress the consumer is about to store itself.
- */
+/** The error with which `storeOffset` would refuse to move a consumer that runs in this store. */
 export function ownedOffset(source: Stream | Feed, reference: string, offset: number): MillraceError | undefined {
   const stream = trackingStreamOf(source);
-  const [{ guards }, { streamId }] = [stream.readParts().context.consumers, stream];
-  if (!guards.ignores(streamId, reference, offset) || guards.isHandling(streamId, reference, offset)) return undefined;
-  const { subject, place } = termsOf(stream.name);
-  const cause = `consumer ${JSON.stringify(reference)} of ${subject} is running and stores its own ${place}`;
-  const message = `${cause}, so ${offset} was not stored: stop it first`;
-  return new MillraceError('ERR_MILLRACE_CONFLICT', message, { details: { reference } });
+  return stream.readParts().context.consumers.guards.refusal(stream.streamId, reference, offset);
 }
 
 /** The stream that keeps the consumers of `source`. */

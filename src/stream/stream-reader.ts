@@ -9,7 +9,7 @@ import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
 import { isPromise, type Steps, wait } from '../read/steps.ts';
 import type { StreamContext } from './context.ts';
-import type { BatchReadOptions } from '../read/read-options.ts';
+import { type BatchReadOptions, skipsTrimmed } from '../read/read-options.ts';
 import type { ReadStream } from './read-target.ts';
 import { backwardPlaceOf, placeOf, withEnd } from './stream-start.ts';
 
@@ -93,7 +93,7 @@ function telling(context: StreamContext, stream: ReadStream, reference: string, 
   };
 }
 
-/** Until its first record, a consumer skips what was removed whatever `onTrimmed` says. It is told of every gap. */
+/** The store's event tells of every gap that a consumer passes. */
 function resume(
   context: StreamContext,
   stream: ReadStream,
@@ -102,23 +102,11 @@ function resume(
   options: BatchReadOptions,
   halt: Halt,
 ): Steps<RecordBatch> {
-  const { since, until, signal, limit, follow, reuse, onCaughtUp, onTrimmed } = options;
+  const { since, until, signal, limit, follow, reuse, onCaughtUp } = options;
+  const onTrimmed = skipsTrimmed(options) ? 'skip' : 'error';
   const skipped = telling(context, stream, reference, options);
-  const resuming = {
-    since,
-    until,
-    signal,
-    limit,
-    follow,
-    reuse,
-    onCaughtUp,
-    onTrimmed: 'skip' as typeof onTrimmed,
-    skipped,
-  };
-  const reached = (nextOffset: number): void => {
-    resuming.onTrimmed = onTrimmed;
-    stream.reached(nextOffset);
-  };
+  const resuming = { since, until, signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
+  const reached = (nextOffset: number): void => stream.reached(nextOffset);
   const { streamId, name, givesUp } = stream;
   const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);
   return stepsFrom(context, { streamId, name, reached, givesUp, expired }, start, resuming as BatchReadOptions, halt);

@@ -3,10 +3,10 @@ import { assert } from '../base/assert.ts';
 import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
 import { CLOCK_LEAD_MAX, ONE_RUN } from '../coordinator/coordinator.ts';
 import { readBatchesBefore } from '../read/backward-cursor.ts';
-import { type CursorStart, type CursorTarget, readBatchesFrom } from '../read/batch-cursor.ts';
+import { type CursorStart, type CursorTarget, readBatchesFrom, trimmed } from '../read/batch-cursor.ts';
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import { type ReadFrom, type ReadOptions, timestampOf } from '../read/read-options.ts';
+import { type ReadFrom, type ReadOptions, skipsTrimmed, timestampOf } from '../read/read-options.ts';
 import type { Soon } from '../read/steps.ts';
 import type { StoredRange } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
@@ -72,7 +72,7 @@ function placeIn(
     checkOffset(from);
     const end = Math.max(next, assigned.nextOffset);
     if (from > end) throw outOfRange(name, from, end);
-    if (from < found.firstOffset && options.onTrimmed !== 'skip') throw outOfRange(name, from, found.firstOffset);
+    if (from < found.firstOffset && !skipsTrimmed(options)) throw outOfRange(name, from, found.firstOffset);
     return movedTo(oldest, from, true);
   }
   return search(context, stream, options, halt, attempt, { from, oldest, next, storedEpoch: found.epoch });
@@ -113,7 +113,11 @@ async function search(
   }
   if ('reference' in from) {
     const stored = await handle.storedOffset(from.reference, lookups);
-    return stored === undefined ? oldest : movedTo(oldest, Math.min(next, stored + 1), true);
+    if (stored === undefined) return oldest;
+    const { firstOffset } = oldest;
+    if (stored + 1 < firstOffset && !skipsTrimmed(options))
+      throw trimmed(stream, stored + 1, firstOffset, from.reference);
+    return movedTo(oldest, Math.min(next, stored + 1), true);
   }
   const timestamp = timestampOf(from.timestamp);
   const inMemory = tail.unflushed.firstOffset(streamId);

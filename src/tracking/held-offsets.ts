@@ -34,6 +34,12 @@ export class HeldOffsets {
     return this.#holds.some(({ offsets }) => offsets.has(reference));
   }
 
+  /** What the last batch with that reference stores, or what waits behind it. */
+  latest(reference: string): number | undefined {
+    const hold = this.#holds.findLast(({ offsets }) => offsets.has(reference));
+    return hold && (hold.later.has(reference) ? hold.later : hold.offsets).get(reference);
+  }
+
   hold(offsets: ReadonlyMap<string, number>): OffsetHold {
     const hold = { offsets, later: new Map(), turn: this.#turn, ended: new Signal() };
     this.#turn += 1;

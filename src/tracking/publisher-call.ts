@@ -98,7 +98,7 @@ function contentOf(snapshot: RecordInput): readonly [key: RecordValue, value: Re
 }
 
 /** A duplicate is not checked, so it may hold anything. */
-function copied(content: unknown): Buffer | null {
+function copied(content: unknown): Buffer<ArrayBuffer> | null {
   if (typeof content === 'string') return Buffer.from(content);
   return isBytes(content) ? Buffer.from(content.length > 0 ? content : []) : null;
 }

@@ -66,8 +66,11 @@ export class SharedReferences implements StreamReferences {
   /** The calls of the offsets that are pending or under way, and of those that are held. */
   readonly #calls = new Map<string, Call>();
   readonly #heldCalls = new Map<string, Call>();
-  /** The coordinator's offsets as last listed, with this process's writes since. For statistics only. */
+  /** The coordinator's offsets as last listed, with this process's writes since. */
   #known = new Map<string, number>();
+  #listedAt = -Infinity;
+  /** Shared by the calls of `refresh`. */
+  #listing: Promise<TrackedOffsets> | undefined;
   readonly #held = new HeldOffsets();
   /** Calls of `store` whose offset is being checked. */
   readonly #checking = new Set<Promise<unknown>>();
@@ -111,7 +114,10 @@ export class SharedReferences implements StreamReferences {
     const options = { belowStart: true, unwritten: callsOf(unwritten, this.#heldCalls, this.#calls) };
     const { superseded, ...stored } = await this.#host.coordinator.trackedOffsets(this.#streamId, options);
     // The listing may be older than a write that finished meanwhile.
-    if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
+    if (deltas === this.#deltas) {
+      this.#known = new Map(stored.offsets);
+      this.#listedAt = this.#host.clock.monotonic();
+    }
     this.trimmed(stored.firstOffset);
     const current = new Map(unwritten);
     for (const reference of superseded ?? []) current.delete(reference);
@@ -128,13 +134,13 @@ export class SharedReferences implements StreamReferences {
     const call = { at: systemClock.monotonic(), isDurable: durable };
     // Watched in the step that takes it: `discard` tells only those who watch.
     const take = (verdict?: unknown): (() => void) | undefined => {
-      if (verdict === false) return undefined;
       this.#tell(reference);
+      call.isDurable ||= verdict === 'durable' || (offset !== undefined && offset < (this.#latest(reference) ?? 0));
       if (this.#held.keep(reference, offset, turn)) this.#heldCalls.set(reference, call);
       else this.#gather(reference, offset, call);
-      if (!durable) this.#arm();
+      if (!call.isDurable) this.#arm();
       this.#host.changed?.();
-      return durable ? this.#watch(reference) : undefined;
+      return call.isDurable ? this.#watch(reference) : undefined;
     };
     const before = this.#lastChecking.get(reference);
     const ready = before === undefined ? check : Promise.allSettled([before, check]).then(() => check);
@@ -150,6 +156,39 @@ export class SharedReferences implements StreamReferences {
       leave();
       this.#host.changed?.();
     }
+  }
+
+  refresh<Found>(reference: string, look: () => Promise<Found>): Promise<Found | undefined> | undefined {
+    if (this.#isUnwritten(reference) || this.#lastChecking.has(reference)) return undefined;
+    const { clock, maxInterval, marks } = this.#host;
+    const ask = async (): Promise<Found> => {
+      // The offsets that other processes buffer may be as old.
+      const isRecent = clock.monotonic() - this.#listedAt < maxInterval;
+      const listing = isRecent
+        ? undefined
+        : (this.#listing ??= this.tracked().finally(() => (this.#listing = undefined)));
+      const [found, listed] = await Promise.all([look(), listing]);
+      // A listing that a write has overtaken is not kept as a whole.
+      const offset = listed?.offsets.get(reference);
+      if (offset !== undefined) this.#known.set(reference, offset);
+      return found;
+    };
+    return marks?.patience.ask(ask);
+  }
+
+  written(): Promise<unknown> | undefined {
+    if (this.#checking.size > 0) return Promise.allSettled(this.#checking).then(() => this.#writeNow());
+    return this.#pending.size > 0 || !this.#writing.isIdle ? this.#writeNow() : undefined;
+  }
+
+  #isUnwritten(reference: string): boolean {
+    return this.#pending.has(reference) || this.#underWay.has(reference);
+  }
+
+  #latest(reference: string): number | undefined {
+    const batched = this.#held.latest(reference);
+    if (batched !== undefined) return batched;
+    return ([this.#pending, this.#underWay].find((offsets) => offsets.has(reference)) ?? this.#known).get(reference);
   }
 
   isBatched(reference: string): boolean {
@@ -174,9 +213,7 @@ export class SharedReferences implements StreamReferences {
       prepare: async () => {
         await Promise.allSettled(checks);
         await this.#host.beforeWrite?.();
-        const isUnwritten = (reference: string): boolean =>
-          this.#pending.has(reference) || this.#underWay.has(reference);
-        if ([...offsets.keys()].some(isUnwritten)) await this.#writeNow();
+        if (offsets.keys().some((reference) => this.#isUnwritten(reference))) await this.#writeNow();
       },
       end: (isApplied) => this.#release(hold, isApplied),
     };

@@ -19,11 +19,18 @@ export interface StreamReferences extends PublisherReferences {
    */
   tracked(durableEnd: () => number): Promise<TrackedOffsets>;
   /**
-   * Stores an offset, or removes the reference; resolves at once, or when it is durable. Without a WAL it first waits
-   * for `check`, and still comes before the batches that are committed meanwhile. It does nothing if `check`
-   * resolves with false.
+   * Stores an offset, or removes the reference; resolves at once, or when it is durable, as a step back always is.
+   * Without a WAL it first waits for `check`, and still comes before the batches that are committed meanwhile. It is
+   * also durable if `check` resolves with `'durable'`.
    */
   store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<unknown>): Promise<void>;
+  /**
+   * Without a WAL: learns where the consumer is, so that `store` can tell a step back, and resolves with what `look`
+   * finds meanwhile. Neither holds it up in an outage. `undefined` if this process is writing that consumer's offset.
+   */
+  refresh?<Found>(reference: string, look: () => Promise<Found>): Promise<Found | undefined> | undefined;
+  /** Writes the offsets that were stored so far. `undefined` if they are durable. */
+  written(): Promise<unknown> | undefined;
   /** Whether a batch that is under way stores an offset under the reference. */
   isBatched(reference: string): boolean;
   /** The stream, whose log starts at `firstOffset`, was cut to end at `nextOffset`. */
@@ -39,14 +46,12 @@ export interface PublisherReferences {
   ready(reference: string): Promise<void> | undefined;
   /** The publisher's latest record as far as it is known here. */
   publisher(reference: string): PublisherMark | undefined;
-  /**
-   * Where other processes may publish: the latest record that is committed now, if that can be found out. Rejects if
-   * the stream was deleted.
-   */
+  /** Where other processes may publish: the latest record that is committed now. Rejects in an outage. */
   committed?(reference: string): Promise<PublisherMark | undefined> | undefined;
   /**
-   * Comes before duplicates are answered. It waits only briefly for the coordinator. Rejects if the stream is gone,
-   * or if a conflict in any process has refused one of them and it is not stored once `earlier` appends are.
+   * Comes before duplicates are answered. It waits only briefly for the coordinator. Rejects without an answer, if the
+   * stream is gone, or if a conflict in any process has refused one of them and it is not stored once `earlier` appends
+   * are.
    */
   confirm?(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> | undefined;
   /** Tells other processes of ids that are held back after `conflict`, which is any object that stands for it. */

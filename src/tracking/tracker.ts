@@ -82,6 +82,8 @@ export class StreamTracker implements StreamReferences {
   #agedOn: number | undefined;
   /** What waits for its turn in the log: resolves when it is durable. */
   #turn: Promise<void> | undefined;
+  /** The last write, until it is durable. */
+  #underWay: Promise<void> | undefined;
   #cancelTimer: (() => void) | undefined;
   #countedUserBytes = 0;
   #countedTrackingBytes = 0;
@@ -136,15 +138,20 @@ export class StreamTracker implements StreamReferences {
     return { offsets, firstOffset: this.#firstOffset, nextOffset: durableEnd() };
   }
 
-  /** Stores an offset, or removes the reference; resolves at once, or when it is durable. */
+  /** Stores an offset, or removes the reference; resolves at once, or when it is durable, as a step back always is. */
   async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
     if (this.#joinsLog(reference, offset) && this.#references.inLog >= REFERENCES_MAX) throw this.#noRoom();
+    const isBack = offset !== undefined && offset < (this.offset(reference) ?? 0);
     this.#batched?.stored(reference);
     this.#set(reference, offset);
     this.#evict();
     this.#host.changed?.();
-    if (durable) await this.flush();
+    if (durable || isBack) await this.flush();
     else this.#arm();
+  }
+
+  written(): Promise<unknown> | undefined {
+    return this.isBuffering ? this.flush() : this.#underWay;
   }
 
   isBatched(reference: string): boolean {
@@ -189,6 +196,10 @@ export class StreamTracker implements StreamReferences {
     const written = this.#host.write(this.#delta());
     // The ring is full: what is stored until there is room shares the turn.
     if (this.#pending.size > 0) this.#turn = written;
+    const settled = (): void => {
+      if (this.#underWay === written) this.#underWay = undefined;
+    };
+    (this.#underWay = written).then(settled, settled);
     return written;
   }
 

@@ -103,7 +103,7 @@ test('no report counts the index as a stream, or its pages as records', async (t
   }
 });
 
-test('likely mistakes get one line on standard error', async (t) => {
+test('mistakes are refused, and the error says what to write', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
   await store.feed('f', { prefix: '' });
@@ -116,11 +116,17 @@ test('likely mistakes get one line on standard error', async (t) => {
     assert.equal(stderr.split('\n').length, 2, stderr);
   };
   await says(/STREAM_NOT_FOUND.*it is a feed/, 'info', 'f');
-  await says(/ends in .gz.*uncompressed NDJSON/, 'export', 'empty', '-o', join(folder.parent, 'x.gz'));
-  await says(/--from is after --to/, 'export', 'empty', '--from=1', '--to=0');
-  assert.match((await host.run(['feeds', dir, 'g', '--prefix', 's*'])).stderr, /not a pattern.*write "s"/);
-  await says(/--from is after --to/, 'read', 's', '--from=1', '--to=0');
-  await says(/--from is after --to/, 'read', '--feed', 'f', '--from=1', '--to=0');
+  for (const [expected, command, ...args] of [
+    [/not a pattern.*write "s"/, 'feeds', 'g', '--prefix', 's*'],
+    [/ends in .gz.*uncompressed NDJSON/, 'export', 'empty', '-o', join(folder.parent, 'x.gz')],
+    [/--from must not be after --to/, 'export', 'empty', '--from=1', '--to=0'],
+    [/--from must not be after --to/, 'read', 's', '--from=1', '--to=0'],
+    [/--from must not be after --to/, 'read', '--feed', 'f', '--from=1', '--to=0'],
+  ] as const) {
+    const { code, stderr } = await host.run([command, dir, ...args]);
+    assert.equal(code, 2, stderr);
+    assert.match(stderr, expected);
+  }
 });
 
 test('a read through a server warns of records that go after its answer has begun', async (t) => {

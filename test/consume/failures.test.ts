@@ -149,7 +149,6 @@ test('what a handler assigns to its record reaches no retry and no dead letter',
 });
 
 test('a handler cannot move the offset, even after its timeout and the stop', async (t) => {
-  const warnings = warningsOf(t, 'MILLRACE_CONSUMER_OFFSET');
   const store = await openStore(t);
   const [stream, release, stored] = [await store.stream('s'), new Signal(), [] as Promise<unknown>[]];
   await stream.appendMany(numbered(3));
@@ -160,7 +159,7 @@ test('a handler cannot move the offset, even after its timeout and the stop', as
   await stored[0];
   assert.equal(await stream.queryOffset('c'), 2);
   await stream.storeOffset('c', 1, { durable: true });
-  assert.deepEqual([await stream.queryOffset('c'), warnings().length], [1, 1]);
+  assert.equal(await stream.queryOffset('c'), 1);
 });
 
 test('dead letters that a feed of the same name has begun get the deadline of the stream', async (t) => {

@@ -28,6 +28,9 @@ export interface Entries {
   /** Without either, the next start is that of a new consumer, which has missed nothing. */
   hasState: boolean;
   hasOffset: boolean;
+  /** Whether the offset was moved, and the lowest offset that a truncation has freed, since a start has seen them. */
+  isMoved?: boolean;
+  cut?: number;
   /** So many have been counted. */
   deadLetters: number;
 }
@@ -60,6 +63,11 @@ export class Ledger {
     this.#overtaken.clear();
   }
 
+  /** A start has applied all moves and truncations. */
+  caughtUp(): void {
+    Object.assign(this.entries, { isMoved: false, cut: undefined });
+  }
+
   handled(id: number, workTime: number): void {
     const job = this.jobOf(id);
     if (job === undefined) return;
@@ -76,9 +84,15 @@ export class Ledger {
   }
 
   reported(from: number, to: number): void {
-    for (const job of this.entries.jobs.slice(from, to)) {
+    const { jobs, isMoved, cut = Infinity } = this.entries;
+    // After a move, and a trim up to the cut, nothing tells which copies were truncated.
+    const isHidden = isMoved === true && jobs[cut - 1]?.removal !== undefined;
+    for (const job of jobs.slice(from, to)) {
       assert.ok(job.removal !== undefined, `job ${job.id} is reported, but was not removed`);
-      assert.ok(!job.owed || job.copy !== 'must', `job ${job.id} is reported, although it had stayed overtaken`);
+      assert.ok(
+        !job.owed || job.copy !== 'must' || isHidden,
+        `job ${job.id} is reported, although it had stayed overtaken`,
+      );
       job.owed = false;
     }
   }
@@ -97,7 +111,7 @@ export class Ledger {
       job.isBeforeMove = job.place <= to && to > stored && job.removal === undefined;
     }
     this.#saved = this.#saved.filter((place) => place <= to);
-    this.entries.hasOffset = true;
+    this.entries.hasOffset = this.entries.isMoved = true;
   }
 
   offsetDeleted(): void {
@@ -124,6 +138,7 @@ export class Ledger {
   /** Of the consumed stream, whose places are used again. */
   truncated(after: number): void {
     this.entries.jobs.length = after + 1;
+    this.entries.cut = Math.min(this.entries.cut ?? Infinity, after + 1);
     if (after < 0) this.entries.hasOffset = false;
     const saved = this.#saved.filter((place) => place <= after);
     this.restarted();

@@ -201,6 +201,22 @@ scenario('local', 'stream', 'a move does not hide a truncation from the copies',
   assert.deepEqual((await scene.run(String)).sort(), ['a0', 'a1', 'c2']);
 });
 
+for (const [trim, values, reported] of [
+  [1, ['a0', 'a1', 'c2'], []],
+  [4, ['c2'], [0, 4]],
+] as const) {
+  scenario('local', 'stream', `no truncated record runs after a move and a trim to ${trim}`, async (scene) => {
+    const [{ gaps, skipped }, stream] = [gapsIn(), await scene.streamOf('a')];
+    await scene.append(series('a', 4));
+    await scene.run(fail, 500);
+    await stream.truncate({ after: 1 });
+    await scene.append(series('c', 3));
+    await stream.trim(trim);
+    await scene.source.storeOffset('c', 3);
+    assert.deepEqual([(await scene.run(String, undefined, { skipped })).sort(), gaps], [values, reported]);
+  });
+}
+
 scenario(
   'local',
   'stream',
@@ -281,11 +297,11 @@ for (const mode of MODES) {
         const counted = () => lookups.reduce((sum, { mock }) => sum + mock.callCount(), 0);
         for (let offset = 0; offset < 100; offset += 1) await source.storeOffset('loop', offset);
         await source.storeOffset('loop', 99, { durable: true });
-        assert.equal(counted(), mode === 'local' ? 0 : 1);
+        assert.equal(counted(), mode === 'local' ? 0 : 2);
         const batch = store.batch();
         for (const name of [...series('group', 20), 'c']) batch.storeOffset(source, name, 0);
         await batch.commit();
-        assert.equal(counted(), mode === 'local' ? Math.min(1, consumers) : 2);
+        assert.equal(counted(), mode === 'local' ? Math.min(1, consumers) : 3);
         if (consumers > 0) assert.ok(await target.wasMoved(await target.openPart('c', 'copies')));
       },
     );

@@ -32,7 +32,7 @@ function weighted<Choice extends string>(weights: Record<Choice, number>): Choic
 }
 
 type Ending = (typeof ENDINGS)[number];
-type Action = (typeof WHILE_STOPPED)[number] | 'ignored move';
+type Action = (typeof WHILE_STOPPED)[number] | 'refused move';
 
 class Operator {
   readonly #history: History;
@@ -47,6 +47,8 @@ class Operator {
   #source!: Stream | Feed;
   #backup: { readonly image: Image; readonly entries: Entries } | undefined;
   #nextId = 0;
+  /** The places of the records whose handlers run. */
+  #handling = new Set<number>();
   /** Whether a move or a truncation may be waiting for the next start. */
   #hasPending = false;
 
@@ -123,7 +125,10 @@ class Operator {
     if (isEnded) ledger.offsetDeleted();
     if (isDeleted) ledger.restarted();
     else ledger.stopped(run.workTime());
-    if (run.hasBegun() && resets.length === 0) this.#hasPending = false;
+    if (run.hasBegun() && resets.length === 0) {
+      this.#hasPending = false;
+      ledger.caughtUp();
+    }
     if (ending === 'drain') ledger.assertSettled();
     if (ending === 'close') await this.#boot();
   }
@@ -139,7 +144,7 @@ class Operator {
     for (let left = this.#pick([0, 0, 1, 2, 3]); left > 0; left -= 1) {
       await pause();
       const ownsOffset = run.hasBegun() && resets.length === 0;
-      const action = this.#pick<Action>([...ANY_TIME, ...RESETS, ...weighted({ 'ignored move': ownsOffset ? 6 : 0 })]);
+      const action = this.#pick<Action>([...ANY_TIME, ...RESETS, ...weighted({ 'refused move': ownsOffset ? 6 : 0 })]);
       if (action.startsWith('delete')) run.forgetState();
       await this.#act(action);
       if (RESETS.some((reset) => reset === action)) resets.push(action);
@@ -153,7 +158,7 @@ class Operator {
     const host = this.#host;
     const ledger = this.#ledger;
     const { time } = this.#machine;
-    const isStream = this.#history.kind === 'stream';
+    const handling = (this.#handling = new Set<number>());
     const { jobs } = ledger.entries;
     const known = new Set(jobs.flatMap(({ id, removal }) => (removal === 'truncated' ? [] : id)));
     const firstNewId = this.#nextId;
@@ -168,14 +173,12 @@ class Operator {
         faults.push(error);
       }
     };
-    const handler = async ({ key, value, offset }: StreamRecord, { attempt, signal }: Attempt): Promise<void> => {
+    const handler = async ({ key, value }: StreamRecord, { attempt, signal }: Attempt): Promise<void> => {
       const id = Number(String(value));
       work.hasBegun = true;
       tell(() => {
         if (work.provesState) ledger.entries.hasState = true;
-        // After a move, and a trim beyond its place, nothing tells that it was truncated.
-        const isHidden = isStream && jobs[offset]?.removal !== undefined;
-        assert.ok(known.has(id) || id >= firstNewId || isHidden, `job ${id} runs although it was truncated`);
+        assert.ok(known.has(id) || id >= firstNewId, `job ${id} runs although it was truncated`);
       });
       const duration = drains ? 0 : DURATIONS[String(key) as keyof typeof DURATIONS];
       if (work.running++ === 0) work.since = time.now();
@@ -186,7 +189,12 @@ class Operator {
       if ((id + 1) % this.#failsOneIn === 0 && (attempt === 1 || id % 3 === 0)) throw new Error('refused');
       tell(() => ledger.handled(id, workTime()));
     };
-    const ended = consume(this.#source, 'c', handler, {
+    const tracked = (record: StreamRecord & { position?: number }, attempt: Attempt): Promise<void> => {
+      const place = record.position ?? record.offset;
+      handling.add(place);
+      return handler(record, attempt).finally(() => handling.delete(place));
+    };
+    const ended = consume(this.#source, 'c', tracked, {
       concurrency: this.#pick([1, 4, 16, 16]),
       attempts: 2,
       backoff: () => 500,
@@ -234,11 +242,17 @@ class Operator {
     if (action === 'restore') return this.#restore();
     if (action === 'move' || action === 'delete offset') await machine.finish(this.#countDeadLetters());
     if (action === 'move') return place < 0 ? undefined : this.#move(place, stored);
+    const isHandled = this.#handling.has(Math.max(0, place));
     const work = {
       append: () => this.#append(),
       trim: () => this.#trim(place),
       truncate: () => this.#truncate(place),
-      'ignored move': () => this.#source.storeOffset('c', Math.max(0, place), { durable: true }),
+      // It resolves only for a record that is being handled.
+      'refused move': () =>
+        this.#source.storeOffset('c', Math.max(0, place), { durable: true }).then(
+          () => assert.ok(isHandled, `the move of a running consumer to ${place} resolves`),
+          (error: unknown) => assert.ok(isMillraceError(error, 'ERR_MILLRACE_CONFLICT'), String(error)),
+        ),
       'delete offset': async () => {
         this.#ledger.offsetDeleted();
         await this.#source.deleteOffset('c', { durable: true });

@@ -7,7 +7,7 @@ import { MODES } from './machine.ts';
 import type { Counts } from './model.ts';
 import { playOperator } from './operator.ts';
 
-const GOALS = ['move', 'ignored move', 'trim', 'truncate', 'delete offset', 'delete source', 'restore', 'power cut'];
+const GOALS = ['move', 'refused move', 'trim', 'truncate', 'delete offset', 'delete source', 'restore', 'power cut'];
 const SEEDS = shortOrLong(16, 256);
 
 const seedOf = (history: number) => (SEED * 1_000 + history) >>> 0;

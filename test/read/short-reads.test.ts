@@ -54,20 +54,6 @@ for (const compression of ['lz4', 'none'] as const) {
   });
 }
 
-test('the buffer of a short read can be transferred, and later reads are unharmed', async (t) => {
-  const store = await openInThread(t);
-  const stream = await store.stream('a');
-  await stream.append('flour');
-  for (const place of ['memtable', 'segment']) {
-    for (const options of [{}, { from: 'last' }, { reverse: true, limit: 1 }] as const) {
-      const value = (await collect(stream.read(options)))[0]!.value as Buffer<ArrayBuffer>;
-      const moved = structuredClone(value, { transfer: [value.buffer] });
-      assert.deepEqual([Buffer.from(moved).toString(), value.length], ['flour', 0], place);
-    }
-    await store.flush();
-  }
-});
-
 test('a lookup with options configures its stream only if they differ from what is set', async (t) => {
   const store = await openInThread(t);
   const configurations = () => store.stats().coordinator['configureStream']?.durations.count ?? 0;
@@ -78,7 +64,7 @@ test('a lookup with options configures its stream only if they differ from what 
     { metadata: { owner: 'a' } },
     { metadata: { owner: 'b' } },
     { compression: 'none' },
-    { cleanup: 'compact' },
+    { keyCompaction: { maxLag: 5 } },
     { deletionDeadline: 1e9 },
   ] as const;
   for (const [index, options] of changes.entries()) {

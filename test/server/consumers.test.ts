@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { start } from '../consume/running.ts';
-import { warningsOf } from '../support/coded-warnings.ts';
 import { served } from './server-fixture.ts';
 
 const CONSUMERS = '/v1/streams/s/consumers';
@@ -59,8 +58,7 @@ test('the consumers of all streams are listed by lag, up to a limit', async (t) 
 });
 
 for (const kind of ['stream', 'feed'] as const) {
-  test(`the offset of a ${kind}'s running consumer is refused, and a batch commits without it`, async (t) => {
-    warningsOf(t, 'MILLRACE_CONSUMER_OFFSET');
+  test(`the offset of a ${kind}'s running consumer is refused, with all that comes with it`, async (t) => {
     const client = await served(t);
     const stream = await client.store.stream('s');
     const [source, path] = [
@@ -74,18 +72,18 @@ for (const kind of ['stream', 'feed'] as const) {
     const consumer = start(t, source, store);
     await consumer.shows(source, { offset: 1, lag: 0 });
     await store({ offset: 1 });
-    statuses.push((await client.ask('PATCH', path, { json: { set: { other: 0, c: 0 } } })).status);
-    assert.deepEqual(statuses, [200, 200, 200, 200]);
+    assert.deepEqual(statuses, [200, 200, 200]);
     const put = () => client.ask('PUT', `${path}/c`, { json: { offset: 0 } });
-    for (const answer of [await put(), await client.ask('PATCH', path, { json: { set: { c: 0 } } })])
+    const offsets = ['other', 'c'].map((name) => ({ [kind]: 's', consumer: name, offset: 0 }));
+    for (const answer of [
+      await put(),
+      await client.ask('PATCH', path, { json: { set: { other: 0, c: 0 } } }),
+      await client.ask('POST', '/v1/batch', { json: { offsets } }),
+    ])
       assert.deepEqual([answer.status, answer.json<{ code: string }>().code], [409, 'ERR_MILLRACE_CONFLICT']);
-    const batch = await client.ask('POST', '/v1/batch', {
-      json: { offsets: [{ [kind]: 's', consumer: 'c', offset: 0 }] },
-    });
-    assert.match(JSON.stringify([batch.status, batch.json()]), /^.200,.*"warnings".*0 was not stored/);
     assert.deepEqual(
       (await source.offsets()).map(({ offset }) => offset),
-      [1, 0],
+      [1],
     );
     await consumer.stop();
     assert.equal((await put()).status, 200);

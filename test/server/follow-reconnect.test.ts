@@ -44,12 +44,12 @@ suite('a follower that reconnects before its first record', () => {
       for (const record of records.slice(0, held)) await orders.append(record);
       if (held > 0) await orders.storeOffset('billing', 0);
       const follower = await Follower.start(client, query);
-      assert.equal(follower.lastId, id);
+      assert.equal(follower.place, id);
       const resumed = await again(client, query, follower, async () => {
         await orders.appendMany(records.slice(held));
         await orders.storeOffset('billing', 2);
       });
-      assert.equal(resumed.lastId, id);
+      assert.equal(resumed.place, id);
       const expected = records.slice(Number(id) + 1);
       assert.deepEqual(await resumed.values(expected.length), expected);
     });
@@ -101,11 +101,15 @@ suite('a follower that reconnects before its first record', () => {
     });
   }
 
-  test('starts anew when the stream no longer reaches its start', async (t) => {
+  test('without a token starts anew when the stream no longer reaches its start', async (t) => {
     const client = await served(t);
     const orders = await client.store.stream('orders');
     await orders.appendMany(numbered(3));
-    const resumed = await again(client, '', await Follower.start(client), () => orders.truncate({ after: 0 }));
+    const [query, checked] = ['?history=false', await Follower.start(client)];
+    const resumed = await again(client, query, await Follower.start(client, query), () =>
+      orders.truncate({ after: 0 }),
+    );
+    await expectPutOff(await again(client, '', checked, () => undefined), 'ERR_MILLRACE_STREAM_TRUNCATED');
     await orders.append('new');
     assert.deepEqual(await resumed.values(1), ['new']);
   });
@@ -119,18 +123,19 @@ suite('a follower that reconnects before its first record', () => {
     assert.equal((await client.get(`${FOLLOW}?from=0`, { 'last-event-id': lastId })).status, 416);
   });
 
-  test('as a consumer that was overtaken meanwhile skips, unless it had read past its offset', async (t) => {
+  test('as a consumer that was overtaken meanwhile skips only on request', async (t) => {
     const client = await served(t);
     const orders = await client.store.stream('orders');
     await orders.appendMany(numbered(3));
     await orders.storeOffset('billing', 2);
-    const query = '?consumer=billing';
+    const query = '?consumer=billing&onTrimmed=skip';
     const resumed = await again(client, query, await Follower.start(client, query), async () => {
       await orders.appendMany(numbered(7));
       await orders.trim(8);
     });
     assert.equal(await resumed.next(), 'event: skipped\ndata: {"from":3,"to":8}');
-    assert.equal((await client.get(FOLLOW + query, { 'last-event-id': '4' })).status, 416);
+    for (const headers of [{}, { 'last-event-id': resumed.lastId }, { 'last-event-id': '4' }])
+      assert.equal((await client.get(`${FOLLOW}?consumer=billing`, headers)).status, 416);
   });
 
   test('after an outage that hid its start gets what was appended since it first asked', async (t) => {
@@ -146,7 +151,7 @@ suite('a follower that reconnects before its first record', () => {
     assert.equal(second.lastId, first.lastId);
     assert.match((await client.get('/metrics')).text, /requests_total\{operation="followStream",status="503"\} 2\n/);
     const third = await again(client, '', second, () => lookup.mock.restore());
-    assert.equal(third.lastId, '+0');
+    assert.equal(third.place, '+0');
     assert.deepEqual(await third.values(1), ['meanwhile']);
   });
 
@@ -158,12 +163,27 @@ suite('a follower that reconnects before its first record', () => {
     t.mock.method(client.store, 'findStream', () => Promise.resolve(orders));
     const outage = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the database is down');
     const calls = t.mock.method(service, 'call', () => Promise.reject(outage));
-    const [source, other] = await Promise.all([Follower.start(client, '', EVENTS), Follower.start(client)]);
+    const [source, other] = await Promise.all(
+      [EVENTS, {}].map((headers) => Follower.start(client, '?history=false', headers)),
+    );
     calls.mock.restore();
-    assert.match(source.lastId, /^@\d+$/);
-    assert.equal(other.lastId, '');
-    for (const follower of [source, other]) assert.equal(await follower.next(), 'retry: 2000\nid: +0');
+    assert.match(source!.lastId, /^@\d+$/);
+    assert.equal(other!.lastId, '');
+    for (const follower of [source!, other!]) assert.equal(await follower.next(), 'retry: 2000\nid: +0');
   });
+});
+
+test('an EventSource does not resume inside a stream that was deleted and made again', async (t) => {
+  const client = await served(t);
+  assert.equal((await client.get(FOLLOW, EVENTS)).status, 404);
+  await (await client.store.stream('orders')).appendMany(numbered(3));
+  const follower = await Follower.start(client, '?from=first', EVENTS);
+  await follower.values(3);
+  const resumed = await again(client, '?from=first', follower, async () => {
+    await client.store.deleteStream('orders');
+    await (await client.store.stream('orders')).appendMany(numbered(5));
+  });
+  await expectPutOff(resumed, 'ERR_MILLRACE_STREAM_NOT_FOUND');
 });
 
 suite('an EventSource is told to come again, where other clients get a status', () => {
@@ -172,12 +192,12 @@ suite('an EventSource is told to come again, where other clients get a status', 
     await client.store.stream('orders');
     const refused = await again(client, '', await Follower.start(client), () => client.store.close());
     await expectPutOff(refused, 'ERR_MILLRACE_CLOSED');
-    assert.equal(refused.lastId, '-1');
+    assert.equal(refused.place, '-1');
     assert.equal((await client.get(FOLLOW)).status, 503);
   });
 
   for (const [accept, expected] of [
-    ['text/event-stream', /HTTP\/1.1 200 [^]*\nid: \+0\n\nevent: problem\n.*"ERR_MILLRACE_ABORTED"/],
+    ['text/event-stream', /HTTP\/1.1 200 [^]*\nid: \+0:.*\n\nevent: problem\n.*"ERR_MILLRACE_ABORTED"/],
     ['*/*', /HTTP\/1.1 503 [^]*"ERR_MILLRACE_ABORTED"/],
   ] as const) {
     test(`when it asks on a kept connection while the server stops: ${accept}`, async (t) => {

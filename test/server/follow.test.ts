@@ -67,7 +67,7 @@ suite('followers', () => {
   test('are told of the gap when they resume as a consumer that was overtaken', async (t) => {
     const client = await served(t);
     await overtake(client.store);
-    const follower = await Follower.start(client, '?consumer=slow');
+    const follower = await Follower.start(client, '?consumer=slow&onTrimmed=skip');
     assert.equal(await follower.next(), 'event: skipped\ndata: {"from":5,"to":10}');
     follower.request.destroy();
   });
@@ -106,7 +106,7 @@ suite('followers', () => {
       await Promise.all(
         next.map((socket) => {
           socket.write(follow);
-          return text(socket, 'id: -1\n\n');
+          return text(socket, 'id: -1:');
         }),
       );
     }

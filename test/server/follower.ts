@@ -31,11 +31,16 @@ export class Follower {
     return follower;
   }
 
-  /** The next event or comment; `undefined` at the end. */
+  /** `lastId` without its history token. */
+  get place(): string {
+    return this.lastId.split(':')[0]!;
+  }
+
+  /** The next event or comment, for a stream without the token in its id; `undefined` at the end. */
   async next(): Promise<string | undefined> {
     const { value } = (await this.#blocks.next()) as IteratorResult<string, undefined>;
     this.lastId = /^id: (.*)$/m.exec(value ?? '')?.[1] ?? this.lastId;
-    return value;
+    return this.request.path.startsWith('/v1/feeds') ? value : value?.replace(/^(id: [^:\n]*):.*/m, '$1');
   }
 
   async values(count: number): Promise<unknown[]> {

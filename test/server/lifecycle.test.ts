@@ -27,7 +27,7 @@ suite('a server that closes', () => {
     const closed = client.server.close();
     let text = '';
     for await (const chunk of events) text += String(chunk);
-    assert.match(text, /^retry: .*\nid: -1\n\nid: 0\ndata: .*\n\n$/);
+    assert.match(text, /^retry: .*\nid: -1:.*\n\nid: 0:.*\ndata: .*\n\n$/);
     appending.end('{"value":"b"}\n');
     assert.equal((await answer).json()['records'], 2);
     await closed;

@@ -1,7 +1,7 @@
 /** Consumers of a stream whose oldest records are removed, for every kind of store. */
 import assert from 'node:assert/strict';
 import type { ReadOptions, Store, Stream } from '../../src/index.ts';
-import { collect, numbered } from './test-store.ts';
+import { coded, collect, numbered } from './test-store.ts';
 
 /** Where a consumer resumes, and the gaps that it is told of. */
 export async function resumed(
@@ -33,9 +33,8 @@ export async function checkOvertaken(store: Store): Promise<void> {
   const stream = await store.stream('orders');
   assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 5 }]);
   assert.deepEqual([await stream.queryOffset('done'), await stream.queryOffset('slow')], [9, undefined]);
-  for (const onTrimmed of ['error', 'skip'] as const) {
-    assert.deepEqual(await resumed(stream, 'slow', { onTrimmed }), { at: 10, gaps: [[5, 10]] });
-  }
+  await assert.rejects(resumed(stream, 'slow', { onTrimmed: 'error' }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+  assert.deepEqual(await resumed(stream, 'slow', { onTrimmed: 'skip' }), { at: 10, gaps: [[5, 10]] });
   assert.deepEqual(await resumed(stream, 'late'), { at: 10, gaps: [[9, 10]] });
   for (const reference of ['done', 'new']) assert.deepEqual(await resumed(stream, reference), { at: 10, gaps: [] });
 }

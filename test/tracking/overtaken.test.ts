@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { suite, test } from 'node:test';
-import { open, type OpenOptions, type OvertakenMessage, type Store } from '../../src/index.ts';
+import { open, type OpenOptions, type OvertakenMessage, type Store, type Stream } from '../../src/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { checkOvertaken, overtake, resumed } from '../support/consumer-gaps.ts';
 import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
@@ -46,12 +46,62 @@ for (const [kind, options] of Object.entries(KINDS)) {
       ]);
     });
 
+    test('a read by name fails behind removed records, unless it asks to skip them', async (t) => {
+      const store = await openInThread(t, options);
+      await overtake(store);
+      const stream = await store.stream('orders');
+      const from = { reference: 'slow' };
+      const details = { stream: 'orders', reference: 'slow', offset: 5, firstOffset: 10 };
+      const refusal = { code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE', message: /onTrimmed: 'skip'/, details };
+      const skipped = (): void => undefined;
+      for (const strict of [{ from }, { from, follow: true }, { from, skipped, onTrimmed: 'error' }] as const) {
+        for (const read of [stream.read(strict), stream.readBatches(strict), stream.json().read(strict)])
+          await assert.rejects(read.next(), refusal);
+      }
+      const lenient = [
+        { from, skipped },
+        { from: 5, skipped },
+        { from: { reference: 'new' } },
+        { from: { reference: 'done' } },
+      ];
+      for (const each of lenient) assert.equal((await collect(stream.read(each)))[0]?.offset, 10);
+    });
+
+    test('a feed goes on behind removed records, unless its consumer asks for an error', async (t) => {
+      const store = await openInThread(t, options);
+      const feed = await store.feed('all', { prefix: '' });
+      const stream = await store.stream('orders');
+      await stream.appendMany(numbered(5));
+      await Promise.all([feed.storeOffset('slow', 0), feed.storeOffset('done', 2), stream.trim(3)]);
+      const read = (reference: string, onTrimmed?: 'error') =>
+        collect(feed.read({ from: { reference }, ...(onTrimmed && { onTrimmed }) }));
+      await assert.rejects(read('slow', 'error'), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+      for (const found of [await read('slow'), await read('done', 'error'), await read('new', 'error')])
+        assert.equal(found[0]?.position, 3);
+    });
+
+    for (const [what, change, expected] of [
+      ['a trim to a buffered offset', (queue: Stream) => queue.storeOffset('c', 7).then(() => queue.trim(8)), 8],
+      ['a step back', (queue: Stream) => queue.storeOffset('c', 1), 2],
+      ['a deletion', (queue: Stream) => queue.deleteOffset('c'), 0],
+    ] as const) {
+      test(`after ${what} and a crash, the consumer resumes at ${expected}`, async (t) => {
+        const folder = new StoreFolder(t, SINGLE_THREAD);
+        const queue = await (await folder.open(options)).stream('queue');
+        await queue.appendMany(numbered(10));
+        await queue.storeOffset('c', 4, { durable: true });
+        await change(queue);
+        const reopened = await (await folder.open({ ...options, dir: folder.kill() })).stream('queue');
+        assert.equal((await collect(reopened.read({ from: { reference: 'c' } })))[0]?.offset, expected);
+      });
+    }
+
     test('the store tells of a gap, until the consumer is deleted', async (t) => {
       const store = await openInThread(t, options);
       await overtake(store);
       const stream = await store.stream('orders');
       const told = once(store, 'overtaken') as Promise<[OvertakenMessage]>;
-      await collect(stream.read({ from: { reference: 'slow' } }));
+      await collect(stream.read({ from: { reference: 'slow' }, onTrimmed: 'skip' }));
       const [message] = await told;
       assert.deepEqual(message, { storeId: message.storeId, stream: 'orders', reference: 'slow', from: 5, to: 10 });
       assert.equal(await stream.deleteOffset('slow'), false);
@@ -102,11 +152,11 @@ test('a truncation to the log start leaves its consumers caught up', async (t) =
   assert.deepEqual(await resumed(stream, 'slow'), { at: undefined, gaps: [[5, 10]] });
 });
 
-test('once a consumer has received a record, onTrimmed decides', async (t) => {
+test('a new consumer that has received a record is not overtaken in silence', async (t) => {
   const store = await openInThread(t);
   await overtake(store);
   const stream = await store.stream('orders');
-  const batches = stream.readBatches({ from: { reference: 'slow' } });
+  const batches = stream.readBatches({ from: { reference: 'new' } });
   assert.equal((await batches.next()).value?.nextOffset, 15);
   await stream.appendMany(numbered(5));
   await stream.trim(18);

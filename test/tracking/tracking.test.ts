@@ -86,7 +86,10 @@ test('a reader starts behind the offset stored for its reference, or at the firs
   assert.deepEqual(await texts(stream.read({ from: { reference: 'new' } })), numbered(6));
   await store.flush();
   await stream.trim(4);
-  assert.deepEqual(await texts(stream.read({ from: { reference: 'half' } })), numbered(2, 'record ', 4));
+  assert.deepEqual(
+    await texts(stream.read({ from: { reference: 'half' }, onTrimmed: 'skip' })),
+    numbered(2, 'record ', 4),
+  );
 });
 
 test('tracking consumes no offset, counts as no record, and is no record to a reader', async (t) => {
@@ -117,10 +120,11 @@ test('a stream that holds only tracking opens, flushes, trims and keeps its trac
     assert.deepEqual(await collect(stream.read()), []);
     await store.close();
     store = await folder.open();
-    stream = await store.stream('a', { retention: { maxBytes: 1, maxAge: 1 } });
+    stream = await store.stream('a');
+    await stream.configure({ retention: { maxBytes: 1, maxAge: 1 } });
   }
   // A millisecond is over at any time: the records, and with them the references, would go between two steps.
-  await stream.configure({ retention: { maxBytes: 1 } });
+  await stream.configure({ retention: { maxBytes: 1, maxAge: null } });
   await stream.appendMany(numbered(2));
   await stream.storeOffset('b', 1);
   await store.flush();

@@ -46,10 +46,10 @@ export function batchOf(page: readonly WireRecord[]): RecordBatch {
   return batch;
 }
 
-function bytesOrNull(content: Content): Buffer | null {
+function bytesOrNull(content: Content): Buffer<ArrayBuffer> | null {
   return content === null ? null : bytesOf(content);
 }
 
-function bytesOf(content: NonNullable<Content>): Buffer {
+function bytesOf(content: NonNullable<Content>): Buffer<ArrayBuffer> {
   return typeof content === 'string' ? Buffer.from(content) : Buffer.from(content.base64, 'base64');
 }

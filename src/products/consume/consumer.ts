@@ -16,7 +16,7 @@ export interface Records extends Iterable<SourceRecord> {
   readonly length: number;
   readonly frameBytes?: number;
   record(index: number): SourceRecord;
-  value(index: number): Buffer | null;
+  value(index: number): Buffer<ArrayBuffer> | null;
   offset(index: number): number;
   position?(index: number): number;
 }
@@ -109,11 +109,10 @@ export class Consumer {
     if (!this.stopping.aborted) for (const handler of this.handlers.keys()) this.suspected.add(handler);
   }
 
-  /** Until the result is called, the store ignores the offsets, or the one, that others store under this name. */
+  /** Until the result is called, nobody else can store offsets, or the one, under this name. */
   guardOffset(only?: number): () => void {
     return this.source.guardOffset(this.settings.reference, only, {
-      ignored: () =>
-        this.warnOnce('MILLRACE_CONSUMER_OFFSET', 'stores its own offset, so storeOffset under its name is ignored'),
+      name: this.source.stream.name,
       isHandling: (offset) => offset === only || [...this.handlers.values()].includes(offset),
     });
   }

@@ -1,5 +1,6 @@
 /** What a consumer stores (docs/internals/formats/consumers.md). */
 import { createHash } from 'node:crypto';
+import { markAsUntransferable } from 'node:worker_threads';
 import type { FeedRecord, RecordHeader, StreamRecord } from '../../index.ts';
 import { type ConsumerSummary, NO_HEADERS } from '../../internal.ts';
 
@@ -75,7 +76,7 @@ export function bytesOf({ key, value, headers }: Pick<SourceRecord, 'key' | 'val
 }
 
 /** The result shares its memory with nothing else. */
-export function encodeCopy({ streamId, record }: Copy): Buffer {
+export function encodeCopy({ streamId, record }: Copy): Buffer<ArrayBuffer> {
   const { offset, timestamp, key, value, headers, epoch, stream, position } = record;
   const names = headers.map(([name]) => name);
   const parts = [key, value, ...headers.map(([, content]) => content)];
@@ -87,7 +88,9 @@ export function encodeCopy({ streamId, record }: Copy): Buffer {
   return bytes;
 }
 
-export function decodeCopy(bytes: Buffer): Copy {
+export function decodeCopy(bytes: Buffer<ArrayBuffer>): Copy {
+  // Each attempt gets the same memory.
+  markAsUntransferable(bytes.buffer);
   let at = bytes.indexOf(NEWLINE) + 1;
   const head = JSON.parse(bytes.toString('utf8', 0, at)) as CopyHead;
   const { offset, timestamp, epoch, stream, position, streamId, names, lengths } = head;

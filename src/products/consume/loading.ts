@@ -11,7 +11,7 @@ const KEPT_FOR = 10_000;
 /** The root of a tree is read before the entries in front of it. */
 const EARLIER_ENTRIES = 32;
 
-interface Answers extends Readonly<Record<'entries' | 'copies', Ranges<Buffer | 'replaced'>>> {
+interface Answers extends Readonly<Record<'entries' | 'copies', Ranges<Buffer<ArrayBuffer> | 'replaced'>>> {
   readonly originals: Ranges<SourceRecord>;
   /** Of a feed's streams, by id. `undefined` if it was deleted. */
   readonly epochs: Map<number, number | undefined>;
@@ -66,7 +66,8 @@ export class Loader {
     if (this.#recent !== undefined) return this.#recent;
     const { source, state, copies, read } = this.#consumer;
     this.#cancelTimer = source.timers.after(KEPT_FOR, this.#forget);
-    const take = (records: Records, index: number): Buffer | 'replaced' => records.value(index) ?? 'replaced';
+    const take = (records: Records, index: number): Buffer<ArrayBuffer> | 'replaced' =>
+      records.value(index) ?? 'replaced';
     return (this.#recent = {
       entries: new Ranges(readerOf(state), { take, earlier: EARLIER_ENTRIES }),
       copies: new Ranges(readerOf(copies), { take }),
@@ -95,7 +96,7 @@ export class Loader {
       return copy.record;
     const original = await this.#answers.originals.get(place, isAlone);
     if (copy === undefined || feed !== undefined) return original;
-    // The start drops what a truncation has removed, unless a later move of the offset has hidden that.
+    // A start drops what a truncation has removed. After a move, one of a release up to 0.8.0 has not.
     return typeof original !== 'string' && original.epoch > copy.record.epoch ? 'replaced' : copy.record;
   }
 

@@ -27,6 +27,7 @@ export async function followOffset(start: Start): Promise<Span[]> {
   const stored = await storedOffset(consumer);
   const { spans, end } = await finishedOf(consumer, summary);
   if (stored === undefined) return startAtFirst(start, spans);
+  if (wasMoved) await dropTruncated(start);
   if (stored === summary.offset && !wasMoved) return spans;
   journal.touch();
   if (stored <= summary.offset) await backlog.dropAfter(stored);
@@ -48,6 +49,25 @@ export async function followOffset(start: Start): Promise<Span[]> {
   }
   summary.offset = stored;
   return [];
+}
+
+/** A move has replaced the offset that would tell where a truncation has cut, so the records' epochs must. */
+async function dropTruncated({ consumer, journal: { summary }, backlog }: Start): Promise<void> {
+  const { epoch = Infinity } = summary;
+  if (consumer.epoch <= epoch || summary.waiting === 0) return;
+  const { firstOffset, durableOffset } = await rangeOf(consumer.source.stream);
+  let [cut, end] = [firstOffset, durableOffset];
+  while (cut < end) {
+    const middle = Math.floor((cut + end) / 2);
+    const [records] = await Array.fromAsync(consumer.read({ from: middle, limit: 1 }));
+    if (records !== undefined && records.record(0).epoch <= epoch) cut = middle + 1;
+    else end = middle;
+  }
+  await backlog.dropAfter(cut - 1);
+  if (cut > firstOffset || summary.waiting === 0) return;
+  // A trim has passed the cut, so any of the others may have been truncated too.
+  consumer.missed(0, Math.min(firstOffset, summary.offset + 1));
+  await backlog.dropAfter(-1);
 }
 
 /** No offset is stored: it is -1, or it was overtaken and forgotten, deleted, or truncated with all records. */

@@ -56,25 +56,27 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
   if (typeof offset !== 'number' || Object.keys(others).length > 0) {
     throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be {"offset": <number>}');
   }
-  const durable = exchange.queryFlag('durable');
+  const durable = exchange.queryChoice('durable', 'true', ['true', 'false']) === 'true';
   const reference = exchange.parameter('consumer');
   const stream = trackingStreamOf(await sourceOf(exchange));
   const exists = async (): Promise<boolean> => (await stream.queryOffset(reference)) !== undefined;
   await conditionally(exchange, exists, async () => {
-    const refusal = ownedOffset(stream, reference, offset);
+    // A handler's request may arrive when its consumer has stored that offset.
+    if (ownedOffset(stream, reference, offset) !== undefined && (await stream.queryOffset(reference)) === offset)
+      return;
     await exchange.patiently(stream.storeOffset(reference, offset, { durable }));
-    if (refusal !== undefined && (await stream.queryOffset(reference)) !== offset) throw refusal;
   });
   exchange.json({ reference, offset });
 }
 
 export async function deleteConsumer(exchange: Exchange): Promise<void> {
-  const durable = exchange.queryFlag('durable');
+  // A deletion is durable whatever this says.
+  exchange.queryFlag('durable');
   const reference = exchange.parameter('consumer');
   const stream = trackingStreamOf(await sourceOf(exchange));
   const known = await exchange.patiently(stream.hasOffset(reference));
   if (known) passes(exchange);
-  if (known || !isConditional(exchange)) await exchange.patiently(stream.deleteOffset(reference, { durable }));
+  if (known || !isConditional(exchange)) await exchange.patiently(stream.deleteOffset(reference));
   if (!known) throw noConsumer(stream.name, reference);
   exchange.noContent();
 }

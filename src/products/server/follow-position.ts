@@ -11,7 +11,7 @@ import { badRequest } from './problem.ts';
 /**
  * The offset before the next record, or the time at which a follower first asked for `next` or `last`. A sign marks a
  * start that the server chose: it still parses as a number, but the client is not held to it as to a record's id.
- * A client that asks for it gets a history token behind the offset.
+ * Unless the client declines it, a history token follows the offset.
  */
 const ID = /^(?:(?<offset>-1|\+?\d{1,16})(?::(?<token>.+))?|@(?<time>\d{1,16}))$/;
 

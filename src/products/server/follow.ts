@@ -1,4 +1,4 @@
-/** `GET /v1/streams/{stream}/follow`: records as server-sent events, each with its offset as the event's id. */
+/** `GET /v1/streams/{stream}/follow`: records as server-sent events, whose ids are `<offset>:<history token>`. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
@@ -28,7 +28,8 @@ export async function follow(exchange: Exchange): Promise<void> {
   checkRoomToFollow(exchange);
   const asked = readOptionsOf(exchange, 'next');
   const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
-  const token = tokenOf(exchange) ?? (exchange.queryFlag('history') ? NO_HISTORY : undefined);
+  const hasTokens = exchange.queryChoice('history', 'true', ['true', 'false']) === 'true';
+  const token = tokenOf(exchange) ?? (hasTokens ? NO_HISTORY : undefined);
   const lastId = String(headers['last-event-id'] ?? '');
   const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
   if (asked.until !== undefined) position.passesLaterRecords();
@@ -39,7 +40,7 @@ export async function follow(exchange: Exchange): Promise<void> {
     }
     await admit(exchange, { ...asked, limit }, position);
   } catch (error) {
-    refuse(exchange, error, () => position.tell(), position.token !== undefined);
+    refuse(exchange, error, () => position.tell(), (position.token ?? NO_HISTORY) !== NO_HISTORY);
   }
 }
 

@@ -7,7 +7,7 @@ import { loadChecksum } from '../../codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Store, Stream } from '../../index.ts';
-import { directoryIdentityOf, type ReadStart } from '../../internal.ts';
+import { directoryIdentityOf, rangeOf, type ReadStart } from '../../internal.ts';
 import { describes, type Evidence, evidenceBelow, firstRecord, GONE, isCeiling } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest } from './problem.ts';
@@ -98,7 +98,7 @@ export async function checkedHistory(
   await loadChecksum();
   const { store } = exchange.context;
   const identity = `${store.id}-${stream.streamId}`;
-  const { epoch, nextOffset } = await stream.info();
+  const { epoch, nextOffset } = await rangeOf(stream);
   if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
   const signal = endOf(exchange);
   const now = { epoch, copy: copyOf(store), nextOffset };

@@ -5,6 +5,7 @@
  * A large window lives long enough to reach the old generation, where only a full collection would free it. So its
  * slabs serve the next window too, and a record is handed out as a copy.
  */
+import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../../base/buffer-over.ts';
 import { copyShort } from '../../base/bytes.ts';
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
@@ -146,6 +147,7 @@ export class HeldRecords {
     if (room > this.#copiesLeft) {
       this.#copiesLeft = room * Math.max(1, Math.floor(Math.min(COPIES_BYTES, this.bytes) / room));
       this.#copies = new Slab(this.#copiesLeft);
+      markAsUntransferable(this.#copies.memory);
     }
     const at = this.#copies.bytes.length - this.#copiesLeft;
     this.#copiesLeft -= bytes;

@@ -25,7 +25,8 @@ export class MissedRecords {
   readonly #reference: string | undefined;
   readonly #skipped: FeedReadOptions['skipped'];
   readonly #isStrict: boolean;
-  readonly #hasNamedStart: boolean;
+  /** Whether a position was given or stored. */
+  #hasNamedStart: boolean;
   readonly #indexId: number;
   /** The time of the consumer's start marker. */
   #startedAt: number | undefined;
@@ -48,7 +49,7 @@ export class MissedRecords {
     this.#reference = typeof from === 'object' ? from.reference : feed.consumer;
     this.#skipped = skipped;
     this.#isStrict = onTrimmed === 'error';
-    this.#hasNamedStart = typeof from === 'number';
+    this.#hasNamedStart = typeof from === 'number' || typeof from === 'object';
   }
 
   /** `undefined` if there is nobody to tell. */
@@ -59,6 +60,7 @@ export class MissedRecords {
 
   /** The reader begins at the oldest record of a feed that ends at `end`. */
   async beginAtOldest(feed: KnownFeed, end: number): Promise<void> {
+    this.#hasNamedStart = false;
     if (end === 0) return;
     this.#earlier = await EarlierLosses.asOfNow(this.#context, feed, end);
     if (this.#reference === undefined) return;

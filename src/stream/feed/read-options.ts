@@ -1,10 +1,10 @@
 /** How a feed is read, and what a reader gets. */
-import { isDate } from 'node:util/types';
 import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkFollow } from '../../read/read-options.ts';
 import { hasTimeFilter } from '../../read/time-filter.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
+import { toTimestamp } from '../../units/values.ts';
 
 /** A record as it is read from a feed. */
 export interface FeedRecord extends StreamRecord {
@@ -50,8 +50,8 @@ export interface FeedReadOptions {
   readonly signal?: AbortSignal;
   /**
    * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
-   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Unless `from` is a position, the reading skips until its
-   * first record in any case.
+   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Without a given or stored position, the reading skips until
+   * its first record in any case.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
@@ -71,6 +71,7 @@ export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
   'onTrimmed',
   'skipped',
 ]);
+const FROM_NAMES: ReadonlySet<string> = new Set(['reference']);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
 export function checkFeedReadOptions(options: FeedReadOptions): void {
@@ -80,7 +81,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   checkOptionNames(options, FEED_READ_OPTIONS, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };
   for (const place of [from, options.to]) {
-    if (isDate(place) || (typeof place === 'object' && place !== null && 'timestamp' in place)) {
+    if (typeof place === 'object' && place !== null && ('timestamp' in place || toTimestamp(place) !== place)) {
       throw invalid('a feed cannot be read by time: use positions, or read one of its streams');
     }
   }
@@ -88,6 +89,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   if (!(from === 'first' || from === 'next' || typeof from === 'number' || isReference)) {
     throw invalid(`from of a feed must be 'first', 'next', a position or { reference }, not ${shown(from)}`);
   }
+  if (isReference) checkOptionNames(from, FROM_NAMES, 'feed.read', 'from.');
   for (const name of ['to', 'limit'] as const) {
     if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
   }

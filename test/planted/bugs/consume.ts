@@ -66,7 +66,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'a handler moves the offset of its consumer',
     file: 'src/tracking/offset-guards.ts',
-    source: 'return guard !== undefined;',
+    source: 'return this.#find(streamId, reference, offset).length > 0;',
     replacement: 'return false;',
     breaks: 'every record is handled or becomes a dead letter',
     caughtBy: MODEL,

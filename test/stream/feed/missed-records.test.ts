@@ -207,7 +207,7 @@ test('every kind of reader fails at a gap on request, after the records in front
   const cases: [FeedReadOptions, number[], object][] = [
     [{ from: 1, onTrimmed: 'error' }, [], removed(1)],
     [{ from: 5, onTrimmed: 'error', follow: true }, [5], removed(6)],
-    [{ from: { reference: 'c' }, onTrimmed: 'error' }, [2, 3], removed(4)],
+    [{ from: { reference: 'c' }, onTrimmed: 'error' }, [], removed(1)],
     [{ from: 2, skipped: () => assert.fail('refused') }, [2, 3], { message: 'refused' }],
   ];
   for (const [options, positions, error] of cases) {

@@ -1,0 +1,86 @@
+/** Stores a consumer's offset. Only a step forward may be buffered, because a move must not be lost. */
+import { finishesWithin } from '../base/bounded-wait.ts';
+import { beyondLast } from '../errors/offset-checks.ts';
+import { runningConsumer } from '../tracking/offset-guards.ts';
+import type { StreamReferences } from '../tracking/stream-references.ts';
+import type { StreamContext } from './context.ts';
+import { changeOffset } from './named-offsets.ts';
+import type { StreamState } from './tail.ts';
+
+/** Milliseconds that a trim waits for offsets. They may need the very space that it frees. */
+const TRIM_PATIENCE = 2_000;
+
+interface OffsetCall {
+  readonly reference: string;
+  readonly offset: number;
+  readonly durable: boolean;
+}
+
+/** `referencesOf` throws once the store takes no offsets. */
+export async function storeOffset(
+  context: StreamContext,
+  stream: StreamState,
+  referencesOf: () => StreamReferences,
+  call: OffsetCall,
+): Promise<void> {
+  const { reference, offset, durable } = call;
+  const { consumers, order, tail } = context;
+  const { streamId } = stream;
+  if (consumers.guards.ignores(streamId, reference, offset)) return;
+  const checkEnd = (end: number): void => {
+    if (offset >= end) throw beyondLast(stream.name, offset, end - 1);
+  };
+  const admit = (): Promise<void> | undefined => {
+    context.offsetStored(streamId, reference, offset);
+    // Closing waits for every hold.
+    return consumers.moves.note(streamId, reference)?.finally(order.hold({}));
+  };
+  await changeOffset(context, stream, reference, offset, () => {
+    const references = referencesOf();
+    const end = tail.endBeyond(stream, offset);
+    if (typeof end !== 'number') {
+      const check = Promise.all([end.then(checkEnd), judgeMove(context, stream, references, call)]);
+      return references.store(
+        reference,
+        offset,
+        durable,
+        check.then(([, verdict]) => admit()?.then(() => verdict) ?? verdict),
+      );
+    }
+    checkEnd(end);
+    const marked = admit();
+    const stored = references.store(reference, offset, durable);
+    return marked === undefined ? stored : Promise.all([marked, stored]).then(() => undefined);
+  });
+}
+
+/** Another process may start a consumer of `millrace/consume` at any time, or run it now. */
+function judgeMove(
+  context: StreamContext,
+  { streamId, name }: StreamState,
+  references: StreamReferences,
+  { reference, offset }: OffsetCall,
+): Promise<'durable' | undefined> | undefined {
+  const { consumers, shared, order } = context;
+  const hasState = references.refresh?.(reference, async () => shared && consumers.has(streamId, reference));
+  const verdict = hasState?.then(async (isConsume) => {
+    if (isConsume !== true) return undefined;
+    if (await consumers.runsElsewhere(context, streamId, reference)) throw runningConsumer(name, reference, offset);
+    return 'durable' as const;
+  });
+  return verdict?.finally(order.hold({}));
+}
+
+/**
+ * Adds the stream's buffered offsets to what a trim waits for. If a crash kept the trim and lost them, a consumer that
+ * has trimmed what it was done with would count as overtaken.
+ */
+export function withOffsets(
+  { timers }: StreamContext,
+  stream: StreamState,
+  earlier: Promise<unknown> | undefined,
+): Promise<unknown> | undefined {
+  const written = stream.tracker?.written()?.catch(() => undefined);
+  if (written === undefined) return earlier;
+  return Promise.all([earlier, finishesWithin(written, TRIM_PATIENCE, timers, { keepAlive: true })]);
+}
