@@ -1,5 +1,5 @@
 /** A listening socket as a lock. Its file outlives a killed process, but refuses connections from then on. */
-import { mkdirSync, renameSync, symlinkSync, unlinkSync } from 'node:fs';
+import { closeSync, mkdirSync, readdirSync, renameSync, rmdirSync, symlinkSync, unlinkSync } from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
 import { net } from '../../base/built-ins.ts';
 import { atExit } from '../../base/at-exit.ts';
@@ -10,10 +10,14 @@ import { removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { systemRandom } from '../../base/random.ts';
+import { createFile } from './lock-succession.ts';
+import { attempt } from './reserve-file.ts';
 
 /** Milliseconds between attempts at the guard of a socket, and how many: it is held for a few milliseconds. */
 const GUARD_PAUSE = 10;
 const GUARD_ATTEMPTS = 200;
+/** After the name of a ticket, for the socket of its holder. */
+const SOCKET_SUFFIX = '.s';
 
 /** Not `os.tmpdir()`, which may be long and differs between processes. */
 const SHARED_TEMPORARY: string = join(sep, 'tmp');
@@ -37,11 +41,11 @@ export function listen(path: string, platform: Platform): Promise<Release | unde
   });
 }
 
-/** Puts a socket at `path` unless a live one or a directory is there. The caller holds the guard. */
-export async function takeSocket(path: string, platform: Platform): Promise<Release | undefined> {
+/** Puts a socket at `path` unless a live one or a directory is there. `ticket` is the caller's in the guard. */
+export async function takeSocket(path: string, ticket: string, platform: Platform): Promise<Release | undefined> {
   if (await isAnswered(path, platform)) return undefined;
   // Closing a socket unlinks the name it was bound to, which must not be another store's lock by then.
-  const bound = join(`${path}.guard`, 's');
+  const bound = ticket + SOCKET_SUFFIX;
   const close = await withAddress(bound, platform, (address) => listen(address, platform));
   if (close === undefined) return undefined;
   try {
@@ -75,22 +79,56 @@ export function removeLockEntry(path: string): void {
  * Finding a lock stale and replacing it are two steps: a guard lets one opener at a time take them, or each would
  * remove the lock of the one before. `undefined` when somebody else holds the guard all the time.
  */
-export async function withGuard<Result>(path: string, work: () => Promise<Result>): Promise<Result | undefined> {
+export async function withGuard<Result>(
+  path: string,
+  work: (ticket: string) => Promise<Result>,
+): Promise<Result | undefined> {
   const guard = `${path}.guard`;
-  for (let attempt = 0; attempt < GUARD_ATTEMPTS; attempt += 1) {
-    try {
-      mkdirSync(guard);
-      inheritOwner(guard);
-    } catch (error) {
-      if (!isSystemError(error, 'EEXIST')) throw error;
-      await systemTimers.sleep(GUARD_PAUSE);
-      continue;
+  const name = Buffer.from(systemRandom.bytes(4)).toString('hex');
+  let found: string[] | undefined;
+  for (let attempts = 0; attempts < GUARD_ATTEMPTS; attempts += 1) {
+    if (makeGuard(guard)) {
+      try {
+        if (entersAlone(guard, name)) return await work(join(guard, name));
+      } finally {
+        clearGuard(guard, [name, name + SOCKET_SUFFIX]);
+      }
     }
-    return work().finally(() => removeLockEntry(guard));
+    found ??= identityAt(guard) === 'directory' ? attempt(() => readdirSync(guard)) : undefined;
+    await systemTimers.sleep(GUARD_PAUSE);
   }
-  // Nobody needs it for so long: its holder was killed. The next attempt may have it.
-  removeLockEntry(guard);
+  // Nobody needs it for so long: whoever had it at first was killed. The next attempt may have it.
+  if (identityAt(guard) === 'directory') clearGuard(guard, found ?? []);
+  else attempt(() => unlinkSync(guard));
   return undefined;
+}
+
+function makeGuard(guard: string): boolean {
+  try {
+    mkdirSync(guard);
+  } catch (error) {
+    if (isSystemError(error, 'EEXIST')) return false;
+    throw error;
+  }
+  inheritOwner(guard);
+  return true;
+}
+
+/** Until it holds a ticket, the guard can be taken for a stale one, and be made anew by somebody else. */
+function entersAlone(guard: string, name: string): boolean {
+  try {
+    closeSync(createFile(join(guard, name)));
+    return readdirSync(guard).length === 1;
+  } catch (error) {
+    if (isSystemError(error, 'ENOENT')) return false;
+    throw error;
+  }
+}
+
+/** Only by name, so that the guard of a later holder stays. */
+function clearGuard(guard: string, names: readonly string[]): void {
+  for (const name of names) removeLockEntry(join(guard, name));
+  attempt(() => rmdirSync(guard));
 }
 
 /** Whether somebody listens. Rejects where that cannot be told, as without permission. */

@@ -1,13 +1,17 @@
 /** The option `lockTimeout`: an opening waits for the writer that has the directory. */
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { onAbort } from '../../base/abort-listeners.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
+import { STORE_FILE } from '../directory/identity.ts';
+import { SENT_FILE } from '../directory/paths.ts';
+import { attempt } from '../directory/reserve-file.ts';
 
 /** Milliseconds after an attempt that another waiter has won. */
 const RETRY_PAUSE = 20;
+const STALE_VERDICTS = ['ERR_MILLRACE_NOT_OWNER', 'ERR_MILLRACE_DIRECTORY_UNUSABLE'] as const;
 
 /**
  * Runs `open` whenever the lock looks free, and a last time when the timeout is over. So all that an opening reads is
@@ -15,9 +19,11 @@ const RETRY_PAUSE = 20;
  */
 export async function whenLockIsFree<T>(
   environment: StoreEnvironment,
-  { dir, lockTimeout, signal, readOnly, coordinator }: Settings,
-  open: () => Promise<T>,
+  settings: Settings,
+  openOnce: () => Promise<T>,
 ): Promise<T> {
+  const { dir, lockTimeout, signal, readOnly, coordinator } = settings;
+  const open = (): Promise<T> => unlessOvertaken(environment, settings, openOnce);
   if (lockTimeout === 0 || dir === undefined || readOnly || coordinator !== undefined) return open();
   const { timers } = environment;
   const root = resolve(dir);
@@ -41,6 +47,30 @@ export async function whenLockIsFree<T>(
     }
   } finally {
     for (const cancel of cancels) cancel?.();
+  }
+}
+
+/**
+ * An opening waits for the writer of its replica without the lock. If another waiter has used the directory meanwhile,
+ * a refusal is about a state that is gone, and its advice would abandon that waiter's records.
+ */
+async function unlessOvertaken<T>(
+  { fileSystem }: StoreEnvironment,
+  { dir, replica, lockTimeout }: Settings,
+  open: () => Promise<T>,
+): Promise<T> {
+  if (replica === undefined || dir === undefined) return open();
+  const state = (): string =>
+    [STORE_FILE, SENT_FILE].map((name) => attempt(() => fileSystem.statSync(join(dir, name))?.modifiedAt)).join();
+  const before = state();
+  try {
+    return await open();
+  } catch (error) {
+    const mayBeStale = isMillraceError(error, 'ERR_MILLRACE_LOCKED')
+      ? lockTimeout > 0
+      : STALE_VERDICTS.some((code) => isMillraceError(error, code));
+    if (!mayBeStale || state() === before) throw error;
+    return open();
   }
 }
 
