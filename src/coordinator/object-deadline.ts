@@ -14,7 +14,7 @@ export interface ObjectDeadline {
 /** A deleted stream's records leave a dated object sooner than this anyway, with the default grace. */
 export const SHORT_DEADLINE: number = 13 * 60_000;
 
-const MARK_BASE: number = 8e15;
+export const MARK_BASE: number = 8e15;
 /** A stored `rewriteBy` above this is a mark. */
 export const MARKS_FROM: number = MARK_BASE / 2;
 const LAST_DATE: number = 8.64e15;
@@ -46,4 +46,13 @@ export function stricter(stored: number | undefined, wanted: number, now: number
 /** Whether the records that the object holds of deleted streams may be under a deadline. */
 export function mayBeDue({ rewriteBy, laterDeadline }: ObjectDeadline): boolean {
   return (rewriteBy ?? laterDeadline) !== undefined;
+}
+
+/** The time that a deadline left the object when it became garbage. It outlives the stream that set it. */
+export function timeLeft({
+  rewriteBy = Infinity,
+  laterDeadline,
+  stateAt,
+}: ObjectDeadline & { readonly stateAt: number }): number {
+  return laterDeadline ?? Math.max(0, rewriteBy - stateAt);
 }

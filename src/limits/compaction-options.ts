@@ -1,4 +1,5 @@
 /** Every heuristic of compaction: its meaning, default and range in one place. */
+import type { DurationInput, SizeInput } from '../units/values.ts';
 import { GIB, KIB, MIB, OBJECT_BYTES_MAX } from './limits.ts';
 
 /** Milliseconds and bytes, as everywhere. All times are measured by the coordinator's clock. */
@@ -67,7 +68,8 @@ export interface CompactionSettings {
   readonly tombstoneRetention: number;
   /**
    * From an object's last use until it is deleted. Deadlines reckon with it. Default 60 s, and less where garbage piles
-   * up or is under a deletion deadline; a value that is given is always honoured.
+   * up or is under a deletion deadline. A shared store's default is 36 hours, for the dumps of its database, unless a
+   * stream has a deadline below 6 days. A value that is given is always honoured.
    */
   readonly deleteGrace: number;
   /**
@@ -98,8 +100,17 @@ export interface CompactionSettings {
   readonly maxFlushDelay: number;
 }
 
+type Sizes = 'targetBytes' | 'maxBytes' | 'jobBytes' | 'bytesPerSecond';
+type Numbers = `${string}Inputs` | `${string}Ratio` | 'maxGenerations' | 'maxConcurrentJobs';
+
 /** What users may set. */
-export type CompactionOptions = Partial<CompactionSettings>;
+export type CompactionOptions = {
+  readonly [Name in keyof CompactionSettings]?: Name extends Numbers
+    ? number
+    : Name extends Sizes
+      ? SizeInput
+      : DurationInput;
+};
 
 interface OptionRange {
   readonly default: number;
@@ -139,6 +150,17 @@ export const COMPACTION_OPTIONS: Readonly<Record<keyof CompactionSettings, Optio
   bytesPerSecond: { default: Infinity, least: KIB, most: Infinity, unit: 'bytes per second' },
   maxFlushDelay: { default: 0, least: 0, most: MINUTE, unit: 'milliseconds' },
 };
+
+/**
+ * The default grace of a shared store. A dump of its database refers to objects that are replaced afterwards, and a
+ * nightly dump must restore until the next one has been taken.
+ */
+export const DUMP_GRACE: number = 36 * HOUR;
+
+/** Rewrites begin earlier by the grace, which multiplies them under a deadline that is not much longer. */
+export function allowsDumpGrace(shortestDeadline: number = Infinity): boolean {
+  return shortestDeadline >= 4 * DUMP_GRACE;
+}
 
 export type CompactionOptionName = keyof CompactionSettings;
 

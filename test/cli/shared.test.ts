@@ -73,22 +73,13 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/<stream>/, 'read', 's', url);
   await refused(/'false': --inline takes no value/, 'ingest', 's', '--inline', 'false', ...place);
   await refused(/too many arguments \('data', \.\.\.\).*millrace restore/, 'ls', 'data', url, ...place);
-  const invalid = place.with(0, `--coordinator=${url}?schema=Bad-x&shema=a&schema=b&sslmode=disable`);
-  await refused(
-    /^.*shema of --coordinator is ignored\n.*only the first one counts\n.*schema must be/,
-    'ls',
-    ...invalid,
-  );
+  const withQuery = (query: string): string[] => place.with(0, `--coordinator=${url}?${query}`);
+  await refused(/unknown parameter shema: write schema/, 'ls', ...withQuery('shema=a'));
+  await refused(/unknown parameter pgbouncer: remove it/, 'ls', ...withQuery('pgbouncer=true'));
+  await refused(/schema of --coordinator must be given only once/, 'ls', ...withQuery('schema=a&schema=b'));
+  const invalid = withQuery('schema=Bad-x&sslmode=disable&channel_binding=prefer');
+  await refused(/schema must be/, 'ls', ...invalid);
   assert.equal((await host.run(['verify', ...invalid])).code, 1);
-});
-
-test('a schema in the connection string of a program is ignored with one warning', (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  const connectionString = 'postgresql://127.0.0.1/db?schema=mine';
-  checkPostgresOptions({ connectionString, schema: 'mine' });
-  assert.equal(mock.callCount(), 0);
-  for (let call = 0; call < 2; call += 1) assert.equal(checkPostgresOptions({ connectionString }).schema, 'millrace');
-  assert.equal(mock.callCount(), 1);
 });
 
 test('each kind of failure is noted once a minute', (t) => {

@@ -84,6 +84,7 @@ function clientConfig({ connectionString, ...given }: Connection): pg.ClientConf
     ...Object.fromEntries(Object.entries(connectionParameters).filter(([name, value]) => value && PASSED_ON.has(name))),
     // Otherwise the driver has filled in the name of a user that an option may replace.
     ...(namesDatabase && { database }),
+    enableChannelBinding: (url.searchParams.get('channel_binding') ?? 'disable') !== 'disable',
     host,
     port,
     user,

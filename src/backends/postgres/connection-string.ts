@@ -1,6 +1,11 @@
 /** Checks the form of a connection string. It does not load `pg`, so the CLI can do that first. */
-import { invalid } from '../../errors/argument-checks.ts';
+import { invalid, shown } from '../../errors/argument-checks.ts';
+import { nearestName } from '../../errors/spelling.ts';
 
+/** All parameters for TLS that take effect. */
+const TLS_PARAMETERS: readonly string[] =
+  'ssl sslmode sslcert sslkey sslrootcert sslnegotiation uselibpqcompat channel_binding'.split(' ');
+const CHANNEL_BINDINGS: ReadonlySet<string> = new Set(['disable', 'prefer', 'require']);
 const PROTOCOLS: ReadonlySet<string> = new Set(['postgres:', 'postgresql:', 'socket:']);
 /** A socket URL may have credentials and no host, which `URL` does not accept. */
 const NO_HOST = /^([^/]*\/\/[^/?#]*@)\//;
@@ -24,4 +29,16 @@ export function parseConnectionString(connectionString: string, option: string =
     throw invalid(`${form}; special characters, such as "@" after the host, must be percent-encoded`);
   }
   return url;
+}
+
+/** The driver drops what it does not know, and would then connect in clear text. Other parameters may be for others. */
+export function checkTlsParameters(parameters: URLSearchParams): void {
+  for (const [name, value] of parameters) {
+    if (name === 'channel_binding' && !CHANNEL_BINDINGS.has(value))
+      throw invalid('parameter channel_binding of the connection string must be disable, prefer or require');
+    if (!/ssl|tls|channel.?binding/i.test(name) || TLS_PARAMETERS.includes(name)) continue;
+    const nearest = nearestName(name, TLS_PARAMETERS);
+    const advice = nearest === undefined ? `use only ${TLS_PARAMETERS.join(', ')}` : `write ${nearest}`;
+    throw invalid(`the connection string has the unknown parameter ${shown(name)}: ${advice}`);
+  }
 }

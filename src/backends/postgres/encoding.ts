@@ -5,7 +5,6 @@
 import type { LRUCache } from 'lru-cache';
 import { lru } from '../../base/lru.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { warn } from '../../errors/warnings.ts';
 import type { BatchPart } from '../../coordinator/batches.ts';
 import type { BatchCommit, BatchCommitAnswer } from '../../coordinator/coordinator.ts';
 import type { Database } from './database.ts';
@@ -15,17 +14,11 @@ const COMPLETE = ['UTF8', 'SQL_ASCII'];
 const UNTRANSLATABLE = 'SQLSTATE 22P05';
 const REFERENCES_REMEMBERED = 10_000;
 
-/** `undefined` for a database that takes all text. Any other is warned of. */
+/** `undefined` for a database that takes all text. */
 export async function limitedEncoding(database: Database): Promise<LimitedEncoding | undefined> {
-  const text = `SELECT current_setting('server_encoding') AS encoding, current_database() AS name`;
-  const [row] = await database.read((session) => session.rows<{ encoding: string; name: string }>(text));
-  if (row === undefined || COMPLETE.includes(row.encoding)) return undefined;
-  warn(
-    'MILLRACE_DATABASE_ENCODING',
-    `database ${row.name} has the encoding ${row.encoding}, so millrace refuses names and metadata with other ` +
-      'characters: move the store to a UTF8 database',
-  );
-  return new LimitedEncoding(database);
+  const text = `SELECT current_setting('server_encoding') AS encoding`;
+  const [row] = await database.read((session) => session.rows<{ encoding: string }>(text));
+  return row === undefined || COMPLETE.includes(row.encoding) ? undefined : new LimitedEncoding(database);
 }
 
 export class LimitedEncoding {
@@ -36,7 +29,7 @@ export class LimitedEncoding {
     this.#database = database;
   }
 
-  /** A store without that option opens, with a warning. */
+  /** A store without that option opens. */
   refuseInline(): never {
     const message = 'the database of a store with diskless.inline must have the encoding UTF8: move the store to one';
     throw new MillraceError('ERR_MILLRACE_REFUSED', message, { details: { reason: 'encoding' } });

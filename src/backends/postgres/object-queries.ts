@@ -3,7 +3,6 @@ import { mapped } from '../../base/slices.ts';
 import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
 import type {
   CoordinatorStats,
-  CoordinatorTimes,
   CutRun,
   FoundRun,
   KeyClass,
@@ -11,8 +10,9 @@ import type {
   ObjectFilter,
   ObjectState,
 } from '../../coordinator/coordinator.ts';
+import type { GarbageSurvey } from '../../coordinator/complete/garbage-survey.ts';
 import type { CutStamp, JobDescription, StreamRange } from '../../coordinator/job.ts';
-import { describeDeadline } from '../../coordinator/object-deadline.ts';
+import { describeDeadline, MARK_BASE, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './keep-time.ts';
 import type { Database } from './database.ts';
@@ -170,17 +170,48 @@ export async function listJobs(database: Database): Promise<JobDescription[]> {
   }));
 }
 
-export async function objectsToDelete(database: Database, limit: number, times: CoordinatorTimes): Promise<string[]> {
+export async function objectsToDelete(database: Database, limit: number, grace: number): Promise<string[]> {
   const text = `
     SELECT key FROM ${database.tables.objects}
     WHERE state = 'deleting' AND state_at <= (SELECT ${timeOf(database.tables)}) - $1::bigint
     ORDER BY state_at, number LIMIT $2`;
-  const values = [times.deleteGrace, Math.max(0, most(Math.ceil(limit)))];
+  const values = [grace, Math.max(0, most(Math.ceil(limit)))];
   const rows = await database.readDurably(
     (session) => session.rows<{ key: string }>(text, values),
     (found) => found.map(({ key }) => garbageFact(key)),
   );
   return rows.map(({ key }) => key);
+}
+
+/** An object that was never committed, or without a key all others of one block that are under a deadline. */
+interface GarbageRow extends BlockRow {
+  readonly abandoned: string | null;
+  readonly state_at: number;
+  readonly time_left: number | null;
+}
+
+export function surveyGarbage(database: Database, abandonedAge: number): Promise<GarbageSurvey> {
+  const text = (within: Within): string => `
+    SELECT number / ${BLOCK} AS block, CASE WHEN committed_at = 0 THEN key END AS abandoned, min(state_at) AS state_at,
+      min(rewrite_by - CASE WHEN rewrite_by > ${MARKS_FROM} THEN ${MARK_BASE} ELSE state_at END) AS time_left
+    FROM ${database.tables.objects}
+    WHERE state = 'deleting' AND (committed_at = 0 OR rewrite_by IS NOT NULL) AND ${within('number')} GROUP BY 1, 2`;
+  return database.readDurably(
+    async (session) => {
+      const poll = await Poll.begin(session, database);
+      const rows = await poll.blocks('garbage survey', ['objects'], (within) =>
+        session.list(text(within), [], (row: GarbageRow) => row),
+      );
+      let least = Infinity;
+      const abandoned: string[] = [];
+      for (const row of rows) {
+        if (row.abandoned === null) least = Math.min(least, row.time_left ?? Infinity);
+        else if (poll.moment.now - row.state_at >= abandonedAge) abandoned.push(row.abandoned);
+      }
+      return { timeLeft: Math.max(0, least), abandoned };
+    },
+    ({ abandoned }) => abandoned.map(garbageFact),
+  );
 }
 
 export function classifyKeys(database: Database, keys: readonly string[]): Promise<KeyClass[]> {

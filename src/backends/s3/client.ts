@@ -2,7 +2,7 @@
 import type { S3Client, S3ClientConfig } from '@aws-sdk/client-s3';
 import { RETRY_DEFAULT, systemRetryEnvironment, type RetryEnvironment } from '../../object/retry.ts';
 import { adjustDigests } from './digests.ts';
-import { ATTEMPTS_DEFAULT, REQUEST_TIMEOUT_DEFAULT, type S3Options } from './options.ts';
+import { ATTEMPTS_DEFAULT, REQUEST_TIMEOUT_DEFAULT, type S3Settings } from './options.ts';
 import { Patience } from './patience.ts';
 import type { ProxyRules } from './proxy-rules.ts';
 import { S3Requests } from './requests.ts';
@@ -18,7 +18,7 @@ const DIRECTORY_BUCKET = /--xa?-s3$/;
 
 /** The requests of one bucket, for checked options. `shared` is the memory of all threads of the store. */
 export function openRequests(
-  options: S3Options,
+  options: S3Settings,
   environment: RetryEnvironment = systemRetryEnvironment,
   shared?: SharedArrayBuffer,
   proxies: ProxyRules = {},
@@ -46,7 +46,7 @@ export function openRequests(
   });
 }
 
-function openClient(options: S3Options, transport: Transport, memory: StoreMemory): S3Client {
+function openClient(options: S3Settings, transport: Transport, memory: StoreMemory): S3Client {
   const { endpoint, credentials } = options;
   const region = options.region ?? (endpoint === undefined ? undefined : REGION_OF_OTHER_SERVERS);
   const config: S3ClientConfig = {

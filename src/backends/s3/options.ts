@@ -2,10 +2,11 @@
 import { assert } from '../../base/assert.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { invalid } from '../../errors/argument-checks.ts';
-import { checkOptionNames } from '../../errors/option-names.ts';
+import { checkOptionNames, copyOptions } from '../../errors/option-names.ts';
 import { GIB, MIB, OBJECT_BYTES_MAX } from '../../limits/limits.ts';
 import { KEY_CHARACTERS_MAX } from '../../object/object-key.ts';
 import type { WriterMemory } from '../../object/object-store.ts';
+import { type DurationInput, type SizeInput, toBytes, toMilliseconds } from '../../units/values.ts';
 import { isProxyUrl } from './proxy-rules.ts';
 
 /** Long-lived keys of an account, or temporary ones with a token. */
@@ -38,7 +39,7 @@ export interface S3Options {
   /** Bucket in the path rather than in the host name. Default: true when `endpoint` is given. */
   readonly forcePathStyle?: boolean;
   /** Bytes of a part of a multipart upload; an object of up to two parts is one request. Default 16 MiB. */
-  readonly partBytes?: number;
+  readonly partBytes?: SizeInput;
   /** Parts of one object on their way at once. Default 2: with the one that fills, three parts of memory a writer. */
   readonly parallelParts?: number;
   /**
@@ -50,9 +51,15 @@ export interface S3Options {
    * Milliseconds without progress until a request is given up and tried again. Large uploads get up to four times as
    * long, and timeouts extend the limit. Default 30,000.
    */
-  readonly requestTimeout?: number;
+  readonly requestTimeout?: DurationInput;
   /** Requests tried in all, the first included. Default 6. */
   readonly attempts?: number;
+}
+
+/** The options with sizes in bytes and durations in milliseconds. */
+export interface S3Settings extends S3Options {
+  readonly partBytes?: number;
+  readonly requestTimeout?: number;
 }
 
 /** S3 takes no smaller part but the last. */
@@ -83,7 +90,7 @@ export interface PartPlan {
 }
 
 /** What a writer holds: the parts on their way and the one that fills, or one that grows to two. */
-export function writerMemoryOf(options: Pick<S3Options, 'partBytes' | 'parallelParts'>): WriterMemory {
+export function writerMemoryOf(options: Pick<S3Settings, 'partBytes' | 'parallelParts'>): WriterMemory {
   const { partBytes = PART_BYTES_DEFAULT, parallelParts = PARALLEL_PARTS_DEFAULT } = options;
   return {
     least: PART_BYTES_MIN,
@@ -99,7 +106,7 @@ export function writerMemoryOf(options: Pick<S3Options, 'partBytes' | 'parallelP
  * goes on in parts.
  */
 export function planParts(
-  options: Pick<S3Options, 'partBytes' | 'parallelParts'>,
+  options: Pick<S3Settings, 'partBytes' | 'parallelParts'>,
   memory: number = Infinity,
   bytes: number = Infinity,
 ): PartPlan {
@@ -128,7 +135,7 @@ function wholePages(bytes: number): number {
 interface Rule {
   readonly name: keyof S3Options;
   readonly wanted: string;
-  readonly holds: (options: S3Options) => boolean;
+  readonly holds: (options: S3Settings) => boolean;
 }
 
 const PREFIX_PATTERN = /^[\w.!*'()/-]*$/;
@@ -184,16 +191,27 @@ const RULES: readonly Rule[] = [
 ];
 
 const NAMES: ReadonlySet<string> = new Set(RULES.map((rule) => rule.name));
+/** The providers of the SDK add the last four, which only describe the keys. */
+const CREDENTIAL_NAMES: ReadonlySet<string> = new Set(
+  'accessKeyId secretAccessKey sessionToken expiration accountId credentialScope $source'.split(' '),
+);
 
 /**
  * Checks options from a user or from another thread. The message names the option, never its value: it may be secret.
  */
-export function checkS3Options(options: unknown): S3Options {
+export function checkS3Options(options: unknown): S3Settings {
   checkOptionNames(options, NAMES, 's3');
-  const candidate = options as S3Options;
+  const given = copyOptions(options as S3Options, NAMES);
+  const { partBytes, requestTimeout, credentials } = given;
+  const candidate = {
+    ...given,
+    ...(partBytes !== undefined && { partBytes: toBytes('partBytes', partBytes) }),
+    ...(requestTimeout !== undefined && { requestTimeout: toMilliseconds('requestTimeout', requestTimeout) }),
+  } as S3Settings;
   for (const rule of RULES) {
     if (!rule.holds(candidate)) throw invalid(`the s3 option ${rule.name} must be ${rule.wanted}`);
   }
+  if (credentials !== undefined) checkOptionNames(credentials, CREDENTIAL_NAMES, 's3', 'credentials.');
   return candidate;
 }
 

@@ -24,7 +24,7 @@ import { DeletePace, deleteObjects } from './deletion.ts';
 import { listObjects, listUnfinishedUploads } from './listing.ts';
 import { headObject } from './metadata.ts';
 import { abortUpload } from './multipart-upload.ts';
-import { checkS3Options, planParts, type S3Options, writerMemoryOf } from './options.ts';
+import { checkS3Options, planParts, type S3Options, type S3Settings, writerMemoryOf } from './options.ts';
 import { environmentProxies, type ProxyRules } from './proxy-rules.ts';
 import { readRange, streamRange } from './reader.ts';
 import type { S3Requests } from './requests.ts';
@@ -38,7 +38,7 @@ const WRITERS_BYTES: number = 64 * MIB;
 
 export class S3ObjectStore implements ObjectStore {
   readonly #requests: S3Requests;
-  readonly #options: S3Options;
+  readonly #options: S3Settings;
   readonly #pace = new DeletePace();
   /** Of parts, used again by the writers that follow: left to the collector, they would count until it runs. */
   #memory: PageArena | undefined;

@@ -7,6 +7,7 @@ import {
   type CompactionSettings,
 } from '../../limits/compaction-options.ts';
 import { type MemoryPlan, NO_BUDGET } from '../../limits/memory-budget.ts';
+import { toBytes, toMilliseconds } from '../../units/values.ts';
 
 export type { CompactionOptions, CompactionSettings };
 
@@ -58,9 +59,11 @@ export function compactionSettings(
   return settings;
 }
 
-function checked(name: OptionName, value: number | undefined): number {
+function checked(name: OptionName, given: unknown): number {
   const { default: fallback, least, most, unit } = COMPACTION_OPTIONS[name];
-  if (value === undefined) return fallback;
+  if (given === undefined) return fallback;
+  const convert = unit === 'milliseconds' ? toMilliseconds : toBytes;
+  const value: unknown = unit === 'ratio' || unit === 'count' ? given : convert(`compaction.${name}`, given);
   const whole = unit === 'ratio' || value === Infinity || Number.isSafeInteger(value);
   if (typeof value === 'number' && whole && value >= least && value <= most) return value;
   throw invalid(`option compaction.${name} must be a number from ${least} to ${most} (${unit}), not ${shown(value)}`);

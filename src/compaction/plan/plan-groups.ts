@@ -45,6 +45,8 @@ export interface PlanRequest {
   readonly isAgeGiven?: boolean | undefined;
   /** Likewise `maxGenerations`. */
   readonly areGenerationsGiven?: boolean | undefined;
+  /** Replaced objects stay for `DUMP_GRACE` in place of `deleteGrace`, if the deadlines allow it. */
+  readonly keepsDumps?: boolean | undefined;
   /** The objects of jobs that have steps left, with the kinds of those jobs. */
   readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
   /** The ids of the streams that replaced values keep above their `retention.maxBytes`. */

@@ -2,6 +2,7 @@
  * Decides what is to be done: pure, from a view of the objects to jobs, most urgent first. No object is in two of them.
  */
 import type { Sliced } from '../../base/slices.ts';
+import { allowsDumpGrace, DUMP_GRACE } from '../../limits/compaction-options.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction, planKeyDeadlines, planOverfull } from './plan-keys.ts';
@@ -34,7 +35,9 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   // Under steady appends, a call that took on later flushes would never end.
   const isLater = ({ generation, committedAt }: ObjectFacts): boolean => generation === 0 && committedAt > requestedAt;
   const isWanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
-  const { minAge } = request.settings;
+  const waitsForDumps = request.keepsDumps === true && allowsDumpGrace(view.shortestDeadline);
+  const settings = waitsForDumps ? { ...request.settings, deleteGrace: DUMP_GRACE } : request.settings;
+  const { minAge } = settings;
   const isRipe = (object: ObjectFacts): boolean => object.generation === 0 || view.now - object.committedAt >= minAge;
   let free = view.objects.filter((object) => !object.claimed && !isLater(object) && isWanted(object));
   let plans: Plan[] = [];
@@ -42,7 +45,7 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
     if (rank === DEADLINE_PLANNERS.length && minAge > 0 && !force) free = free.filter(isRipe);
     const yields = (key: string): boolean => busy?.get(key) === 'merge' && DEADLINE_PLANNERS.includes(planner);
     const available = busy === undefined ? free : free.filter(({ key }) => !busy.has(key) || yields(key));
-    const planned = planner({ ...request, force, limits, available });
+    const planned = planner({ ...request, settings, force, limits, available });
     const found = Array.isArray(planned) ? planned : yield* planned;
     yield available.length / 2;
     if (found.length === 0) continue;

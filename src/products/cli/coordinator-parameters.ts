@@ -1,22 +1,27 @@
 /** The driver ignores parameters that it does not know, so a mistyped `schema` would choose another store unnoticed. */
 import type { Command } from 'commander';
-import { warn } from './output.ts';
+import { nearestName } from '../../errors/spelling.ts';
+import { usageError } from '../command/usage.ts';
 
 const KNOWN: ReadonlySet<string> = new Set([
   ...['schema', 'host', 'port', 'user', 'password', 'db', 'options', 'encoding', 'client_encoding', 'application_name'],
-  ...['ssl', 'sslmode', 'sslcert', 'sslkey', 'sslrootcert', 'sslnegotiation', 'uselibpqcompat'],
+  ...['ssl', 'sslmode', 'sslcert', 'sslkey', 'sslrootcert', 'sslnegotiation', 'uselibpqcompat', 'channel_binding'],
   ...['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'query_timeout'],
 ]);
 
-export function warnOfParameters(command: Command): void {
-  const { coordinator = '', json = false } = command.opts<{ coordinator?: string; json?: boolean }>();
+export function checkParameters(command: Command): void {
+  const { coordinator = '' } = command.opts<{ coordinator?: string }>();
   // Whatever comes before an `@` may be a password.
   const parameters = new URLSearchParams(/\?[^@#]*(?=(#[^@]*)?$)/.exec(coordinator)?.[0]);
-  const choice = parameters.has('schema') ? '' : '; without the parameter schema, the default schema is used';
-  for (const [name, value] of new Map(parameters)) {
-    const what = value !== '' && /^[a-z_-]{1,30}$/i.test(name) ? `parameter ${name}` : 'an unknown parameter';
-    if (!KNOWN.has(name)) warn(`${what} of --coordinator is ignored${choice}`, json);
+  for (const [name, value] of parameters) {
+    if (new Set(parameters.getAll(name)).size > 1 && KNOWN.has(name))
+      throw usageError(`parameter ${name} of --coordinator must be given only once`);
+    if (KNOWN.has(name)) continue;
+    const what =
+      value !== '' && /^[a-z_-]{1,30}$/i.test(name) ? `the unknown parameter ${name}` : 'an unknown parameter';
+    const nearest = nearestName(name, KNOWN);
+    throw usageError(`--coordinator has ${what}: ${nearest === undefined ? 'remove it' : `write ${nearest}`}`);
   }
-  if (new Set(parameters.getAll('schema')).size > 1)
-    warn('parameter schema of --coordinator is repeated: only the first one counts', json);
 }
+
+export { checkParameters as warnOfParameters };

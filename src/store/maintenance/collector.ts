@@ -2,13 +2,15 @@
 import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import type { GarbageSurvey } from '../../coordinator/complete/garbage-survey.ts';
+import { COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
+import { timeLeft } from '../../coordinator/object-deadline.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
-import { earlyGarbage, timeLeft } from './garbage-plan.ts';
+import { earlyGarbage, shortenedGrace } from './garbage-plan.ts';
 
 /** Objects deleted in one step. */
 export const DELETE_AT_ONCE = 1_000;
@@ -61,6 +63,9 @@ export class Collector {
   readonly #objects: ObjectStore;
   readonly #allowanceBytes: (() => number) | undefined;
   readonly #restriction: Restriction | undefined;
+  readonly #keepsDumps: boolean;
+  /** What deadlines have shortened the grace of such a store to, as of the latest look. */
+  #grace: number | undefined;
   #kept = NOTHING_KEPT;
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
@@ -77,13 +82,18 @@ export class Collector {
   /** The prompted deletion that has not started yet: further prompts join it. */
   #prompted: Promise<void> | undefined;
 
-  /** `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace. */
+  /**
+   * `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace.
+   * `keepsDumps`: that grace is `DUMP_GRACE`, which only deadlines shorten.
+   */
   constructor(
     coordinator: CompleteCoordinator,
     objects: ObjectStore,
     allowanceBytes?: () => number,
     restriction?: Restriction,
+    keepsDumps: boolean = false,
   ) {
+    this.#keepsDumps = keepsDumps;
     this.#coordinator = coordinator;
     this.#objects = objects;
     this.#allowanceBytes = allowanceBytes;
@@ -201,7 +211,10 @@ export class Collector {
   /** Goes round all that are due, so that objects which never go hold back no newer ones. */
   async #due(atOnce: number): Promise<string[]> {
     const passed = this.#passed;
-    const waiting = await this.#coordinator.objectsToDelete(this.#kept.objects + passed + atOnce);
+    const [limit, grace] = [this.#kept.objects + passed + atOnce, this.#grace];
+    const waiting = await (grace === undefined
+      ? this.#coordinator.objectsToDelete(limit)
+      : this.#coordinator.oldestGarbage(grace, limit));
     const due = waiting.filter((key) => this.#restriction?.keeps(key) !== true).slice(0, passed + atOnce);
     this.#passed = due.length === passed + atOnce && passed < PASSED_MAX ? due.length : 0;
     return [...due.slice(passed), ...due.slice(0, passed)];
@@ -215,12 +228,28 @@ export class Collector {
     }
     const heeded = this.#heeded;
     const deadline = await this.#coordinator.shortestDeadline();
+    const learn = (shortest: number): void =>
+      this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
+    if (this.#keepsDumps) {
+      const { timeLeft: least, abandoned } = await this.#surveyForDumps();
+      learn(Math.min(deadline, least));
+      this.#grace = shortenedGrace(deadline, least, hurried);
+      return abandoned.filter((key) => this.#restriction?.keeps(key) !== true);
+    }
     const { now, garbage } = await this.#garbage();
-    const shortest = garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline);
-    this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
+    learn(leastTimeLeft(garbage, deadline));
     const usual = this.#allowanceBytes();
     const allowanceBytes = this.#isClosing && usual < Infinity ? 0 : usual;
     return earlyGarbage(garbage, { now, allowanceBytes, deadline, hurried }).map(({ key }) => key);
+  }
+
+  /** No dump refers to an object that was never committed, so those get the usual grace. */
+  async #surveyForDumps(): Promise<GarbageSurvey> {
+    const survey = await this.#coordinator.surveyGarbage(COORDINATOR_TIMES_DEFAULT.deleteGrace);
+    if (this.#restriction?.doubt !== undefined)
+      return { ...survey, timeLeft: leastTimeLeft((await this.#garbage()).garbage, Infinity) };
+    this.#kept = NOTHING_KEPT;
+    return survey;
   }
 
   /** What may be deleted. The rest is only counted, so that it neither hastens the rounds nor uses the allowance. */
@@ -245,4 +274,8 @@ export class Collector {
     this.#deadline = deadline;
     this.onDeadline();
   }
+}
+
+function leastTimeLeft(garbage: readonly ObjectDescription[], most: number): number {
+  return garbage.reduce((least, object) => Math.min(least, timeLeft(object)), most);
 }

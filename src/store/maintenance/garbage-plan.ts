@@ -1,5 +1,8 @@
 /** Which garbage goes before the default grace has passed. Pure. */
-import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import { CLEANER_INTERVAL } from '../../compaction/view/deadlines.ts';
+import { COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
+import { timeLeft } from '../../coordinator/object-deadline.ts';
+import { allowsDumpGrace, DUMP_GRACE } from '../../limits/compaction-options.ts';
 
 /** The grace, and the pause between two rounds, each take at most this share of a deletion deadline. */
 export const DEADLINE_SHARE: number = 1 / 4;
@@ -20,11 +23,6 @@ export interface GarbageLimits {
   readonly hurried: boolean;
 }
 
-/** The time that a deadline left the object when it became garbage. It outlives the stream that set it. */
-export function timeLeft({ rewriteBy = Infinity, laterDeadline, stateAt }: GarbageObject): number {
-  return laterDeadline ?? Math.max(0, rewriteBy - stateAt);
-}
-
 /** Oldest first. */
 export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageLimits): GarbageObject[] {
   const { now, allowanceBytes, hurried } = limits;
@@ -40,4 +38,15 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
     waitingBytes -= object.bytes;
   }
   return early;
+}
+
+/**
+ * The grace that deadlines leave to a store that keeps garbage for its dumps; `undefined` if they leave all of it.
+ * `least` is the least `timeLeft` of its garbage. The result is for all objects: older ones may hold copies of the
+ * same records, and a dump that lacks one object needs none of the others.
+ */
+export function shortenedGrace(deadline: number, least: number, hurried: boolean): number | undefined {
+  if (allowsDumpGrace(deadline) && least >= DUMP_GRACE + CLEANER_INTERVAL) return undefined;
+  const share = Math.floor(Math.min(deadline, least) * DEADLINE_SHARE);
+  return hurried ? 0 : Math.min(COORDINATOR_TIMES_DEFAULT.deleteGrace, share);
 }

@@ -11,6 +11,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
+import { type DurationInput, toMilliseconds } from '../../units/values.ts';
 import { isOwnershipKey } from '../ownership/claim-format.ts';
 import { isSegmentOf } from '../ownership/segment-origin.ts';
 import { unfinishedBefore } from './janitor.ts';
@@ -24,7 +25,7 @@ export interface OrphanOptions {
    * any backup that the coordinator's metadata was restored from: what was written after it looks like an orphan.
    * Default 24 hours.
    */
-  readonly minAge?: number;
+  readonly minAge?: DurationInput;
 }
 
 /** What a search for orphans found, and did. */
@@ -76,7 +77,7 @@ export interface OrphanSearch {
 export async function removeOrphans(search: OrphanSearch, options: OrphanOptions = {}): Promise<OrphanReport> {
   checkOptionNames(options, OPTION_NAMES, 'removeOrphans');
   const dryRun = flag('dryRun', options.dryRun);
-  const { minAge = ORPHAN_AGE_DEFAULT } = options;
+  const minAge = options.minAge === undefined ? ORPHAN_AGE_DEFAULT : toMilliseconds('minAge', options.minAge);
   if (!(Number.isFinite(minAge) && minAge >= ORPHAN_AGE_MIN)) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_ARGUMENT',

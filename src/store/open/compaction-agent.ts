@@ -5,6 +5,7 @@ import { CompactionAgent } from '../../compaction/agent.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { JobContext } from '../config/job-context.ts';
+import { keepsDumps } from '../config/options.ts';
 import type { ClockTrust } from '../maintenance/clock-trust.ts';
 
 export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess, trust: ClockTrust): CompactionAgent {
@@ -20,6 +21,7 @@ export function makeCompactionAgent(parts: JobContext, segments: SegmentAccess, 
     settings: settings.compaction,
     isAgeGiven: settings.isAgeGiven,
     areGenerationsGiven: settings.areGenerationsGiven,
+    keepsDumps: keepsDumps(settings),
     freeBytes: () =>
       objects.module === DIRECTORY_MODULE ? environment.freeBytes?.(String(objects.options['root'])) : undefined,
     limits: environment.jobLimits,

@@ -4,8 +4,12 @@ import { syncDirectory } from '../../base/node-file-system.ts';
 import { type CacheCounters, CachingObjectStore } from '../../object/caching-object-store.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
+import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { systemEnvironment } from '../config/environment.ts';
+import { openFailure } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
+import { isBlank } from '../ownership/blank-store.ts';
+import { isProbed, refuseForeignSegments } from '../ownership/foreign-segments.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
 import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseMisplacedShared, refuseOutdated } from './misplaced-objects.ts';
@@ -34,7 +38,9 @@ export async function openObjects(parts: GuardParts, paths: StorePaths | undefin
   const { objects: component, cacheBytes, isTemporary } = parts.settings;
   if (component !== undefined) {
     const { descriptor } = component;
-    const inner = await component.open();
+    const inner = await Promise.try(() => component.open()).catch((error: unknown) => {
+      throw descriptor.module === DIRECTORY_MODULE ? openFailure(String(descriptor.options['root']), error) : error;
+    });
     // Claims are fenced by the write of `OWNER` that comes before each.
     const guard = await closingOnFailure((opened) => {
       opened.push(() => inner.close());
@@ -80,6 +86,9 @@ export async function admitWriter(parts: GuardParts, opened: OpenedObjects): Pro
   const paths = parts.directory?.paths;
   if (paths !== undefined) await refuseMisplaced(environment.fileSystem, paths, settings, coordinator, objects);
   else if (guard?.doubt !== undefined) await refuseMisplacedShared(settings, coordinator, objects);
+  // A custom coordinator without an identity has no guard.
+  else if (guard === undefined && isProbed(descriptor) && (await isBlank(coordinator, true)))
+    await refuseForeignSegments(objects, descriptor, coordinator, settings.signal);
   await guard?.establish();
   // What a crash left of objects in the making; only a lone writer may judge that.
   if (paths !== undefined && guard?.doubt === undefined) await directory?.removeUnfinished(Infinity);

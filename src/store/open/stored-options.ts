@@ -1,6 +1,6 @@
 /**
- * A store keeps the compaction options of its last writer, for the commands. They are lines of `name=value`, in a file
- * beside the manifest or with the coordinator.
+ * A store remembers the compaction options that it was last given. They are lines of `name=value`, in a file beside the
+ * manifest or with the coordinator.
  */
 import { resolve } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
@@ -8,40 +8,47 @@ import { required } from '../../base/assert.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { openCoordinator } from '../../coordinator/component.ts';
+import type { CoordinatorTimes } from '../../coordinator/coordinator.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
-import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
+import { COMPACTION_OPTIONS, type CompactionOptions, DUMP_GRACE } from '../../limits/compaction-options.ts';
 import { closingOnFailure } from '../closing.ts';
-import { compactionOf, type Settings } from '../config/options.ts';
+import { compactionOf, keepsDumps, type Settings } from '../config/options.ts';
 import { optionsFile, type OptionsPlace, removeUnfinishedOptions } from '../directory/options-file.ts';
 import { type StorePaths, storePaths } from '../directory/paths.ts';
 
-/** The settings of a command, with the store's options. A connection that this takes is handed on in them. */
+/** The settings with the store's options, unless they replace those. A connection that this takes is handed on. */
 export async function withStoredOptions(fileSystem: FileSystem, settings: Settings): Promise<Settings> {
-  if (settings.tuning === undefined) return settings;
+  if (settings.replacesCompaction && settings.tuning === undefined) return settings;
   if (settings.coordinator === undefined)
-    return tuned(settings, () => optionsFile(fileSystem, pathsOf(settings)).storedOptions());
-  const { deleteGrace } = settings.compaction;
-  const connected = await openCoordinator(settings.coordinator, { deleteGrace }, { readOnly: settings.readOnly });
+    return tuned(settings, await optionsFile(fileSystem, pathsOf(settings)).storedOptions());
+  const times = timesOf(settings);
+  const connected = await openCoordinator(settings.coordinator, times, { readOnly: settings.readOnly });
   const result = await closingOnFailure(async (opened) => {
     opened.push(() => connected.close());
-    const text = await completeCoordinator(connected).storedOptions();
-    return tuned(settings, async () => text);
+    return tuned(settings, await completeCoordinator(connected).storedOptions());
   });
-  if (result.compaction.deleteGrace === deleteGrace) return { ...result, coordinator: { open: async () => connected } };
+  if (timesOf(result).deleteGrace === times.deleteGrace)
+    return { ...result, coordinator: { open: async () => connected } };
   await connected.close();
   return result;
 }
 
+/** What the coordinator of a shared store is opened with. */
+export function timesOf(settings: Settings): Pick<CoordinatorTimes, 'deleteGrace'> {
+  return { deleteGrace: keepsDumps(settings) ? DUMP_GRACE : settings.compaction.deleteGrace };
+}
+
 /** A command that is not there to compact goes on without compaction: the defaults could drop what should stay. */
-async function tuned(settings: Settings, read: () => Promise<string>): Promise<Settings> {
-  const { tuning, compactionGiven, memory } = settings;
+function tuned(settings: Settings, stored: string): Settings {
+  const { tuning, compactionGiven, memory, readOnly } = settings;
   try {
-    const options = { ...optionsIn(await read()), ...compactionGiven, ...tuning?.changes };
-    return { ...settings, ...compactionOf(options, memory) };
+    return { ...settings, ...compactionOf({ ...optionsIn(stored), ...compactionGiven, ...tuning?.changes }, memory) };
   } catch (error) {
+    if (readOnly) return settings;
     const problem = `the compaction options, with those that the store remembers, cannot be used: ${messageOf(error)}`;
-    if (tuning?.changes !== undefined) throw invalid(`${problem}; --compaction sets each`);
+    if (tuning === undefined) throw invalid(`${problem}; option compaction replaces them, and {} sets the defaults`);
+    if (tuning.changes !== undefined) throw invalid(`${problem}; --compaction sets each`);
     warn('MILLRACE_COMPACTION_OPTIONS', `${problem}; this command compacts nothing`);
     return { ...settings, compactInBackground: false };
   }
@@ -49,8 +56,8 @@ async function tuned(settings: Settings, read: () => Promise<string>): Promise<S
 
 /** Writes only if they have changed. A store opens even where that fails, as on a full disk. */
 export async function keepOptions(fileSystem: FileSystem, settings: Settings, shared: OptionsPlace): Promise<void> {
-  const { tuning, compactInBackground, compactionGiven, readOnly, isTemporary } = settings;
-  const isGiven = tuning === undefined ? compactInBackground : tuning.changes !== undefined;
+  const { tuning, replacesCompaction, compactionGiven, readOnly, isTemporary } = settings;
+  const isGiven = tuning === undefined ? replacesCompaction : tuning.changes !== undefined;
   if (readOnly || isTemporary) return;
   const paths = settings.coordinator === undefined ? pathsOf(settings) : undefined;
   const place = paths === undefined ? shared : optionsFile(fileSystem, paths);
@@ -60,7 +67,7 @@ export async function keepOptions(fileSystem: FileSystem, settings: Settings, sh
     if (paths !== undefined) removeUnfinishedOptions(fileSystem, paths);
     if (isGiven && text !== (await place.storedOptions())) await place.storeOptions(text);
   } catch (error) {
-    warn('MILLRACE_COMPACTION_OPTIONS', `commands will not know the compaction options: ${messageOf(error)}`);
+    warn('MILLRACE_COMPACTION_OPTIONS', `the store cannot remember its compaction options: ${messageOf(error)}`);
   }
 }
 

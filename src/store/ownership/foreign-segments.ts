@@ -1,41 +1,49 @@
-/** Somebody who has lost a store's directory may expect a new one to find the streams in the old location. */
+/** A store that began empty beside the segments of its lost directory or schema would hand out their offsets again. */
+import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { parseObjectKey } from '../../coordinator/object-key.ts';
-import { warn } from '../../errors/warnings.ts';
+import { throwIfAborted } from '../../errors/aborted.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectEntry, ObjectStoreDescriptor } from '../../object/object-store.ts';
-import { S3_MODULE } from '../../object/own-modules.ts';
+import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import { SEGMENTS_PROBED_MAX } from './blank-store.ts';
+import { mayBeRefusal } from './ownership.ts';
 
 interface Listable {
-  list(prefix: string, signal: AbortSignal): AsyncIterable<ObjectEntry>;
+  list(prefix: string, signal: AbortSignal | undefined): AsyncIterable<ObjectEntry>;
 }
 
-/** For a bucket or a directory of objects. Never rejects: a location that cannot be read gives no warning. */
-export async function warnOfForeignSegments(
+/** A custom object store can rely on getting no call from a new store before its first flush. */
+export function isProbed({ module }: ObjectStoreDescriptor): boolean {
+  return module === S3_MODULE || module === DIRECTORY_MODULE;
+}
+
+/** An outage rejects too, but a writer that may not list is let through. */
+export async function refuseForeignSegments(
   objects: Listable,
   { module, options: { bucket, prefix = '', root } }: ObjectStoreDescriptor,
-  ownKeys: ReadonlySet<string>,
-  signal: AbortSignal,
+  coordinator: Coordinator,
+  signal: AbortSignal | undefined,
 ): Promise<void> {
-  const key = await findForeignSegment(objects.list('segments/', signal), ownKeys).catch(() => undefined);
-  if (key === undefined) return;
+  const keys = await firstSegments(objects.list('segments/', signal)).catch((error: unknown) => {
+    throwIfAborted(signal);
+    if (!mayBeRefusal(error)) throw error;
+    return [];
+  });
+  // Other processes of a shared store may have begun to write.
+  const classes = keys.length === 0 ? [] : await coordinator.classifyKeys(keys);
+  const objectKey = keys[classes.indexOf('unknown')];
+  if (objectKey === undefined) return;
   const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : String(root);
-  warn(
-    'MILLRACE_FOREIGN_SEGMENTS',
-    `millrace has created an empty store, but ${place} holds another store's segments, such as ${key}. ` +
-      "They cannot be read without that store's manifest: open its directory, restore a backup, " +
-      'or give the new store a location of its own',
+  throw new MillraceError(
+    'ERR_MILLRACE_NOT_OWNER',
+    `the store is new, but ${place} holds another store's segments, such as ${objectKey}: open the directory or ` +
+      'schema of that store, restore its backup, or give the new store a location of its own',
+    { details: { objectKey } },
   );
 }
 
-/** When the listing arrives, the new store may have segments of its own, or be closed and unable to read any. */
-async function findForeignSegment(
-  entries: AsyncIterable<ObjectEntry>,
-  ownKeys: ReadonlySet<string>,
-): Promise<string | undefined> {
-  let probed = 0;
-  for await (const { key } of entries) {
-    if (parseObjectKey(key) !== undefined && !ownKeys.has(key)) return key;
-    if ((probed += 1) === SEGMENTS_PROBED_MAX) break;
-  }
-  return undefined;
+async function firstSegments(entries: AsyncIterable<ObjectEntry>): Promise<string[]> {
+  const keys: string[] = [];
+  for await (const { key } of entries) if (keys.push(key) === SEGMENTS_PROBED_MAX) break;
+  return keys.filter((key) => parseObjectKey(key) !== undefined);
 }

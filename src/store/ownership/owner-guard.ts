@@ -1,6 +1,6 @@
 /**
  * When a writer checks and claims its ownership: at open, before its first job, and before deletions. One without proof
- * runs, but deletes only objects that it has written itself.
+ * deletes only objects that it has written itself, and so runs only without a deletion deadline.
  */
 import { basename, dirname, join } from 'node:path';
 import { crypto } from '../../base/built-ins.ts';
@@ -12,7 +12,7 @@ import { isOnOneVolume, realPath } from '../../base/node-file-system.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import type { Coordinator, Reservation } from '../../coordinator/coordinator.ts';
+import type { Reservation } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
@@ -25,7 +25,7 @@ import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { warnOfForeignSegments } from './foreign-segments.ts';
+import { isProbed, refuseForeignSegments } from './foreign-segments.ts';
 import type { DeletionRights } from './guarded-objects.ts';
 import { hasMovedSegments } from './moved-segments.ts';
 import { OwnObjects } from './own-objects.ts';
@@ -33,6 +33,7 @@ import { isFinal, mayBeRefusal, Ownership, type Standing } from './ownership.ts'
 
 /** Milliseconds that opening and closing wait for the object store to say who owns it. */
 const PATIENCE = 5_000;
+const CANNOT_ERASE = 'cannot keep a deletion deadline: it does not own its objects';
 
 /** What the guard needs of a store's directory. */
 interface GuardedDirectory {
@@ -129,10 +130,12 @@ export class OwnerGuard implements DeletionRights {
   readonly #ownership: Ownership;
   readonly #own: OwnObjects;
   readonly #objects: ObjectStore;
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: CompleteCoordinator;
   readonly #timers: Timers;
   readonly #takesOver: boolean;
   readonly #mustOwn: boolean;
+  readonly #isTemporary: boolean;
+  readonly #signal: AbortSignal | undefined;
   readonly #directory: GuardedDirectory | undefined;
   /** A check beside a claim would judge the one before it. */
   readonly #turns = new Turns();
@@ -143,8 +146,6 @@ export class OwnerGuard implements DeletionRights {
   #claiming: Promise<void> | undefined;
   #announcer: Announcer | undefined;
   #isTold = false;
-  /** The keys that a new store reserves while it looks for another store's segments. */
-  #earlyKeys: Set<string> | undefined;
   /** The doubt of an heir, which neither checks, claims nor deletes. */
   #deferral: MillraceError | undefined;
   #hasAdopted = false;
@@ -163,6 +164,8 @@ export class OwnerGuard implements DeletionRights {
     this.#timers = environment.timers;
     this.#takesOver = settings.takeOver;
     this.#mustOwn = settings.requireOwner;
+    this.#isTemporary = settings.isTemporary;
+    this.#signal = settings.signal;
     this.#directory = directory;
   }
 
@@ -197,21 +200,37 @@ export class OwnerGuard implements DeletionRights {
   /** What an outage leaves open is settled before the first job or deletion. */
   async admit(descriptor: ObjectStoreDescriptor): Promise<void> {
     if (this.#deferral !== undefined) return;
-    void this.#warnIfOccupied(descriptor);
     await this.#checkAtOpen(descriptor);
-    if (this.#mustOwn) this.#ownership.refuseInDoubt();
+    await this.#refuseInDoubt();
+    if (isProbed(descriptor) && (await this.#beginsEmpty()))
+      await refuseForeignSegments(this.#objects, descriptor, this.#coordinator, this.#signal);
   }
 
-  /** A custom object store can rely on getting no call from a new store before its first flush. */
-  async #warnIfOccupied(descriptor: ObjectStoreDescriptor): Promise<void> {
-    if (this.#directory?.isNew !== true || ![S3_MODULE, DIRECTORY_MODULE].includes(descriptor.module)) return;
-    this.#earlyKeys = new Set();
-    const stop = new AbortController();
-    // A request that hangs would keep a process alive that never closes its store.
-    const cancel = this.#timers.after(PATIENCE, () => stop.abort());
-    await warnOfForeignSegments(this.#objects, descriptor, this.#earlyKeys, stop.signal);
-    cancel();
-    this.#earlyKeys = undefined;
+  /** A shared store claims its location when it is first opened for writing. A temporary store has lost nothing. */
+  async #beginsEmpty(): Promise<boolean> {
+    if (this.#directory !== undefined) return this.#directory.isNew && !this.#isTemporary;
+    return this.#atOpen !== 'held' && this.#atOpen !== 'unproven' && isBlank(this.#coordinator, true);
+  }
+
+  async #refuseInDoubt(): Promise<void> {
+    const refusal = this.#ownership.refusal(this.#mustOwn ? undefined : CANNOT_ERASE);
+    if (refusal !== undefined && (this.#mustOwn || (await this.#owesErasure()))) throw refusal;
+  }
+
+  /** A deadline outlives its stream in the objects that held its records. */
+  async #owesErasure(): Promise<boolean> {
+    if ((await this.#coordinator.shortestDeadline()) < Infinity) return true;
+    for (const state of ['committed', 'deleting'] as const) {
+      const objects = await this.#coordinator.listObjects({ state });
+      if (objects.some(({ key, rewriteBy }) => rewriteBy !== undefined && this.keeps(key))) return true;
+    }
+    return false;
+  }
+
+  /** Why the store takes no new deletion deadline; `undefined` if it does. */
+  async deadlineRefusal(): Promise<MillraceError | undefined> {
+    await this.review();
+    return this.#ownership.refusal(CANNOT_ERASE);
   }
 
   async #checkAtOpen({ module, options }: ObjectStoreDescriptor): Promise<void> {
@@ -234,7 +253,8 @@ export class OwnerGuard implements DeletionRights {
     } else if (this.#atOpen === 'free') await this.#briefly(this.#claim()).catch(unlessFinal);
     // Only a directory renews a claim that is complete.
     else if (this.#atOpen === 'held' && this.#directory === undefined) this.#claiming = Promise.resolve();
-    if (this.#mustOwn) this.#ownership.refuseInDoubt();
+    // Another copy may have claimed the location at the same time.
+    if (this.#atOpen !== 'unproven') await this.#refuseInDoubt();
   }
 
   /** For an heir whose predecessor has closed its store. */
@@ -271,7 +291,6 @@ export class OwnerGuard implements DeletionRights {
   async reserve(call: () => Promise<Reservation>): Promise<Reservation> {
     const note = this.doubt === undefined ? undefined : this.#own.reserving();
     const reservation = await call();
-    for (const key of reservation.keys) this.#earlyKeys?.add(key);
     if (note === undefined) return reservation;
     // Without the note, the next process keeps more than it has to.
     await this.#briefly(note(reservation.keys[0] ?? '')).catch(() => undefined);

@@ -101,12 +101,13 @@ export class Ownership {
     return this.#held !== undefined && this.#doubt === undefined;
   }
 
-  /** Throws `ERR_MILLRACE_NOT_OWNER` if the latest check found no proof. */
-  refuseInDoubt(): void {
-    if (this.#doubt === undefined) return;
+  /** `ERR_MILLRACE_NOT_OWNER` for what only an owner may do, if the latest check found no proof. */
+  refusal(what: string = 'does not own its objects'): MillraceError | undefined {
+    if (this.#doubt === undefined) return undefined;
     const { code, details } = this.#doubt;
-    const message = `${this.#parts.directory ?? 'this schema'} does not own its objects, as ${this.#reason}`;
-    throw new MillraceError(code, message, { details });
+    return new MillraceError(code, `${this.#parts.directory ?? 'this schema'} ${what}, as ${this.#reason}`, {
+      details,
+    });
   }
 
   /** Whether `OWNER` was written by this directory. */

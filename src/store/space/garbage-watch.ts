@@ -9,8 +9,8 @@ import { MIB } from '../../limits/limits.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
-import type { Settings } from '../config/options.ts';
-import { intercepted } from './intercepted.ts';
+import { keepsDumps, type Settings } from '../config/options.ts';
+import { intercepted, type Interceptors } from './intercepted.ts';
 import type { Reserve } from './reserve.ts';
 import { ReserveSize } from './reserve-size.ts';
 import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
@@ -41,7 +41,13 @@ export class GarbageWatch implements Room {
   constructor(parts: GarbageWatchParts) {
     this.#parts = parts;
     const allowanceBytes = parts.settings.isGraceGiven ? undefined : (): number => this.#allowanceBytes();
-    this.collector = new Collector(parts.coordinator, parts.objects, allowanceBytes, parts.guard);
+    this.collector = new Collector(
+      parts.coordinator,
+      parts.objects,
+      allowanceBytes,
+      parts.guard,
+      keepsDumps(parts.settings),
+    );
     if (parts.reserve !== undefined && sharesDisk(parts, parts.reserve))
       this.#size = new ReserveSize(parts.reserve, parts.coordinator, parts.settings.growReserve);
   }
@@ -85,19 +91,39 @@ export class GarbageWatch implements Room {
         if (this.#isTight()) await collector.prompt();
         return this.#parts.guard?.reserve(call) ?? call();
       },
-      createStream: (call, _, { deletionDeadline }) =>
-        deletionDeadline === undefined && isAlone
+      ...this.#deadlineInterceptors(inner),
+    });
+  }
+
+  /** Tells the collector of deletion deadlines, and refuses those that the store could not keep. */
+  #deadlineInterceptors(inner: Coordinator): Interceptors {
+    const { collector } = this;
+    const { guard, settings } = this.#parts;
+    const create: NonNullable<Interceptors['createStream']> = async (call, name, { deletionDeadline }) => {
+      const refusal =
+        deletionDeadline !== undefined && guard?.doubt !== undefined ? await guard.deadlineRefusal() : undefined;
+      if (refusal !== undefined && (await inner.findStream(name)) === undefined) throw refusal;
+      const answer = await call();
+      collector.heed(answer.stream.config);
+      return answer;
+    };
+    return {
+      createStream: (call, name, config) =>
+        config.deletionDeadline === undefined && settings.coordinator === undefined
           ? call()
-          : call().then((answer) => {
-              collector.heed(answer.stream.config);
-              return answer;
-            }),
-      configureStream: async (call) => {
-        const stream = await call();
+          : create(call, name, config),
+      configureStream: async (_, streamId, change) => {
+        const refusal = guard?.doubt === undefined ? undefined : await guard.deadlineRefusal();
+        const stream = await inner.configureStream(streamId, (before) => {
+          const after = change(before);
+          const isShorter = (after.deletionDeadline ?? Infinity) < (before.deletionDeadline ?? Infinity);
+          if (isShorter && refusal !== undefined) throw refusal;
+          return after;
+        });
         collector.heed(stream.config);
         return stream;
       },
-    });
+    };
   }
 
   /**
@@ -127,7 +153,8 @@ export class GarbageWatch implements Room {
   }
 
   async awaitedBytes(): Promise<number> {
-    return this.#parts.settings.isGraceGiven ? (await this.#parts.coordinator.stats()).deletingBytes : 0;
+    const { settings, coordinator } = this.#parts;
+    return settings.isGraceGiven || keepsDumps(settings) ? (await coordinator.stats()).deletingBytes : 0;
   }
 
   async lend<T>(job: () => Promise<T>, bytes: number): Promise<T | undefined> {
@@ -160,8 +187,8 @@ export class GarbageWatch implements Room {
 
   /** Remote objects take no room here, and a backup in another process cannot hold them open: they keep their grace. */
   #allowanceBytes(): number {
-    const { environment, descriptor, reserve } = this.#parts;
-    if (descriptor.module !== DIRECTORY_MODULE) return Infinity;
+    const { environment, descriptor, reserve, settings } = this.#parts;
+    if (descriptor.module !== DIRECTORY_MODULE || keepsDumps(settings)) return Infinity;
     if (isDiskFull(this.#writer?.lane.failure) || reserve?.isLentToJob === true || reserve?.isFull() === true) return 0;
     return Math.min(ALLOWANCE_BYTES, environment.freeBytes?.(String(descriptor.options['root'])) ?? Infinity);
   }

@@ -4,7 +4,6 @@
  */
 import { alignUp } from '../../base/bytes.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
-import { warn } from '../../errors/warnings.ts';
 import { MIB } from '../../limits/limits.ts';
 import { RESERVE_BYTES } from '../directory/reserve-file.ts';
 import type { Reserve } from './reserve.ts';
@@ -23,7 +22,6 @@ export class ReserveSize {
   readonly #reserve: Reserve;
   readonly #coordinator: Coordinator;
   readonly #grows: boolean;
-  #owesWarning: boolean;
   #wantedBytes = RESERVE_BYTES;
   /** The largest flushed segment. */
   #flushBytes = MIB;
@@ -31,9 +29,8 @@ export class ReserveSize {
   #listedBytes = 0;
 
   /** `grows`: the option `growReserve`. */
-  constructor(reserve: Reserve, coordinator: Coordinator, grows: boolean | undefined) {
-    this.#grows = grows ?? true;
-    this.#owesWarning = grows === undefined;
+  constructor(reserve: Reserve, coordinator: Coordinator, grows: boolean) {
+    this.#grows = grows;
     this.#reserve = reserve;
     this.#coordinator = coordinator;
   }
@@ -65,15 +62,7 @@ export class ReserveSize {
   }
 
   async #grow(bytes: number): Promise<void> {
-    const before = Math.max(RESERVE_BYTES, this.#reserve.bytes);
     await this.#reserve.growTo(bytes, this.#flushBytes + Math.min(this.#flushBytes, SPARE_BYTES_MAX));
-    if (!this.#owesWarning || this.#reserve.bytes <= before || this.#isRoomy()) return;
-    this.#owesWarning = false;
-    warn(
-      'MILLRACE_RESERVE_GROWN',
-      `millrace sets ${Math.ceil(this.#reserve.bytes / MIB)} MiB aside on a disk with less than 1 GiB free, so that ` +
-        'it can free space when the disk is full: set growReserve to true to accept that, or to false to keep 1 MiB',
-    );
   }
 
   #isRoomy(): boolean {

@@ -4,6 +4,7 @@ import { chmodSync, chownSync, copyFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { inspect } from 'node:util';
+import pg from 'pg';
 import { checkPostgresOptions, type PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { openPostgresCoordinator } from '../../../src/backends/postgres/postgres-coordinator.ts';
 import { type Certificate, makeCertificate } from '../../support/certificates.ts';
@@ -11,6 +12,8 @@ import { run, until } from '../../support/child-processes.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
+
+type Login = pg.Connection & { sendSASLInitialResponseMessage(mechanism: string): void };
 
 const found = findPostgres();
 
@@ -28,6 +31,29 @@ test('settings come from the option, else the connection string, else the defaul
     code: 'ERR_MILLRACE_INVALID_ARGUMENT',
     message: /lock_timeout of connectionString/,
   });
+});
+
+test('a schema in the connection string must agree with the option', () => {
+  const check = (query: string, options?: PostgresOptions): string =>
+    checkPostgresOptions({ connectionString: `postgresql://127.0.0.1/x?${query}`, ...options }).schema;
+  const refused = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /must agree with option schema/ };
+  assert.throws(() => check('schema=public'), refused);
+  assert.throws(() => check('schema=shop', { schema: 'other' }), refused);
+  assert.deepEqual([check('schema=shop', { schema: 'shop' }), check('schema=millrace')], ['shop', 'millrace']);
+});
+
+test('a parameter for TLS that the driver would drop is refused, and those of other programs are not', () => {
+  const check = (query: string): unknown =>
+    checkPostgresOptions({ connectionString: `postgresql://127.0.0.1/x?${query}` });
+  for (const [query, message] of [
+    ['sslMode=require', /write sslmode/],
+    ['ssl-mode=REQUIRED', /write sslmode/],
+    ['useSSL=true', /use only ssl, sslmode/],
+    ['channelBinding=require', /write channel_binding/],
+    ['channel_binding=yes', /disable, prefer or require/],
+  ] as const)
+    assert.throws(() => check(query), { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message });
+  assert.ok(check('sslmode=require&uselibpqcompat=true&channel_binding=require&pgbouncer=true&connection_limit=1'));
 });
 
 describe('options beside a connection string', { skip: 'missing' in found && found.missing }, () => {
@@ -94,6 +120,17 @@ describe('options beside a connection string', { skip: 'missing' in found && fou
       assert.equal((await sessionOf({ connectionString, password: async () => 'of-mill' })).user, 'mill');
     }
     assert.equal((await sessionOf({ connectionString: url, password: '' })).user, 'postgres');
+  });
+
+  test('channel_binding binds the login to the certificate', async (t) => {
+    const sent = t.mock.method(pg.Connection.prototype as Login, 'sendSASLInitialResponseMessage');
+    const mechanismOf = async (query: string): Promise<unknown> => {
+      sent.mock.resetCalls();
+      await sessionOf({ connectionString: url + query, ssl: { rejectUnauthorized: false } });
+      return sent.mock.calls[0]?.arguments[0];
+    };
+    assert.equal(await mechanismOf('?channel_binding=require'), 'SCRAM-SHA-256-PLUS');
+    assert.equal(await mechanismOf(''), 'SCRAM-SHA-256');
   });
 
   test('database, user, host and port win', async () => {

@@ -151,11 +151,9 @@ describe('a store on the PostgreSQL of its host', { skip }, () => {
     }
   });
 
-  test('a LATIN1 database is warned of, and a name that it lacks fails only its own call', async (t) => {
+  test('a name that a LATIN1 database lacks fails only its own call', async (t) => {
     await server.script(`CREATE DATABASE latin TEMPLATE template0 ENCODING 'LATIN1'`);
-    const warn = t.mock.method(process, 'emitWarning', () => undefined);
     const store = await openStore(t, { database: 'latin' });
-    assert.deepEqual(warn.mock.calls[0]?.arguments[1], { code: 'MILLRACE_DATABASE_ENCODING' });
     const stream = await store.stream('Köln');
     const refused = { code: 'ERR_MILLRACE_REFUSED', message: /UTF8 database/ };
     const batch = (name: string): Promise<number[]> =>

@@ -98,11 +98,3 @@ test('a directory that the caller names is never taken for a temporary one', asy
   await assert.rejects(open(dir, { temporary: true }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'temporary'));
   assert.ok(existsSync(join(dir, 'STORE')));
 });
-
-test(':memory: is a directory, with a warning that names the option', (t) => {
-  const { parent } = new StoreFolder(t);
-  const args = nodeArguments(`await (await open(':memory:')).close()`);
-  const { stderr } = spawnSync(process.execPath, args, { cwd: parent, encoding: 'utf8' });
-  assert.match(stderr, /MILLRACE_NOT_IN_MEMORY.*temporary: true/);
-  assert.ok(existsSync(join(parent, ':memory:', 'STORE')));
-});

@@ -1,65 +1,68 @@
 import assert from 'node:assert/strict';
-import { EventEmitter, once } from 'node:events';
-import { createServer, type IncomingMessage } from 'node:http';
+import { once } from 'node:events';
+import { existsSync, renameSync } from 'node:fs';
+import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
-import type { ObjectEntry } from '../../../src/object/object-store.ts';
+import { open } from '../../../src/index.ts';
 import { s3 } from '../../../src/s3.ts';
 import { openGateway } from '../../object/s3/gateway-fixture.ts';
-import { until } from '../../support/child-processes.ts';
-import { SINGLE_THREAD } from '../../support/single-thread.ts';
-import { assertWhole, fill, Site } from './ownership-site.ts';
+import { sharedStores } from '../../support/shared-stores.ts';
+import { coded } from '../../support/test-store.ts';
+import { assertWhole, fill, filled, Site } from './ownership-site.ts';
 
-for (const kind of ['bucket', 'directory']) {
-  test(`only a new store warns of another store's segments in its ${kind}`, async (t) => {
+const OCCUPIED = coded('ERR_MILLRACE_NOT_OWNER', "another store's segments, such as segments/", 'location of its own');
+
+for (const kind of ['bucket', 'directory', 'diskless store']) {
+  test(`a lost directory does not start empty beside the segments of its ${kind}`, async (t) => {
     const objects = kind === 'bucket' ? { objects: s3((await openGateway(t)).options) } : {};
-    const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-    const warnings = (): string[] =>
-      mock.calls.map((call) => JSON.stringify(call.arguments)).filter((text) => text.includes('FOREIGN_SEGMENTS'));
+    const options = {
+      ...objects,
+      ...(kind === 'diskless store' && { wal: false as const, diskless: { interval: 1 } }),
+    };
     const site = new Site(t);
-    await fill(site.open(objects));
-    assert.deepEqual(warnings(), []);
-    const second = { ...objects, dir: site.beside('second') };
-    const store = await site.open(second);
-    await until('the warning', async () => warnings().length > 0);
-    await fill(Promise.resolve(store));
-    for (const options of [objects, second]) await assertWhole(site.open(options));
-    assert.equal(warnings().length, 1);
-    assert.match(warnings().join(), /another store's segments, such as segments\//);
+    await fill(site.open(options));
+    renameSync(site.dir, site.beside('unmounted'));
+    await assert.rejects(site.open(options), OCCUPIED);
+    assert.equal(existsSync(site.dir), false);
+    renameSync(site.beside('unmounted'), site.dir);
+    await assertWhole(site.open(options));
   });
 }
 
-test('open and close do not wait for the listing, which still tells own segments from foreign ones', async (t) => {
-  const foreign = 'segments/0000000000000009-000000000000.seg';
-  // A bounded wait would never end.
-  const site = new Site(t, { ...SINGLE_THREAD, timers: { ...SINGLE_THREAD.timers, after: () => () => undefined } });
-  const { mock } = t.mock.method(process, 'emitWarning', () => undefined);
-  const events = new EventEmitter();
-  async function* lateListing(): AsyncGenerator<ObjectEntry> {
-    await once(events, 'closed');
-    for (const key of [...site.segments(), foreign]) yield { key, bytes: 4096, modifiedAt: 0 };
-  }
-  t.mock.method(DirectoryObjectStore.prototype, 'list', lateListing, { times: 1 });
+test('a temporary store, and one that was there before the segments, open beside them', async (t) => {
+  const site = new Site(t);
+  const early = { dir: site.beside('early') };
+  await (await site.open(early)).close();
   await fill(site.open());
-  events.emit('closed');
-  await until('the warning', async () => mock.callCount() > 0);
-  assert.ok(String(mock.calls[0]?.arguments[0]).includes(foreign));
+  await fill(site.open(early));
+  await fill(open({ temporary: true, objects: site.objects }));
+  for (const options of [{}, early]) await assertWhole(site.open(options));
 });
 
-test('a listing that hangs is given up, so that it does not keep the process alive', async (t) => {
-  const waits: (() => void)[] = [];
-  const after = (_delay: number, end: () => void) => (waits.push(end), () => undefined);
-  const site = new Site(t, { ...SINGLE_THREAD, timers: { ...SINGLE_THREAD.timers, after } });
-  const server = createServer();
+test('an empty coordinator is refused beside segments, and changes nothing there', async (t) => {
+  const site = await filled(t);
+  const before = site.files();
+  await assert.rejects(open({ ...(await sharedStores()).options, objects: site.objects }), OCCUPIED);
+  assert.deepEqual(site.files(), before);
+});
+
+test('an outage keeps out only a new store, and one that may not list opens', async (t) => {
+  let status = 503;
+  const server = createServer((_request, response) => {
+    response.writeHead(status).end(`<Error><Code>${status === 403 ? 'AccessDenied' : 'SlowDown'}</Code></Error>`);
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close());
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const asked = once(server, 'request');
-  await site.open({ objects: s3({ ...(await openGateway(t)).options, endpoint, requestTimeout: 600_000 }) });
-  const [{ socket }] = (await asked) as [IncomingMessage];
-  server.on('request', (_request, response) => response.writeHead(403).end());
-  assert.notEqual(waits.length, 0);
-  for (const end of waits.splice(0)) end();
-  await until('the end of the connection', async () => socket.destroyed);
+  const credentials = { accessKeyId: 'dummy', secretAccessKey: 'dummy' };
+  const options = { objects: s3({ bucket: 'bucket', endpoint, credentials, attempts: 1 }) };
+  const site = new Site(t);
+  await assert.rejects(site.open(options), coded('ERR_MILLRACE_UNAVAILABLE'));
+  status = 403;
+  await (await site.open(options)).close();
+  status = 503;
+  const store = await site.open(options);
+  assert.deepEqual(await store.streams(), []);
+  await store.close();
 });

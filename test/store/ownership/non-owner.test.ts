@@ -157,16 +157,20 @@ suite('what it wrote before a restart', () => {
   });
 });
 
-test('kept garbage and its missed deadline are reported', async (t) => {
-  const site = await unclaimed(t);
+test('a store that loses its objects while it runs reports kept garbage and its missed deadline', async (t) => {
+  const site = await filled(t);
   let ahead = 0;
   const clock = { ...systemClock, now: () => Date.now() + ahead, monotonic: () => systemClock.monotonic() + ahead };
   const store = await openIn({ ...systemEnvironment, clock }, { dir: site.dir, objects: site.objects });
   t.after(() => store.close());
-  await once(store, 'deletionFailed');
+  store.on('deletionFailed', () => undefined);
   const bytes = store.stats().objects.committedBytes;
-  await (await store.stream('s', { deletionDeadline: 60_000 })).trim(10);
+  const stream = await store.stream('s');
+  await stream.configure({ deletionDeadline: 60_000 });
+  await (await site.open({ dir: site.copy(), takeOver: true, compaction: false })).close();
+  await stream.trim(10);
   ahead = 120_000;
+  await store.compact().catch(() => undefined);
   const told = once(store, 'deletionFailed');
   assert.ok(NOT_OWNER((await store.compact()).deletionError));
   assert.ok(NOT_OWNER((await told)[0]));

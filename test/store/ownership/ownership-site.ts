@@ -103,7 +103,7 @@ export async function assertNotOwner(opening: Promise<Store>, reason: string = '
 export async function deleteAll(opening: Promise<Store>): Promise<void> {
   const store = await opening;
   store.on('deletionFailed', () => undefined);
-  const stream = await store.stream('s', { deletionDeadline: 60_000 });
+  const stream = await store.stream('s');
   await stream.append('trial');
   await store.flush();
   await store.compact({ force: true });

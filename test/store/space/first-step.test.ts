@@ -141,15 +141,14 @@ test('a store with a small reserve keeps the room for its next flushes', async (
   assert.equal(machine.usedBytes(RESERVE), MIB);
 });
 
-test('growth on a small disk warns once unless it was asked for, and growReserve false undoes it', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning', () => undefined);
+test('the reserve grows on a small disk, and growReserve false undoes it', async () => {
   const machine = new Machine(64 * MIB);
-  const after = async (options: Partial<OpenOptions>): Promise<number[]> => {
+  const after = async (options: Partial<OpenOptions>): Promise<number> => {
     await machine.life(writeShared, options);
-    return [machine.usedBytes(RESERVE) / MIB, warn.mock.callCount()];
+    return machine.usedBytes(RESERVE) / MIB;
   };
-  assert.deepEqual(await after({ growReserve: true }), [3, 0]);
-  assert.deepEqual(await after({ growReserve: false }), [1, 0]);
-  assert.deepEqual(await after({}), [3, 1]);
-  assert.deepEqual(warn.mock.calls[0]?.arguments[1], { code: 'MILLRACE_RESERVE_GROWN' });
+  assert.deepEqual(
+    [await after({ growReserve: true }), await after({ growReserve: false }), await after({})],
+    [3, 1, 3],
+  );
 });
