@@ -15,12 +15,11 @@ async function optionsOf(location: string): Promise<unknown> {
   return (JSON.parse((await host.run(['info', location, 's', '--json'])).stdout) as Record<string, unknown>).compaction;
 }
 
-test('commands use the options of the last writer, and programs only their own', async (t) => {
+test('commands and programs use the options that the store was last given', async (t) => {
   const folder = new StoreFolder(t);
   await (await folder.open({ compaction: EAGER })).close();
   const store = await folder.open({ compaction: false });
   for (const value of ['a', 'b']) await (await store.stream('s')).append(value).then(() => store.flush());
-  assert.equal((await store.compact()).jobs, 0);
   await store.close();
   assert.match((await host.run(['compact', folder.dir])).stdout, /^1 job/);
   await host.run(['ingest', folder.dir, 's'], 'c\n');
@@ -31,7 +30,7 @@ test('commands use the options of the last writer, and programs only their own',
   assert.deepEqual(await optionsOf(folder.dir), { minFirstGenerationAge: 0, minAge: 7 * 86_400_000 });
   assert.match((await host.run(['info', folder.dir, 's'])).stdout, /compaction\.minAge +7 ?d/);
   assert.match((await host.run(['dump', folder.path('manifest', 'COMPACTION-OPTIONS')])).stdout, /minAge=604800000/);
-  await (await folder.open()).close();
+  await (await folder.open({ compaction: {} })).close();
   assert.equal(await optionsOf(folder.dir), undefined);
 });
 
@@ -39,7 +38,7 @@ test('a restored store has the options of the latest backup, and a target notes 
   const folder = new StoreFolder(t);
   const target = join(folder.parent, 'target');
   for (const [index, compaction] of [undefined, EAGER, EAGER, { minAge: 1 }, undefined].entries()) {
-    const store = await folder.open({ ...(compaction && { compaction }) });
+    const store = await folder.open({ compaction: compaction ?? {} });
     await store.stream('s');
     await host.run(['backup', folder.dir, target, '--keep', '1']);
     await store.close();

@@ -23,5 +23,3 @@ export function checkParameters(command: Command): void {
     throw usageError(`--coordinator has ${what}: ${nearest === undefined ? 'remove it' : `write ${nearest}`}`);
   }
 }
-
-export { checkParameters as warnOfParameters };

@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { silence } from '../../errors/warnings.ts';
-import { warnOfParameters } from './coordinator-parameters.ts';
+import { checkParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
 import { withLockTimeout } from './lock-timeout.ts';
 import { applyMemoryBudget } from './memory-budget.ts';
@@ -80,7 +80,7 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     .configureOutput({ outputError: () => undefined })
     .exitOverride()
     .hook('preAction', applyMemoryBudget)
-    .hook('preAction', (_, command) => warnOfParameters(command))
+    .hook('preAction', (_, command) => checkParameters(command))
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);
