@@ -1,7 +1,7 @@
 /** Histories that random ones reach too rarely for the gate. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StreamOptions } from '../../src/index.ts';
+import type { StreamChanges } from '../../src/stream/stream-options.ts';
 import { type Batch, DAY, HOUR, MINUTE, type Name, type Step, YEAR } from './history.ts';
 import { LATE_DEADLINES } from './late-deadline.ts';
 import { Machine } from './machine.ts';
@@ -21,7 +21,7 @@ const tenKeys = append('keyed', { count: 10, key: 0 });
 const hours: Step = { do: 'pass', time: 3 * HOUR };
 
 /** `packed` never has a deadline; `options` are those of the other streams. */
-const CASES: Record<string, { steps: Step[]; options?: StreamOptions }> = {
+const CASES: Record<string, { steps: Step[]; options?: StreamChanges }> = {
   'a stream deleted before its flush is erased from a shared segment': {
     steps: [append('plain'), append('packed'), { do: 'delete', stream: 'plain' }],
   },

@@ -22,14 +22,14 @@ test('keyCompaction refuses wrong and contradictory times', () => {
 });
 
 test('keyCompaction without a time clears the setting', () => {
-  for (const keyCompaction of [null, {}, { minLag: 0 }]) {
+  for (const keyCompaction of [null, { minLag: 0, tombstoneRetention: null }]) {
     assert.deepEqual(configOf({ keyCompaction }, timed), configOf({}));
   }
 });
 
 test('flags change single times, and HTTP takes durations', () => {
-  const flags = streamOptionsOf({ maxCompactionLag: 9, tombstoneRetention: 'none' }, timed);
-  assert.deepEqual(flags, { keyCompaction: { minLag: 5, maxLag: 9 } });
-  const { options } = settingsOf({ keyCompaction: { minLag: '1s', maxLag: 'none' } });
-  assert.deepEqual(configOf(options, timed).keyCompaction, { minLag: 1_000 });
+  const flags = streamOptionsOf({ maxCompactionLag: 9, tombstoneRetention: 'none' });
+  assert.deepEqual(configOf(flags, timed).keyCompaction, { minLag: 5, maxLag: 9 });
+  const options = settingsOf({ keyCompaction: { minLag: '1s', maxLag: 'none' } });
+  assert.deepEqual(configOf(options, timed).keyCompaction, { minLag: 1_000, tombstoneRetention: 0 });
 });
