@@ -17,6 +17,11 @@ export async function syncAsReader(fileSystem: FileSystem, file: FileHandle): Pr
   }
 }
 
+/** Whether a sync has failed for the disk's sake, and not because this process may not sync. */
+export function isFailedSync(error: unknown): boolean {
+  return isSystemError(error, 'EIO', 'ENOSPC', 'EDQUOT');
+}
+
 /** Whether the disk is known to differ from the page cache in that range. It takes direct I/O to know. */
 export async function isOnlyCached(
   fileSystem: FileSystem,

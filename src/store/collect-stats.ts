@@ -45,6 +45,7 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     housekeeping: housekeeping && { ...housekeeping },
     background: parts.background.stats(),
     ...(parts.replica && { replica: parts.replica.stats() }),
+    ...(parts.followed?.failure && { readFailure: parts.followed.failure.code }),
     ownership: writer && {
       ...parts.collector.ownership,
       ...(parts.replica?.isReplaced === true && { isOwner: false }),

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { bytesEqual, PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';
 import { systemPlatform } from '../base/platform.ts';
-import { syncAsReader } from '../base/reader-sync.ts';
+import { isFailedSync, syncAsReader } from '../base/reader-sync.ts';
 import { inSlices } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -11,6 +11,7 @@ import { slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { LiveLane } from './live-lane.ts';
 import type { Image, LiveSlot } from './live-slot.ts';
+import { fileError } from './recovery.ts';
 import type { FoundBlock } from './scan.ts';
 import { type LanePlace, slotFileName } from './slot-files.ts';
 import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING } from './slot-format.ts';
@@ -74,6 +75,8 @@ export class LaneFollower {
         const last = copy.chain.at(-1);
         if (last === undefined || last === this.#synced.get(copy)) continue;
         await syncAsReader(this.#place.fileSystem, file).catch((error: unknown) => {
+          // A store stays readable for a process that is not allowed to sync it.
+          if (!isFailedSync(error)) return;
           this.#failed = { filling: last.slotSequence, error };
           throw error;
         });
@@ -159,6 +162,7 @@ export class LaneFollower {
     const { lane, storeId } = this.#place;
     const isPlaced = header.lane === lane && header.slotIndex === slotIndex && bytesEqual(header.storeId, storeId);
     if (isSound && isPlaced && header.version <= SLOT_VERSION_GROWING) return;
-    throw new Error(`${file.path} is corrupt, misplaced or of a newer release`);
+    if (isSound && isPlaced) throw fileError(file.path, 'F4', 'too-new');
+    throw new Error(`${file.path} is corrupt or misplaced`);
   }
 }

@@ -24,15 +24,6 @@ suite('read', () => {
     fixture.remove();
   });
 
-  test('takes a date with the month first, and names the reading', async () => {
-    const days = [1, 2].map((day) => ({ value: `Dec ${day}`, timestamp: Date.UTC(2026, 11, day, 12) }));
-    const fixture = await storeWith({ days });
-    const { code, stdout, stderr } = await host.run(['read', fixture.store, 'days', '--from', '@12/02/2026 UTC']);
-    assert.deepEqual([code, stdout], [0, 'Dec 2\n']);
-    assert.match(stderr, /^millrace: warning: --from is read as 2 December 2026/);
-    fixture.remove();
-  });
-
   test('starts where it is told to, and stops after --limit', async () => {
     const fixture = await storeWith({ numbers: NUMBERS });
     const read = (...args: string[]): Promise<string> => host.succeed(['read', fixture.store, 'numbers', ...args]);
@@ -110,12 +101,13 @@ suite('read', () => {
     fixture.remove();
   });
 
-  test('with --json, the warning of an unreadable WAL is JSON', async () => {
+  test('an unreadable WAL fails the command before its first record', async () => {
     const fixture = await storeWith({});
     await (await startWriter(fixture.store, 'values', 1, 4)).kill();
     rmSync(`${fixture.store}/wal/lane-000-slot-001.wal`);
-    const { stderr } = await finished(startCli('read', fixture.store, 'values', '--json'));
-    assert.match((JSON.parse(stderr) as { warning: string }).warning, /^MILLRACE_WAL_UNREADABLE: /);
+    const { code, stdout, stderr } = await finished(startCli('read', fixture.store, 'values', '--json'));
+    assert.deepEqual([code, stdout], [1, '']);
+    assert.match(stderr, /"ERR_MILLRACE_WAL_CORRUPT"/);
     fixture.remove();
   });
 

@@ -4,8 +4,7 @@
  */
 import { messageOf } from '../../base/any-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
-import { isOnlyCached, syncAsReader } from '../../base/reader-sync.ts';
-import { isSystemError } from '../../base/system-error.ts';
+import { isFailedSync, isOnlyCached, syncAsReader } from '../../base/reader-sync.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { type LoadedManifest, loadManifest } from './manifest.ts';
@@ -58,7 +57,7 @@ export class DurableLog {
     try {
       await syncAsReader(this.#fileSystem, file);
     } catch (error) {
-      if (isSystemError(error, 'EIO', 'ENOSPC', 'EDQUOT')) {
+      if (isFailedSync(error)) {
         // The error may be that of a block which was written during the sync.
         this.#fail(file, file.sizeSync(), messageOf(error));
         return false;

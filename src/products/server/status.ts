@@ -11,11 +11,12 @@ export function getHealth(exchange: Exchange): void {
   else exchange.json({ status: 'failed', code }, 503);
 }
 
-/** Whether requests should come here: not while the server stops, and not once the store refuses appends. */
+/** Whether requests should come here: not while the server stops, and not while the store refuses appends or reads. */
 export function getReadiness(exchange: Exchange): void {
   const { store, stopping } = exchange.context;
   store.replicaControl?.probe();
-  const failure = stopping.aborted ? undefined : (store.stats().wal?.failure ?? store.failure?.code);
+  const stats = stopping.aborted ? undefined : store.stats();
+  const failure = stats && (stats.wal?.failure ?? store.failure?.code ?? stats.readFailure);
   // The message names the database, and this route takes no token.
   const why = store.failure?.details.reason === 'rolled back' ? { reason: 'rolled back' } : {};
   if (!stopping.aborted && failure === undefined) exchange.json({ status: 'ready' });

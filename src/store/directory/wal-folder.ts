@@ -3,7 +3,7 @@
  * ones. By then all that the old files held is in segments: losing them late or early makes no difference, mixing them
  * with the new ones would.
  */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
@@ -11,7 +11,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { isCleanMarkName } from '../../wal/clean-mark.ts';
 import { createSlotFiles, parseSlotFileName, slotFileName } from '../../wal/slot-files.ts';
-import { SESSION_TOKEN, type StorePaths } from './paths.ts';
+import { SESSION_TOKEN, type StorePaths, storePaths } from './paths.ts';
 
 /** Puts files of `geometry`, empty, in the place of the present ones, which must hold nothing of value. */
 export async function replaceWalFolder(
@@ -47,11 +47,16 @@ export async function replaceWalFolder(
   removeFolder(fileSystem, paths.walOld);
 }
 
+/** Between the two renames there is no folder of the right name. The new one is complete then, and holds no record. */
+export function isBeingReplaced(fileSystem: FileSystem, walDirectory: string): boolean {
+  if (fileSystem.statSync(walDirectory) !== undefined) return false;
+  return fileSystem.statSync(storePaths(dirname(walDirectory)).walOld) !== undefined;
+}
+
 /** At open: finishes a replacement that a crash cut short, or takes it back, and clears what else it left. */
 export function settleWalFolder(fileSystem: FileSystem, paths: StorePaths): void {
   const isThere = (path: string): boolean => fileSystem.statSync(path) !== undefined;
-  // Only between the two renames is there no folder of the right name; the new one is complete then.
-  if (!isThere(paths.wal) && isThere(paths.walOld)) {
+  if (isBeingReplaced(fileSystem, paths.wal)) {
     fileSystem.renameSync(isThere(paths.walNew) ? paths.walNew : paths.walOld, paths.wal);
     fileSystem.syncDirectorySync(paths.root);
   }

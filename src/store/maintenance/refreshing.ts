@@ -22,7 +22,7 @@ export interface RefreshingParts {
   readonly followers: Pick<Followers, 'wakeAll'>;
   readonly removals: Removals;
   /** A followed WAL wakes the followers of the streams that have changed, so the watcher need not ask for all. */
-  readonly followed?: object | undefined;
+  readonly followed?: { readonly failure: MillraceError | undefined } | undefined;
   readonly watcher?: Watcher | undefined;
 }
 
@@ -51,6 +51,8 @@ export class Refreshing {
   /** Throws what keeps this process from seeing anything new. */
   check(): void {
     if (this.#isStale) throw this.#error;
+    const failure = this.#parts.followed?.failure;
+    if (failure !== undefined) throw failure;
   }
 
   async #look({ clock }: Background): Promise<void> {

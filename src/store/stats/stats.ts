@@ -26,6 +26,8 @@ export interface StoreStats {
     /** Their size, as it counts towards the bound of 256 MiB. */
     readonly bytes: number;
   };
+  /** The code with which reads fail while a read-only store cannot read the WAL; absent otherwise. */
+  readonly readFailure?: string;
   /** The ring; `undefined` in a read-only store. */
   readonly ring:
     | {
@@ -116,7 +118,7 @@ export interface ReplicaStats {
   readonly lag: number;
   /** The number of the latest point; `undefined` until this process has written one. */
   readonly point: number | undefined;
-  /** The number of the point that `restoreIfMissing` restored as the store was opened, if it did. */
+  /** The number of the point that was restored as the store was opened, if any was. */
   readonly restored: number | undefined;
   /** Points written since the store was opened. */
   readonly points: number;

@@ -6,26 +6,28 @@ import type { LogFollower } from '../../coordinator/following-ledger.ts';
 import { replacedError } from '../../coordinator/manifest/continuity.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
-import { warn } from '../../errors/warnings.ts';
+import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import { watchCleanMark } from '../../wal/clean-mark.ts';
 import { LaneFollower } from '../../wal/lane-follower.ts';
 import { existingGeometry, type LanePlace } from '../../wal/slot-files.ts';
 import { sameGeometry } from '../config/geometry.ts';
+import { isBeingReplaced } from '../directory/wal-folder.ts';
 import { lanesOf } from '../recovery/lane-recovery.ts';
 import { LANE } from '../recovery/open-log.ts';
 import { FollowedLane } from './followed-lane.ts';
 import type { FollowedStreams } from './followed-streams.ts';
+import { walFailure } from './wal-failure.ts';
 
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /**
  * A race with the writer cannot stop that many passes in a row for the same reason. The second finds the block that the
  * first has missed, unless the writer has reused its slot, and then the manifest of the third has the flush.
  */
-const PASSES_TO_WARN = 3;
+const PASSES_TO_FAIL = 3;
 
 interface Stop {
-  readonly problem: string;
+  readonly error: unknown;
   /** How many in a row it has stopped. */
   readonly passes: number;
 }
@@ -43,16 +45,16 @@ export class FollowedLog implements LogFollower {
   #earlierStops = new Map<number, Stop>();
   /** The streams that the manifest has changed since the last pass. */
   #changed = new Set<number>();
-  #isUnreadable = false;
+  #failure: MillraceError | undefined;
 
   constructor(place: Omit<LanePlace, 'lane'>, streams: FollowedStreams) {
     this.#place = place;
     this.streams = streams;
   }
 
-  /** Whether a lane cannot be followed to its end. */
-  get isUnreadable(): boolean {
-    return this.#isUnreadable;
+  /** Set while a lane cannot be followed to its end. What lies behind may append to any stream, or truncate it. */
+  get failure(): MillraceError | undefined {
+    return this.#failure;
   }
 
   /** Of the blocks that are in memory. */
@@ -66,6 +68,7 @@ export class FollowedLog implements LogFollower {
     this.#earlierStops = this.#stops;
     this.#stops = new Map();
     await this.#attempt(LANE, async () => {
+      if (isBeingReplaced(fileSystem, directory)) return;
       const { modifiedAt } = fileSystem.statSync(directory) ?? {};
       const numbers = [LANE, ...lanesOf(fileSystem, directory).keys()];
       const stamp = JSON.stringify([modifiedAt, numbers, existingGeometry(fileSystem, directory, LANE)]);
@@ -105,7 +108,7 @@ export class FollowedLog implements LogFollower {
       });
     }
     this.#judge();
-    return released.length > 0 || [...this.#stops.values()].some(({ passes }) => passes === PASSES_TO_WARN - 1);
+    return released.length > 0 || [...this.#stops.values()].some(({ passes }) => passes === PASSES_TO_FAIL - 1);
   }
 
   checkFiles(): void {
@@ -153,16 +156,17 @@ export class FollowedLog implements LogFollower {
       await work();
     } catch (error) {
       if (this.#stops.has(lane)) return;
-      const [problem, earlier] = [messageOf(error), this.#earlierStops.get(lane)];
-      this.#stops.set(lane, { problem, passes: earlier?.problem === problem ? earlier.passes + 1 : 1 });
+      const earlier = this.#earlierStops.get(lane);
+      const isSame = earlier !== undefined && messageOf(earlier.error) === messageOf(error);
+      this.#stops.set(lane, { error, passes: isSame ? earlier.passes + 1 : 1 });
     }
   }
 
   #judge(): void {
-    const problem = [...this.#stops.values()].find(({ passes }) => passes >= PASSES_TO_WARN)?.problem;
-    if (problem !== undefined && !this.#isUnreadable) {
-      warn('MILLRACE_WAL_UNREADABLE', `the WAL cannot be read, so newer records appear only once flushed: ${problem}`);
-    }
-    this.#isUnreadable = problem !== undefined;
+    const stop = [...this.#stops.values()].find(({ passes }) => passes >= PASSES_TO_FAIL);
+    if (this.#stops.size === 0) this.#failure = undefined;
+    if (stop === undefined) return;
+    this.#failure = walFailure(this.#place.directory, stop.error);
+    this.streams.followers.wakeAll();
   }
 }

@@ -116,10 +116,10 @@ for (const ending of ['close', 'appends'] as const) {
     await store.close().catch((error: unknown) => assert.ok(fenced(error), String(error)));
     await refused;
     assert.deepEqual(listing(folder.path('wal')), before);
-    const flushed = await texts((await (await folder.open({ readOnly: true })).stream('a')).read());
-    assert.deepEqual(flushed, ['acknowledged', ...late.slice(0, flushed.length - 1)]);
     remove(folder.path('wal'));
     renameSync(join(folder.parent, 'wal'), folder.path('wal'));
+    const flushed = await texts((await (await folder.open({ readOnly: true })).stream('a')).read());
+    assert.deepEqual(flushed, ['acknowledged', ...late.slice(0, flushed.length - 1)]);
     assert.equal(await (await (await folder.open()).stream('a')).append('next'), flushed.length);
   });
 }

@@ -14,7 +14,7 @@ import { coded, numbered, SMALL_WAL, texts } from '../../support/test-store.ts';
 
 const DIR = '/store';
 const FIRST_SLOT = `${DIR}/wal/lane-000-slot-000.wal`;
-const UNREADABLE = 'MILLRACE_WAL_UNREADABLE';
+const CORRUPT = 'ERR_MILLRACE_WAL_CORRUPT';
 const MIB = 1024 * 1024;
 
 function openWriter(fileSystem: SimulatedDisk, wal: WalOptions = {}): Promise<Store> {
@@ -127,7 +127,7 @@ test('what a reader shows of a writer that was killed before its sync survives a
   assert.deepEqual(await afterCut(), ['unsynced']);
 });
 
-test('after a failed sync a reader warns, does not sync again, and goes on behind the flush', async (t) => {
+test('after a failed sync a reader fails, does not sync again, and goes on behind the flush', async (t) => {
   const { disk, writer, stream, reader, poll, warnings } = await start(t);
   await stream.append('synced');
   await poll();
@@ -135,45 +135,96 @@ test('after a failed sync a reader warns, does not sync again, and goes on behin
   let syncs = 0;
   disk.onCall = ({ operation }) => (operation === 'sync' && ++syncs === 1 ? { error: 'EIO' } : undefined);
   for (let round = 0; round < 3; round += 1) await poll();
-  assert.deepEqual([await valuesIn(reader), syncs, warnings], [['synced'], 1, [UNREADABLE]]);
+  await assert.rejects(valuesIn(reader), coded('ERR_MILLRACE_READ_FAILED', 'EIO'));
+  assert.deepEqual([syncs, warnings], [1, []]);
   await writer.flush();
   await stream.append('later');
   await poll();
   assert.deepEqual(await valuesIn(reader), ['synced', 'doubtful', 'later']);
 });
 
-for (const [what, spoil, values, warns] of [
-  ['a torn last write', (disk) => disk.flipBit(FIRST_SLOT, 3 * 4096 + 70, 0), ['flushed', 'x', 'y'], false],
-  ['a corrupt block', (disk) => disk.flipBit(FIRST_SLOT, 2 * 4096 + 70, 0), ['flushed', 'x'], true],
-  ['a truncated file', (disk) => disk.put(FIRST_SLOT, disk.contentOf(FIRST_SLOT).slice(0, 8192)), ['flushed'], true],
+test('a reader that may not sync shows the records all the same', async (t) => {
+  const { disk, stream, reader, poll } = await start(t);
+  await stream.append('acknowledged');
+  disk.onCall = ({ operation }) => (operation === 'sync' ? { error: 'EACCES' } : undefined);
+  await poll();
+  assert.deepEqual(await valuesIn(reader), ['acknowledged']);
+});
+
+/** Stream `a` has a flushed record, and three in the first slot. */
+async function withUnflushed(t: TestContext): ReturnType<typeof start> {
+  const started = await start(t);
+  await started.writer.feed('all', { prefix: '' });
+  for (const name of ['a', 'b']) {
+    await (await started.writer.stream(name)).append('flushed');
+    await started.writer.flush();
+  }
+  await started.poll();
+  for (const value of ['x', 'y', 'z']) await started.stream.append(value);
+  return started;
+}
+
+test('a reader ends in front of a torn last write, as recovery does', async (t) => {
+  const { disk } = await withUnflushed(t);
+  disk.flipBit(FIRST_SLOT, 3 * 4096 + 70, 0);
+  assert.deepEqual(await valuesIn((await openReader(disk, DIR)).store), ['flushed', 'x', 'y']);
+});
+
+for (const [what, spoil, code] of [
+  ['a corrupt block', (disk) => disk.flipBit(FIRST_SLOT, 2 * 4096 + 70, 0), CORRUPT],
+  ['a truncated file', (disk) => disk.put(FIRST_SLOT, disk.contentOf(FIRST_SLOT).slice(0, 8192)), CORRUPT],
   [
     'a zeroed first block',
     (disk) => disk.put(FIRST_SLOT, disk.contentOf(FIRST_SLOT).slice().fill(0, 4096, 8192)),
-    ['flushed'],
-    true,
+    CORRUPT,
   ],
-  ['a missing file', (disk) => disk.removeSync(FIRST_SLOT), ['flushed'], true],
+  ['a missing file', (disk) => disk.removeSync(FIRST_SLOT), CORRUPT],
   [
     'a forbidden folder',
     (disk) => (disk.onCall = ({ path }) => (path.includes('/wal') ? { error: 'EACCES' } : undefined)),
-    ['flushed'],
-    true,
+    'ERR_MILLRACE_DIRECTORY_UNUSABLE',
   ],
-] satisfies [string, (disk: SimulatedDisk) => unknown, string[], boolean][]) {
-  test(`a reader stops at ${what}, ${warns ? 'with one' : 'without a'} warning`, async (t) => {
-    const { disk, writer, stream, warnings } = await start(t);
-    for (const name of ['a', 'b']) {
-      await (await writer.stream(name)).append('flushed');
-      await writer.flush();
-    }
-    for (const value of ['x', 'y', 'z']) await stream.append(value);
+] satisfies [string, (disk: SimulatedDisk) => unknown, Parameters<typeof coded>[0]][]) {
+  test(`a reader fails at ${what}, and can still verify the segments`, async (t) => {
+    const { disk } = await withUnflushed(t);
     spoil(disk);
     const { store, poll } = await openReader(disk, DIR);
-    assert.deepEqual([await valuesIn(store), warnings], [values, warns ? [UNREADABLE] : []]);
+    await assert.rejects(valuesIn(store), coded(code));
     await poll();
-    assert.equal(warnings.length, Number(warns));
+    await assert.rejects(valuesIn(store), coded(code));
+    assert.deepEqual([store.stats().readFailure, (await store.verify()).problems], [code, []]);
   });
 }
+
+test('every kind of read fails while the WAL is forbidden', async (t) => {
+  const { disk, reader, poll, seen } = await withUnflushed(t);
+  const forbidden = coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'read access');
+  const feed = await reader.feed('all');
+  const followers = [seen, feed].map((source) => assert.rejects(texts(source.read({ follow: true })), forbidden));
+  disk.onCall = ({ path }) => (path.includes('/wal') ? { error: 'EACCES' } : undefined);
+  await poll().then(poll);
+  await Promise.all(followers);
+  for (const read of [
+    () => texts(seen.read({ reverse: true })),
+    () => texts(feed.read()),
+    () => seen.get(3),
+    () => seen.info(),
+    () => seen.offsets(),
+    () => feed.info(),
+    () => reader.unflushedRecords(),
+  ])
+    await assert.rejects(async () => read(), forbidden);
+  disk.onCall = undefined;
+  await poll();
+  assert.deepEqual([await valuesIn(reader), reader.stats().readFailure], [['flushed', 'x', 'y', 'z'], undefined]);
+});
+
+test('a WAL whose folder is being replaced is empty, and not lost', async (t) => {
+  const { disk, writer } = await withUnflushed(t);
+  await writer.close();
+  disk.renameSync(`${DIR}/wal`, `${DIR}/wal.old`);
+  assert.deepEqual(await valuesIn((await openReader(disk, DIR)).store), ['flushed', 'x', 'y', 'z']);
+});
 
 test('a reader goes on after a recovery that has lost a block which it had read', async (t) => {
   const { disk, writer, stream, reader, poll } = await start(t);
