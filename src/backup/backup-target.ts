@@ -9,23 +9,30 @@ import { describeDirectory } from '../object/directory-component.ts';
 import { DirectoryObjectStore } from '../object/directory-object-store.ts';
 import type { ObjectStoreComponent, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { makeParents, openFailure } from '../store/directory/birth.ts';
+import { copyMode } from '../base/copy-mode.ts';
 import { refuseInside } from '../store/directory/refuse-inside.ts';
 import { lockStore, type FencedLock } from '../store/directory/lock.ts';
 import { checkComponent, invalid, isDirectoryPath } from '../errors/argument-checks.ts';
 import { fencedFileSystem } from '../base/fenced-file-system.ts';
 import { fencedDescriptor } from '../store/ownership/guarded-objects.ts';
+import type { PathInput } from '../units/values.ts';
+import { toDirectory } from '../store/config/directory-option.ts';
 
 /** A directory, or an object store such as `s3({ bucket, prefix })` whose prefix nothing else uses. */
-export type BackupTarget = string | ObjectStoreComponent;
+export type BackupTarget = PathInput | ObjectStoreComponent;
+
+/** The same, once a file URL has become a path. */
+export type TargetPlace = string | ObjectStoreComponent;
 
 const TARGET = 'backup target must be a directory path or an object store';
 
 /** Runs `work` on the target. A write makes a directory that is missing, and keeps other writers out of it. */
 export async function withTarget<T>(
-  target: BackupTarget,
+  given: BackupTarget,
   access: 'read' | { readonly writtenBy: string },
   work: (place: BackupPlace) => Promise<T>,
 ): Promise<T> {
+  const target = toDirectory('backup target', given);
   const component = componentOf(target);
   const lock =
     typeof target === 'string' && access !== 'read' ? await claim(resolve(target), access.writtenBy) : undefined;
@@ -47,10 +54,10 @@ export async function withTarget<T>(
 
 /** What a target is, before anything in it is touched. */
 export function descriptorOf(target: BackupTarget): ObjectStoreDescriptor {
-  return componentOf(target).descriptor;
+  return componentOf(toDirectory('backup target', target)).descriptor;
 }
 
-function componentOf(target: BackupTarget): ObjectStoreComponent {
+function componentOf(target: TargetPlace): ObjectStoreComponent {
   if (typeof target === 'string') return describeDirectory(checkPath(target));
   checkComponent(TARGET, target);
   return target;
@@ -58,7 +65,7 @@ function componentOf(target: BackupTarget): ObjectStoreComponent {
 
 /** A directory is not made by looking into it. */
 function openTarget(
-  target: BackupTarget,
+  target: TargetPlace,
   component: ObjectStoreComponent,
   lock: FencedLock | undefined,
 ): Promise<BackupPlace['objects']> {
@@ -71,7 +78,7 @@ async function claim(root: string, store: string): Promise<FencedLock> {
   try {
     refuseInside(root);
     const made: string[] = [];
-    makeParents(new NodeFileSystem(unsyncedPlatform), root, made, store);
+    makeParents(new NodeFileSystem(unsyncedPlatform), root, made, store, copyMode(store));
     // Side by side: a later backup must not get the lock first, and whoever gets it needs the directory synced.
     const syncs = Promise.all(made.map((path) => syncDirectory(dirname(path), 'outside')));
     const [lock, synced] = await Promise.allSettled([lockStore(root), syncs]);

@@ -92,11 +92,11 @@ function sourceOf(subject: FlushedSubject): BackupSource {
     const sessions = log && readSessions({ ...log, paths });
     return sessions && ancestryOf(sessions, blocks, isCaptured);
   };
-  const flushed = async (into: ImageTarget, walProblem?: string): Promise<Instant> => {
+  const flushed = async (into: ImageTarget): Promise<Instant> => {
     await coordinator.refresh();
     const image = await coordinator.image(...into);
     const known = await ancestry(coordinator, false);
-    return { ...flushedInstant(image, walProblem), ancestry: () => Promise.resolve(known) };
+    return { ...flushedInstant(image), ancestry: () => Promise.resolve(known) };
   };
   const instant = async (...into: ImageTarget): Promise<Instant> => {
     if (log === undefined) return flushed(into);
@@ -114,7 +114,9 @@ function sourceOf(subject: FlushedSubject): BackupSource {
       return await capturedInstant(environment, { manifest, walDirectory, clock, rings }, into, ancestry);
     } catch (error) {
       if (!isMillraceError(error, 'ERR_MILLRACE_TOO_MANY_STREAMS')) throw error;
-      return flushed(into, 'the heap has no room for a second copy of the streams: raise --max-old-space-size');
+      const message =
+        'the heap has no room for the copy of the streams that a backup needs: raise --max-old-space-size';
+      throw new MillraceError(error.code, message, { cause: error });
     }
   };
   const compare: BackupSource['compare'] = (target, fresh) => comparisonWith(coordinator, target, fresh);
@@ -127,7 +129,7 @@ interface LogPlace {
   readonly directory: string;
 }
 
-/** A log that is lost does not keep segments from being backed up. */
+/** A log has no files while its folder is being replaced. */
 function shapeOf({ fileSystem, directory }: LogPlace): RingGeometry {
   const isThere = fileSystem.statSync(directory)?.kind === 'directory';
   const existing = isThere ? existingGeometry(fileSystem, directory, LANE) : undefined;
@@ -154,10 +156,6 @@ export async function backUp(
     const pool = copyPoolOf(subject.environment);
     try {
       const report = await takeBackup(sourceOf(subject), place, pool, options);
-      if (report.walProblem !== undefined) {
-        const message = `backup ${report.backup} may lack records that were only in the WAL: ${report.walProblem}`;
-        warn('MILLRACE_BACKUP_INCOMPLETE', message);
-      }
       if (report.sparedBackups !== undefined) warnOfSpared(report.sparedBackups);
       return report;
     } finally {

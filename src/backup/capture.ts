@@ -8,6 +8,7 @@ import { atOnce, inSlices, type Sliced } from '../base/slices.ts';
 import { type LoadedManifest, loadManifest, readCurrent } from '../coordinator/manifest/manifest.ts';
 import type { ManifestPlace } from '../coordinator/manifest/place.ts';
 import type { State } from '../coordinator/state/state.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import type { FlushLane } from '../flush/scheduler.ts';
 import { LaneWords } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
@@ -15,8 +16,10 @@ import { readCleanMark } from '../wal/clean-mark.ts';
 import { LiveLane } from '../wal/live-lane.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 import type { LanePlace } from '../wal/slot-files.ts';
+import { isBeingReplaced } from '../store/directory/wal-folder.ts';
 import { lanesOf } from '../store/recovery/lane-recovery.ts';
 import { LANE } from '../store/recovery/open-log.ts';
+import { walFailure } from '../store/tail/wal-failure.ts';
 
 const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /** Passes over all files without a turn of the event loop. */
@@ -44,10 +47,9 @@ export interface Captured {
   /** See `LogReplay`. */
   readonly revised: bigint;
   readonly lanes: readonly CapturedLane[];
-  /** Why this is not the whole store at one instant; empty if it is. */
-  readonly problems: readonly unknown[];
 }
 
+/** Rejects unless it has read the whole store as of one instant. */
 export async function capture(source: CaptureSource): Promise<Captured> {
   const reading = new Capture(source, await loadManifest(source.manifest, 'read'));
   try {
@@ -60,9 +62,7 @@ export async function capture(source: CaptureSource): Promise<Captured> {
 class Capture {
   readonly #source: CaptureSource;
   #manifest: LoadedManifest;
-  /** `undefined` for one that cannot be read. */
-  readonly #lanes = new Map<number, LiveLane | undefined>();
-  readonly #problems: unknown[] = [];
+  readonly #lanes = new Map<number, LiveLane>();
   /** Where the instant lies in the manifest's log and, as far as the writer tells, in each lane. */
   #logBytes = 0;
   #nextBlocks = new Map<number, number>();
@@ -84,19 +84,19 @@ class Capture {
       const isReplaced = (await readCurrent(place))?.fileNumber !== this.#manifest.fileNumber;
       if (isInstant && !isReplaced && this.#unreadLanes().length === 0) break;
       if (clock.monotonic() >= deadline) {
-        this.#problems.push(new Error(`the writer kept ahead of the reading for ${CAPTURE_PATIENCE / 1000} s`));
-        break;
+        const problem = `the writer kept ahead of the reading of its WAL for ${CAPTURE_PATIENCE / 1000} s`;
+        throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', `${problem}: try again, or back up from the writer`);
       }
       if (isReplaced) await this.#reloadManifest();
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
     const { state, replay } = this.#manifest;
-    return { state, revised: replay.revised, lanes: await this.#recoverLanes(), problems: this.#problems };
+    return { state, revised: replay.revised, lanes: await this.#recoverLanes() };
   }
 
   async close(): Promise<void> {
     await this.#manifest.logHandle.close();
-    for (const lane of this.#lanes.values()) await lane?.close();
+    for (const lane of this.#lanes.values()) await lane.close();
   }
 
   /** Finding the instant allows no turn of the event loop, so this leaves it only the newest blocks to read. */
@@ -139,7 +139,7 @@ class Capture {
   }
 
   #readers(): (() => Sliced<boolean>)[] {
-    return [...this.#lanes.values()].flatMap((lane) => lane?.readers(this.#flushed(lane.lane)) ?? []);
+    return [...this.#lanes.values()].flatMap((lane) => lane.readers(this.#flushed(lane.lane)));
   }
 
   /** A lane with a shutdown marker holds nothing. */
@@ -148,11 +148,11 @@ class Capture {
     const isUnread = (lane: number): boolean => !this.#lanes.has(lane);
     if (rings !== undefined) return [...rings.keys()].filter(isUnread);
     try {
+      if (isBeingReplaced(manifest.fileSystem, walDirectory)) return [];
       const lanes = [LANE, ...lanesOf(manifest.fileSystem, walDirectory).keys()].filter(isUnread);
       return lanes.filter((lane) => readCleanMark(this.#placeOf(lane), this.#flushed(lane)) === undefined);
     } catch (error) {
-      this.#problems.push(error);
-      return [];
+      throw walFailure(walDirectory, error);
     }
   }
 
@@ -162,9 +162,7 @@ class Capture {
       this.#lanes.set(number, lane);
       await lane.load(this.#flushed(number), this.#source.rings === undefined);
     } catch (error) {
-      this.#problems.push(error);
-      await this.#lanes.get(number)?.close();
-      this.#lanes.set(number, undefined);
+      throw walFailure(this.#source.walDirectory, error);
     }
   }
 
@@ -179,14 +177,9 @@ class Capture {
     const { streams } = this.#manifest.state;
     const lanes: CapturedLane[] = [];
     for (const live of this.#lanes.values()) {
-      if (live === undefined) continue;
       const { lane, ring, geometry } = live;
-      try {
-        const recovered = await live.recover(this.#flushed(lane), (id) => streams.get(id), this.#nextBlocks.get(lane));
-        lanes.push({ lane, ring, geometry, recovered });
-      } catch (error) {
-        this.#problems.push(error);
-      }
+      const recovered = await live.recover(this.#flushed(lane), (id) => streams.get(id), this.#nextBlocks.get(lane));
+      lanes.push({ lane, ring, geometry, recovered });
     }
     return lanes;
   }

@@ -1,8 +1,10 @@
 /** The package's functions for backups. They check their options at once, and load their code on first use. */
-import { checkProgress, optional } from '../errors/argument-checks.ts';
-import { checkOptionNames } from '../errors/option-names.ts';
+import { checkProgress, invalid, isPlainObject, optional } from '../errors/argument-checks.ts';
+import { checkOptionNames, refuseOptions } from '../errors/option-names.ts';
 import type { VerifyReport } from '../store/maintenance/verify.ts';
 import { onFirstUse } from '../store/threads/first-use.ts';
+import type { PathInput } from '../units/values.ts';
+import { toDirectory } from '../store/config/directory-option.ts';
 import type { BackupTarget } from './backup-target.ts';
 import type { BackupDescription } from './backup.ts';
 import { requestOf, type RestoreOptions, type RestoreReport, type SharedRestoreOptions } from './restore-options.ts';
@@ -14,6 +16,7 @@ const VERIFY_OPTION_NAMES = new Set(['backup', 'signal', 'progress']);
 
 /** The complete backups in a target, or the points of a replica, oldest first. */
 export async function backups(target: BackupTarget): Promise<BackupDescription[]> {
+  refuseOptions('backups', arguments[1]);
   return (await loadBackup()).backups(target);
 }
 
@@ -44,8 +47,10 @@ export async function verifyBackup(
  */
 export async function restore(
   target: BackupTarget,
-  options: string | RestoreOptions | SharedRestoreOptions,
+  options: PathInput | RestoreOptions | SharedRestoreOptions,
 ): Promise<RestoreReport> {
+  if (isPlainObject(arguments[2]))
+    throw invalid('restore takes two arguments: write restore(target, { dir, ...options })');
   const request = requestOf(options);
-  return (await loadRestore()).restoreChecked(target, request);
+  return (await loadRestore()).restoreChecked(toDirectory('backup target', target), request);
 }

@@ -3,7 +3,6 @@ import { inSlices } from '../base/slices.ts';
 import type { Instant } from './target/backup.ts';
 import type { BackupPlace } from './target/catalogue.ts';
 import type { Ancestry } from './target/origin.ts';
-import { messageOf } from '../base/any-error.ts';
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import { systemRandom } from '../base/random.ts';
@@ -25,8 +24,8 @@ import { capture, type CapturedLane, type CaptureSource } from './capture.ts';
 export type ImageTarget = readonly [number: number, position: number];
 
 /** The manifest by itself. */
-export function flushedInstant(image: StateImage, walProblem?: string): Instant {
-  return { objects: image.objects, walProblem, complete: () => Promise.resolve(image) };
+export function flushedInstant(image: StateImage): Instant {
+  return { objects: image.objects, complete: () => Promise.resolve(image) };
 }
 
 /** The manifest and the WAL, whose records become segments that only the target has. */
@@ -36,11 +35,10 @@ export async function capturedInstant(
   into: ImageTarget,
   ancestry: (coordinator: EmbeddedCoordinator, isCaptured: boolean) => Promise<Ancestry | undefined>,
 ): Promise<Instant> {
-  const { state, lanes, problems } = await capture(source);
+  const { state, lanes } = await capture(source);
   const coordinator = scratchCoordinator(source.manifest.storeId, state);
   return {
     objects: (await inSlices(factsOfSliced(state))).objects,
-    walProblem: problems.length === 0 ? undefined : messageOf(problems[0]),
     ancestry: () =>
       ancestry(
         coordinator,

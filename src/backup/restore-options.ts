@@ -5,25 +5,27 @@ import type { CoordinatorComponent } from '../coordinator/component.ts';
 import { canImport } from '../coordinator/state-import.ts';
 import { checkComponent, checkProgress, flag, invalid, isDirectoryPath, optional } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { checkOptionNames } from '../errors/option-names.ts';
+import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
 import { describeDirectory } from '../object/directory-component.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
 import { timestampOf } from '../read/read-options.ts';
 import { OBJECTS_EXPECTED } from '../store/config/options.ts';
 import { refuseInside } from '../store/directory/refuse-inside.ts';
+import { type PathInput, type TimeInput, toTimestamp } from '../units/values.ts';
+import { toDirectory } from '../store/config/directory-option.ts';
 import type { BackupDescription } from './backup.ts';
 import type { SharedRestore } from './restore-shared.ts';
 
 /** What is restored, and where to. */
 export interface RestoreOptions extends CopyOptions {
   /** Directory of the new store: missing, empty, or left by a restore that was cut short. */
-  readonly dir: string;
+  readonly dir: PathInput;
   /** Where its segments go; an object store that holds none. Default: its directory. */
-  readonly objects?: ObjectStoreComponent | string;
+  readonly objects?: ObjectStoreComponent | PathInput;
   /** Which backup. Default the latest. */
   readonly backup?: number;
-  /** Instead of `backup`: the last one up to this time, in milliseconds since the epoch or as a date. */
-  readonly at?: number | Date;
+  /** Instead of `backup`: the last one up to this time. */
+  readonly at?: TimeInput;
   /**
    * Keep the id of the store that was backed up, for a store that is moved: backups go on in the same target. Only when
    * the original is never opened again. Default false: a store of its own.
@@ -36,7 +38,7 @@ export interface SharedRestoreOptions extends Omit<RestoreOptions, 'dir' | 'obje
   /** `postgres(...)`, with a schema that is missing, empty, or left by a restore that was cut short. */
   readonly coordinator: CoordinatorComponent;
   /** Where the segments go; an object store or a directory that holds none. */
-  readonly objects: ObjectStoreComponent | string;
+  readonly objects: ObjectStoreComponent | PathInput;
 }
 
 /** What was restored. */
@@ -45,8 +47,13 @@ export interface RestoreReport extends BackupDescription {
   readonly newStoreId: string;
 }
 
+/** The options of the copying, once a file URL has become a path. */
+export interface RestoreCopying extends CopyOptions {
+  readonly objects?: ObjectStoreComponent | string | undefined;
+}
+
 export interface RestoreRequest {
-  readonly given: RestoreOptions | SharedRestoreOptions;
+  readonly given: RestoreCopying;
   readonly home: string | Pick<SharedRestore, 'coordinator' | 'objects'>;
   readonly backup: number | undefined;
   readonly at: number | undefined;
@@ -55,27 +62,37 @@ export interface RestoreRequest {
 
 const OPTION_NAMES = new Set(['dir', 'coordinator', 'objects', 'backup', 'at', 'sameStore', 'signal', 'progress']);
 
-export function requestOf(options: string | RestoreOptions | SharedRestoreOptions): RestoreRequest {
-  const given = typeof options === 'string' ? { dir: options } : options;
-  return { given, ...checked(given), home: homeOf(given) };
-}
-
-function checked(options: Omit<RestoreOptions, 'dir'>): Omit<RestoreRequest, 'given' | 'home'> {
+export function requestOf(input: PathInput | RestoreOptions | SharedRestoreOptions): RestoreRequest {
+  const options = typeof input === 'string' || input instanceof URL ? { dir: input } : input;
   checkOptionNames(options, OPTION_NAMES, 'restore');
-  const { objects } = options;
+  const { dir, coordinator, ...rest } = copyOptions(
+    options as Partial<RestoreOptions & SharedRestoreOptions>,
+    OPTION_NAMES,
+  );
+  const objects = toDirectory('option objects', rest.objects);
   if (objects !== undefined && !isDirectoryPath(objects)) {
     checkComponent(OBJECTS_EXPECTED, objects);
   }
-  checkProgress(options);
-  const backup = optional('backup', options.backup, 1, Number.MAX_SAFE_INTEGER);
-  const at = options.at === undefined ? undefined : timestampOf(options.at, 'option at');
+  checkProgress(rest);
+  const backup = optional('backup', rest.backup, 1, Number.MAX_SAFE_INTEGER);
+  const at = rest.at === undefined ? undefined : timestampOf(toTimestamp(rest.at), 'option at');
   if (backup !== undefined && at !== undefined) throw invalid('option at must not be combined with option backup');
-  return { backup, at, sameStore: flag('sameStore', options.sameStore) };
+  const sameStore = flag('sameStore', rest.sameStore);
+  return {
+    given: { ...rest, objects },
+    backup,
+    at,
+    sameStore,
+    home: homeOf(toDirectory('option dir', dir), coordinator, objects),
+  };
 }
 
 /** The directory of the new store, or what a shared one consists of. */
-function homeOf(options: Partial<RestoreOptions & SharedRestoreOptions>): RestoreRequest['home'] {
-  const { dir, coordinator, objects } = options;
+function homeOf(
+  dir: string | undefined,
+  coordinator: CoordinatorComponent | undefined,
+  objects: RestoreCopying['objects'],
+): RestoreRequest['home'] {
   if (coordinator === undefined) {
     if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
     return dir;

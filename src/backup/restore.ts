@@ -18,17 +18,19 @@ import { readFileAtSync, writeWholeSync } from '../base/whole-file.ts';
 import { loadChecksum } from '../codec/checksum.ts';
 import { factsOf, writeManifestOf } from '../coordinator/manifest/image.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { ObjectStore, ObjectStoreComponent } from '../object/object-store.ts';
+import type { ObjectStore, ObjectStoreComponent, ObjectStoreDescriptor } from '../object/object-store.ts';
+import { DIRECTORY_MODULE } from '../object/own-modules.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import { createSlotFiles } from '../wal/slot-files.ts';
 import { describe } from './backup.ts';
-import { type BackupTarget, withTarget } from './backup-target.ts';
+import { type TargetPlace, withTarget } from './backup-target.ts';
 import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
-import { componentOf, type RestoreOptions, type RestoreReport, type RestoreRequest } from './restore-options.ts';
+import { componentOf, type RestoreCopying, type RestoreReport, type RestoreRequest } from './restore-options.ts';
 import { occupied, restoreShared } from './restore-shared.ts';
 import { writeSentMark } from './sent-mark.ts';
+import { copyMode } from '../base/copy-mode.ts';
 import { optionsFile } from '../store/directory/options-file.ts';
 import { forgetSessions } from '../store/directory/sessions.ts';
 import { settleWalFolder } from '../store/directory/wal-folder.ts';
@@ -54,12 +56,11 @@ const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK
 const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
 
 export async function restoreChecked(
-  target: BackupTarget,
+  target: TargetPlace,
   { given, home, sameStore, ...choice }: RestoreRequest,
 ): Promise<RestoreReport> {
   await loadChecksum();
-  const fileSystem = new NodeFileSystem();
-  if (typeof home !== 'string' && isDirectoryPath(target) && hasIdentity(fileSystem, resolve(target))) {
+  if (typeof home !== 'string' && isDirectoryPath(target) && hasIdentity(new NodeFileSystem(), resolve(target))) {
     const message = `${target} is a store, not a backup: run "millrace backup" first, and restore its target`;
     throw new MillraceError('ERR_MILLRACE_BACKUP_NOT_FOUND', message);
   }
@@ -74,11 +75,12 @@ export async function restoreChecked(
         ? await restoreShared({
             ...point,
             ...home,
+            objects: madeWith(home.objects, modeOf(place)),
             place: { ...place, objects: point.objects },
             sameStore,
             options: given,
           })
-        : await restoreInto(fileSystem, home, newStoreId, sameStore, (into) =>
+        : await restoreInto(home, modeOf(place), newStoreId, sameStore, (into) =>
             fill({ ...into, ...point, place, isRewound, options: given, environment: systemEnvironment }),
           );
     return { ...describe(head), newStoreId: Buffer.from(storeId).toString('hex') };
@@ -92,11 +94,11 @@ export async function restoreChecked(
 export async function restoreSuccessor(
   place: BackupPlace,
   storeId: Uint8Array,
-  { environment, ...options }: RestoreOptions & Pick<Filling, 'environment'>,
+  { environment, ...options }: RestoreCopying & { readonly dir: string } & Pick<Filling, 'environment'>,
   isOutdated: boolean,
   read: () => Promise<ReadPoint>,
 ): Promise<void> {
-  await whileLocked(new NodeFileSystem(), options.dir, async (locked) => {
+  await whileLocked(options.dir, modeOf(place), async (locked) => {
     const { fileSystem, paths } = locked;
     if (!isOutdated) findMark(fileSystem, paths);
     const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
@@ -111,6 +113,25 @@ export async function restoreSuccessor(
     fileSystem.syncDirectorySync(paths.root);
     await fill(filling);
   });
+}
+
+function directoryOf({ module, options }: ObjectStoreDescriptor): string | undefined {
+  return module === DIRECTORY_MODULE ? String(options['root']) : undefined;
+}
+
+/** For the directories that a restore creates. A backup's directory is as private as its store was. */
+function modeOf({ descriptor }: BackupPlace): number {
+  return copyMode(directoryOf(descriptor));
+}
+
+/** If the objects go to a directory that is missing, it gets `mode`. */
+function madeWith(objects: ObjectStoreComponent, mode: number, store?: string): ObjectStoreComponent {
+  const [fileSystem, root] = [new NodeFileSystem(), directoryOf(objects.descriptor)];
+  const open = (): Promise<ObjectStore> => {
+    if (root !== undefined && fileSystem.statSync(root) === undefined) fileSystem.makeDirectorySync(root, store, mode);
+    return objects.open();
+  };
+  return { descriptor: objects.descriptor, open };
 }
 
 /** The directory that a store is restored into. */
@@ -129,13 +150,13 @@ interface Place {
  * attempt knows which objects the first one has made. Returns that id.
  */
 function restoreInto(
-  unfenced: FileSystem,
   dir: string,
+  mode: number,
   newStoreId: Uint8Array,
   sameStore: boolean,
   work: (place: Place) => Promise<void>,
 ): Promise<Uint8Array> {
-  return whileLocked(unfenced, dir, async (locked) => {
+  return whileLocked(dir, mode, async (locked) => {
     const begun = findMark(locked.fileSystem, locked.paths);
     const resumed = begun !== undefined && !sameStore;
     const storeId = resumed ? begun : newStoreId;
@@ -147,11 +168,12 @@ function restoreInto(
 
 /** Removes the directory's mark if `work` succeeds. */
 async function whileLocked<T>(
-  unfenced: FileSystem,
   dir: string,
+  mode: number,
   work: (place: Pick<Place, 'fileSystem' | 'fence' | 'paths'>) => Promise<T>,
 ): Promise<T> {
-  const { paths } = prepareDirectory(unfenced, dir);
+  const unfenced = new NodeFileSystem();
+  const { paths } = prepareDirectory(unfenced, dir, mode);
   try {
     const lock = await lockStore(paths.root);
     try {
@@ -175,7 +197,7 @@ interface Filling extends Place, ReadPoint {
   /** The location of the objects is that of the store that was lost, and may have outlived it. */
   readonly inherits?: boolean;
   readonly isRewound?: boolean;
-  readonly options: Omit<RestoreOptions, 'dir'>;
+  readonly options: RestoreCopying;
 }
 
 async function fill(filling: Filling): Promise<void> {
@@ -221,7 +243,9 @@ function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
 async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string>> {
   const { place, head, state, storeId: newStoreId, options } = filling;
   const component = destinationOf(filling);
-  const into = new GuardedObjectStore(await component.open(), { fence: filling.fence });
+  const into = new GuardedObjectStore(await madeWith(component, modeOf(place), filling.paths.root).open(), {
+    fence: filling.fence,
+  });
   const pool = copyPoolOf(filling.environment);
   try {
     await refuseReplica(into);

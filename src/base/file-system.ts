@@ -80,9 +80,9 @@ export interface FileSystem {
   listSync(path: string): string[];
   /**
    * Creates the directory; an existing one is not an error. Parents must exist. One that root creates gets the owner
-   * of `like`, or else of its parent, as a file does.
+   * of `like`, or else of its parent, as a file does. The umask applies to `mode`.
    */
-  makeDirectorySync(path: string, like?: string): void;
+  makeDirectorySync(path: string, like?: string, mode?: number): void;
   /** Replaces the target in one step. Durable only after `syncDirectorySync` of the parent. */
   renameSync(from: string, to: string): void;
   /** Removes a file; a missing one is not an error. */

@@ -1,9 +1,9 @@
 /** A backup is a state that the store once had, although part of that state is only in the WAL. */
 import assert from 'node:assert/strict';
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { attachProducer, restore, type Store, verifyBackup } from '../../src/index.ts';
+import { attachProducer, backups, restore, type Store, verifyBackup } from '../../src/index.ts';
 import { describeDirectory } from '../../src/object/directory-component.ts';
 import type { ObjectStoreComponent } from '../../src/object/object-store.ts';
 import { FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
@@ -12,9 +12,9 @@ import { readIdentity } from '../../src/store/directory/identity.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
-import { slotFileName } from '../../src/wal/slot-files.ts';
+import { LiveLane } from '../../src/wal/live-lane.ts';
 import { goldenPath } from '../golden/fixtures.ts';
-import { listing, numbered, StoreFolder, texts } from '../support/test-store.ts';
+import { coded, listing, numbered, StoreFolder, texts } from '../support/test-store.ts';
 
 class Workplace extends StoreFolder {
   readonly target: string = join(this.parent, 'backups');
@@ -72,7 +72,7 @@ for (const hasProducer of [false, true]) {
     const work = new Workplace(t);
     const store = await work.open();
     const report = await store.backup(work.targetAfter(await prepare(t, store, hasProducer)));
-    assert.deepEqual([report.records, report.copiedObjects, report.walProblem], [5, report.objects, undefined]);
+    assert.deepEqual([report.records, report.copiedObjects], [5, report.objects]);
     assert.deepEqual(await contentsOf(await work.restored()), await contentsOf(store));
   });
 
@@ -86,7 +86,7 @@ for (const hasProducer of [false, true]) {
       const dir = where === 'beside the writer' ? work.dir : work.kill();
       const before = listing(dir);
       const report = await (await work.open({ dir, readOnly: true })).backup(work.target);
-      assert.deepEqual([report.records, report.walProblem], [5, undefined]);
+      assert.equal(report.records, 5);
       assert.deepEqual(listing(dir), before);
       assert.deepEqual(await contentsOf(await work.restored()), await contentsOf(store));
     });
@@ -116,13 +116,13 @@ for (const version of [1, 3, 4, 6] as const) {
   test(`a read-only backup of a killed store of format ${version} holds what recovery finds`, async (t) => {
     const work = new Workplace(t);
     cpSync(goldenPath('killed', version), work.dir, { recursive: true });
-    assert.equal((await (await work.open({ readOnly: true })).backup(work.target)).walProblem, undefined);
+    await (await work.open({ readOnly: true })).backup(work.target);
     const recovered = await work.open({ wal: {}, compaction: false });
     assert.deepEqual(await contentsOf(await work.restored()), await contentsOf(recovered));
   });
 }
 
-test('where the heap cannot hold the streams twice, the segments are backed up with a warning', async (t) => {
+test('where the heap cannot hold the streams twice, the backup fails', async (t) => {
   const work = new Workplace(t);
   const store = await work.open();
   const metadata = { note: 'x'.repeat(16_000) };
@@ -131,47 +131,62 @@ test('where the heap cannot hold the streams twice, the segments are backed up w
   await store.flush();
   await stream!.append('in the WAL');
   const reader = await work.open({ readOnly: true });
-  const warned = t.mock.method(process, 'emitWarning', () => undefined);
   // The size of the heap is read from the flags when the backup begins.
   const target = work.targetAfter(() => Promise.resolve(void process.execArgv.push('--max-old-space-size=1')));
-  const report = await reader.backup(target).finally(() => process.execArgv.pop());
-  assert.match(report.walProblem ?? '', /raise --max-old-space-size/);
-  assert.equal(warned.mock.callCount(), 1);
-  assert.deepEqual(await texts((await (await work.restored()).stream(stream!.name)).read()), ['flushed']);
+  const refused = coded('ERR_MILLRACE_TOO_MANY_STREAMS', 'raise --max-old-space-size');
+  await assert.rejects(
+    reader.backup(target).finally(() => process.execArgv.pop()),
+    refused,
+  );
+  assert.deepEqual(await backups(work.target), []);
 });
 
 for (const damage of ['corrupt', 'missing'] as const) {
-  test(`a WAL that is ${damage} is left out with a warning, and the segments are backed up`, async (t) => {
+  test(`a WAL that is ${damage} fails the backup, and the one before it stays the latest`, async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
     const stream = await store.stream('s');
     await stream.append('flushed');
     await store.flush();
     for (const value of numbered(3)) await stream.append(value);
+    await (await work.open({ readOnly: true })).backup(work.target);
     const dir = work.kill();
     const path = join(dir, 'wal', 'lane-000-slot-001.wal');
     writeFileSync(path, readFileSync(path).fill(1, FIRST_BLOCK_POSITION + 64, FIRST_BLOCK_POSITION + 72));
     if (damage === 'missing') rmSync(join(dir, 'wal'), { recursive: true });
-    const warned = t.mock.method(process, 'emitWarning', () => undefined);
-    const report = await (await work.open({ dir, readOnly: true })).backup(work.target);
-    assert.equal(report.records, 1);
-    assert.match(report.walProblem ?? '', damage === 'corrupt' ? /was acknowledged and is corrupt/ : /ENOENT/);
-    assert.deepEqual(warned.mock.calls.at(-1)?.arguments[1], { code: 'MILLRACE_BACKUP_INCOMPLETE' });
+    const [reader, before] = [await work.open({ dir, readOnly: true }), await backups(work.target)];
+    await assert.rejects(reader.backup(work.target, { keep: 1 }), coded('ERR_MILLRACE_WAL_CORRUPT', 'salvage'));
+    assert.deepEqual(await backups(work.target), before);
+    assert.deepEqual(await texts((await (await work.restored()).stream('s')).read()), ['flushed', ...numbered(3)]);
   });
 }
 
-test('a writer that is never still is reported, and what was read is kept', async (t) => {
+test('a store that was killed while it replaced the folder of its WAL is backed up whole', async (t) => {
+  const work = new Workplace(t);
+  const store = await work.open();
+  await (await store.stream('s')).append('flushed');
+  await store.close();
+  renameSync(work.path('wal'), work.path('wal.old'));
+  assert.equal((await (await work.open({ readOnly: true })).backup(work.target)).records, 1);
+});
+
+test('a writer that is never still is a retryable error', async (t) => {
   const work = new Workplace(t);
   await (await (await work.open()).stream('s')).append('unflushed');
   await loadChecksum();
-  // Every look finds one more lane, and takes a fifth of the time there is.
-  let looks = 0;
+  // Every look at a slot finds new blocks, and the time is over after five rounds.
+  const growing = function* (): Generator<number, boolean> {
+    yield 1;
+    return true;
+  };
+  t.mock.method(LiveLane.prototype, 'readers', () => [growing, growing]);
+  let rounds = 0;
   const fileSystem = new NodeFileSystem();
-  const list = fileSystem.listSync.bind(fileSystem);
-  fileSystem.listSync = (path) => [...list(path), slotFileName((looks += 1), 0)];
-  const clock = { ...systemClock, monotonic: () => (looks * CAPTURE_PATIENCE) / 5 };
+  const clock = { ...systemClock, monotonic: () => (rounds++ * CAPTURE_PATIENCE) / 5 };
   const manifest = { fileSystem, directory: work.path('manifest'), storeId: readIdentity(fileSystem, work.dir)! };
-  const { lanes, problems } = await capture({ manifest, walDirectory: work.path('wal'), clock, rings: undefined });
-  assert.match(String(problems), /kept ahead/);
-  assert.equal(lanes[0]?.recovered.report.records, 1);
+  await assert.rejects(capture({ manifest, walDirectory: work.path('wal'), clock, rings: undefined }), {
+    code: 'ERR_MILLRACE_UNAVAILABLE',
+    retryable: true,
+    message: /kept ahead.*back up from the writer/,
+  });
 });

@@ -110,7 +110,7 @@ test("newer backups stay until they are discarded, and `keep` bounds the copy's 
   assert.equal(await machine.listed(), '2 spared,4,5');
   const { problems, records } = await verifyBackup(machine.target, { backup: 2 });
   assert.deepEqual([problems, records], [[], 30]);
-  for (const discard of [[4], [0], 2 as never])
+  for (const discard of [[4], [99], [0], 2 as never])
     await assert.rejects(machine.run(idle, { discard }), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   assert.equal((await machine.run(idle, { keep: 1, discard: [1, 2] })).removedBackups, 3);
   const files = ['backups', 'segments'].flatMap((folder) => readdirSync(join(machine.target, folder)));
@@ -281,7 +281,7 @@ test('what a release without sessions has written is not taken for the work of t
   assert.equal(await machine.listed(), '1 spared,2');
 });
 
-test('a backup that lacks a lane has no origin, since other states have as many blocks', async (t) => {
+test('a backup that would lack a lane fails, and leaves no origin', async (t) => {
   useThreads(t);
   const [live, machine] = [new StoreFolder(t), new Machine(t)];
   const running = await live.open({ compaction: false });
@@ -291,8 +291,8 @@ test('a backup that lacks a lane has no origin, since other states have as many 
   cpSync(live.dir, machine.dir, { recursive: true, filter: (path) => !/LOCK|lane-001-slot-000/.test(path) });
   await producer.close();
   const reader = await machine.open({ readOnly: true });
-  assert.ok((await reader.backup(machine.target)).walProblem);
-  assert.ok(!readdirSync(join(machine.target, 'backups')).some((name) => name.endsWith('.origin')));
+  await assert.rejects(reader.backup(machine.target), coded('ERR_MILLRACE_WAL_CORRUPT'));
+  assert.ok(!readdirSync(machine.target).includes('backups'));
 });
 
 test('a store that was restored under its id spares no backup for counting its blocks anew', async (t) => {

@@ -69,7 +69,7 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     server.kill('SIGKILL');
     await finished(server);
     await host.succeed(['restore', target, copy]);
-    await host.succeed(['load', loaded, '--seconds', '1', '--warm-up', '0', '--rate', '100']);
+    await host.succeed(['load', loaded, '--seconds', '1', '--warm-up', '0', '--rate', '100', '--threshold', 'rate>0']);
     for (const path of [dir, target, copy, loaded]) assert.equal(await foreignFiles(path), '');
   });
 

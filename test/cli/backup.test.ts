@@ -38,10 +38,12 @@ suite('backup, backups, restore', () => {
     assert.match((await host.run(['backups', target])).stderr, /spared.*: 2, 3/);
     assert.match((await host.run(['restore', target, `${older}-4`])).stderr, /note: .*spared.*: 2, 3.*--backup/);
     await host.succeed(['restore', target, `${older}-3`, '--backup', '3']);
-    const last = await host.run(['backup', older, target, '--keep', '1', '--discard', '2,3,99']);
+    assert.match((await host.run(['backup', older, target, '--discard', '2,99'])).stderr, /never had a backup 99/);
+    const last = await host.run(['backup', older, target, '--keep', '1', '--discard', '2,3']);
     assert.match(last.stdout, /, 1 older backup removed, 2 spared backups discarded\n$/);
-    assert.match(last.stderr, /^millrace: warning: --discard 99 is ignored .*\n$/);
-    assert.equal(last.code, 0);
+    const again = await host.run(['backup', older, target, '--discard', '2,3']);
+    assert.deepEqual([last.code, last.stderr, again.code, again.stderr], [0, '', 0, '']);
+    assert.match((await host.run(['backups', target, '--backup', '5'])).stderr, /--backup requires --verify/);
   });
 
   test('a store is backed up, listed, checked and restored', async (t) => {
@@ -55,8 +57,8 @@ suite('backup, backups, restore', () => {
     );
     const printed = await host.succeed(['backup', folder.dir, target, '--keep', '1', '--json']);
     const report = JSON.parse(printed) as Record<string, number>;
-    const { backup, copiedObjects, removedBackups, unflushedRecords } = report;
-    assert.deepEqual([backup, copiedObjects, removedBackups, unflushedRecords], [2, 0, 1, 0]);
+    const { backup, copiedObjects, removedBackups } = report;
+    assert.deepEqual([backup, copiedObjects, removedBackups], [2, 0, 1]);
     assert.match(await host.succeed(['backups', target]), /^backup .*\n +2 .* 100 .*\n$/);
     assert.match(await host.succeed(['backups', target, '--verify']), /^intact: 100 records in 1 segment/);
     const copy = join(folder.parent, 'copy');
@@ -88,8 +90,8 @@ suite('backup, backups, restore', () => {
         join(folder.parent, 'backups'),
         '--json',
       ];
-      const { records, unflushedRecords } = JSON.parse(await run('env', command)) as Record<string, number>;
-      assert.deepEqual({ records, unflushedRecords }, { records: 2, unflushedRecords: 0 });
+      const { records } = JSON.parse(await run('env', command)) as Record<string, number>;
+      assert.equal(records, 2);
     });
   }
 

@@ -89,7 +89,7 @@ test('a server that is replaced without a loss fails its health check, and exits
   const server = await serveAndAppend(t, 'sent', folder.dir, '--replica', target, '--replica-interval', '100ms');
   const get = (path: string): Promise<Response> => fetch(new URL(path, server.url));
   await until('the record is replicated', async () => /"lag":0,"point"/.test(await (await get('/v1/stats')).text()));
-  const next = await folder.open({ dir: join(folder.parent, 'next'), replica: { target, restoreIfMissing: true } });
+  const next = await folder.open({ dir: join(folder.parent, 'next'), replica: { target } });
   await next.stream('new');
   await until('the server is not ready', async () => (await get('/readyz')).status === 503);
   assert.equal((await get('/healthz')).status, 503);
@@ -117,7 +117,7 @@ test('a server sends points from a signal on, while a request is still open', as
 test('a server waits for its predecessor, takes nothing over if it fails, and catches up by itself', async (t) => {
   const folder = new StoreFolder(t);
   const target = join(folder.parent, 'replica');
-  const old = await folder.open({ replica: { target, interval: 100, restoreIfMissing: true } });
+  const old = await folder.open({ replica: { target, interval: 100 } });
   const orders = await old.stream('orders');
   const http = await serve(old, { host: '127.0.0.1', port: 0 });
   atEnd(t, () => http.close());
@@ -144,7 +144,7 @@ test('a server waits for its predecessor, takes nothing over if it fails, and ca
 test('a server that waits says so, and ends at a signal or after --replica-wait', async (t) => {
   const folder = new StoreFolder(t);
   const target = join(folder.parent, 'replica');
-  const old = await folder.open({ replica: { target, restoreIfMissing: true } });
+  const old = await folder.open({ replica: { target } });
   const args = ['serve', join(folder.parent, 'next'), '--replica', target, '--host', '127.0.0.1', '--port', '0'];
   assert.match((await host.run([...args, '--replica-wait', '100ms'])).stderr, /another writer .* wait of 0.1 s/);
   await old.stream('busy');

@@ -77,8 +77,8 @@ suite('verify', () => {
     const { code, problems, unflushedRecords } = await reportOf(fixture);
     assert.deepEqual([code, problems.length, unflushedRecords], [1, 1, 9]);
     const reader = await open({ dir: fixture.store, readOnly: true });
-    const { walProblem = '' } = await reader.backup(`${fixture.store}-backups`).finally(() => reader.close());
-    assert.match(walProblem, /was acknowledged and is corrupt/);
+    const backup = reader.backup(`${fixture.store}-backups`).finally(() => reader.close());
+    await assert.rejects(backup, /was acknowledged and is corrupt/);
     fixture.remove();
   });
 
@@ -155,8 +155,12 @@ suite('verify', () => {
       report.problems[0]?.problem ?? '',
       new RegExp(`^block \\d+ at ${position} was acknowledged and is corrupt`),
     );
-    const listed = JSON.parse((await host.run(['ls', fixture.store, '--json'])).stdout) as Report;
-    assert.deepEqual([report.unflushedRecords, listed.unflushedRecords], [9, 9]);
+    assert.equal(report.unflushedRecords, 9);
+    for (const [command, ...rest] of [['ls'], ['info', 'values'], ['read', 'values'], ['export', 'values']] as const) {
+      const refused = await host.run([command, fixture.store, ...rest]);
+      assert.deepEqual([refused.code, refused.stdout], [1, ''], command);
+      assert.match(refused.stderr, /^millrace: ERR_MILLRACE_WAL_CORRUPT: .*--salvage/);
+    }
     fixture.remove();
   });
 

@@ -148,13 +148,34 @@ const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
     const [{ scene, steps }, disk, backup] = [fleet, fleet.newDisk(), fleet.live.stats().replica!.point!];
     await fleet.work();
     await restore(scene.target, { dir: scene.path(disk), backup, sameStore: true });
-    for (const from of [steps, steps + 2]) {
-      const rewound = await scene.open(disk, {}, ROOMY);
-      assert.equal(await stepsOf(rewound), from);
-      await play(rewound, from, from + 2);
-      await assert.rejects(rewound.replicated(), coded('ERR_MILLRACE_NOT_OWNER'));
-      await rewound.close();
-    }
+    await restore(scene.target, { dir: scene.path(`${disk}-copy`), backup });
+    const before = listing(scene.path(disk));
+    await assert.rejects(scene.open(disk, {}, ROOMY), coded('ERR_MILLRACE_NOT_OWNER', 'new, empty target'));
+    await assert.rejects(scene.open(`${disk}-copy`, {}, ROOMY), coded('ERR_MILLRACE_FOREIGN_FILE'));
+    assert.deepEqual(listing(scene.path(disk)), before);
+    const rewound = await scene.open(disk, { target: scene.path(`${disk}-target`) }, ROOMY);
+    assert.equal(await stepsOf(rewound), steps);
+    await play(rewound, steps, steps + 2, () => rewound.replicated());
+    await rewound.close();
+  },
+  'refuse to restore': async (fleet) => {
+    const refused = fleet.start(fleet.newDisk(), { restoreIfMissing: false });
+    await assert.rejects(refused, coded('ERR_MILLRACE_STORE_NOT_FOUND', 'restoreIfMissing'));
+  },
+  'restart beside a newcomer, with a slow target': async (fleet) => {
+    const { scene, disk } = fleet;
+    await fleet.work();
+    await fleet.live.close();
+    const [slow, next] = [await fleet.start(disk), fleet.newDisk()];
+    const stream = await slow.stream('cut');
+    await fleet.switchTo(next);
+    await fleet.work();
+    await fleet.retire();
+    scene.steer = () => scene.pass(3_000);
+    await assert.rejects(stream.append('forked'), fenced('outdated'));
+    scene.steer = undefined;
+    await slow.close();
+    await fleet.switchTo(disk);
   },
   'revert with a slow target': async (fleet) => {
     const [{ scene, disk }, answers] = [fleet, new Signal()];

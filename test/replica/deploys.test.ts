@@ -1,4 +1,4 @@
-/** When a store with `restoreIfMissing` claims its target, waits for it, loses it, and catches up with it. */
+/** When a store with a replica claims its target, waits for it, loses it, and catches up with it. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -71,7 +71,8 @@ suite('a newcomer', () => {
   test('takes nothing over by its declarations, its retention or replicated()', async (t) => {
     const [scene, old] = await withWriter(t);
     const settings = { retention: { maxAge: HOUR } };
-    await (await old.stream('s', settings)).storeOffset('reader', 0);
+    await (await old.stream('s')).configure(settings);
+    await (await old.stream('s')).storeOffset('reader', 0);
     await old.replicated();
     const before = filesBelow(scene.target);
     scene.skew += 2 * HOUR;

@@ -235,9 +235,10 @@ suite('a replica', () => {
     await assert.rejects(scene.open('store'), coded('ERR_MILLRACE_UNAVAILABLE'));
     const [target, unmounted] = [scene.path('mount/target'), coded('ERR_MILLRACE_DIRECTORY_UNUSABLE', 'mount its')];
     mkdirSync(scene.path('mount'));
-    await assert.rejects(open(scene.path('store'), { replica: { target, restoreIfMissing: true } }), unmounted);
+    await assert.rejects(open(scene.path('store'), { replica: { target } }), unmounted);
     assert.deepEqual(filesBelow(scene.folder.parent), []);
-    const store = await scene.open('store', { target, restoreIfMissing: false });
+    mkdirSync(target);
+    const store = await scene.open('store', { target });
     await store.replicated();
     rmSync(target, { recursive: true });
     await store.stream('s');
@@ -270,7 +271,7 @@ suite('a replica', () => {
     assert.ok(!filesBelow(scene.target).some((key) => key.endsWith('.seg')));
   });
 
-  test('keeps the segments that an interrupted restoreIfMissing has copied', async (t) => {
+  test('keeps the segments that an interrupted restore at open has copied', async (t) => {
     const scene = new Scene(t);
     const store = await scene.open('store');
     await play(store, 0, 3, () => store.flush());

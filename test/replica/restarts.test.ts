@@ -5,7 +5,7 @@ import { test, type TestContext } from 'node:test';
 import { ChangeGate } from '../../src/base/change-gate.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { QUIET_LOOKS_MAX, StallWatch } from '../../src/base/stall-watch.ts';
-import { MillraceError, type ReplicaOptions, restore, type Store } from '../../src/index.ts';
+import { MillraceError, type ReplicaOptions, type Store } from '../../src/index.ts';
 import { consume } from '../../src/products/consume/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
@@ -57,16 +57,18 @@ test('by default, a failed attempt ends the wait at once', async (t) => {
   assert.deepEqual([gate.isOpen, warnings().length], [true, 1]);
 });
 
-test('by default, a restart on its own disk waits at most 5 s for a slow target', async (t) => {
+test('a restart on its own disk waits while a slow target is answering', async (t) => {
   const answers = new Signal();
   atEnd(t, () => answers.notify());
   const { scene, gate, appended, warnings, recover } = await restarted(t, 'old', {}, () => answers.wait());
   await scene.pass(3_000);
   const requests = scene.requests.length;
   await until('the request after an answer', async () => (answers.notify(), scene.requests.length > requests + 1));
-  await scene.pass(2_000);
-  assert.deepEqual([gate.isOpen, warnings().length], [true, 1]);
-  assert.equal(await appended, 1);
+  await scene.pass(3_000);
+  assert.equal(gate.isOpen, false);
+  scene.steer = undefined;
+  answers.notify();
+  assert.deepEqual([await appended, warnings()], [1, []]);
   await recover();
 });
 
@@ -134,13 +136,8 @@ test('with Infinity, a refusal or a close() in an outage rejects the change', as
 
 test('a claimTimeout is refused where it cannot hold', async (t) => {
   const scene = new Scene(t);
-  for (const replica of [{ claimTimeout: -1 }, { claimTimeout: 2 ** 31 }, { claimTimeout: 1, restoreIfMissing: false }])
+  for (const replica of [{ claimTimeout: -1 }, { claimTimeout: 2 ** 31 }, { claimTimeout: '5' }])
     await assert.rejects(scene.open('old', replica), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'claimTimeout'));
-  await write(scene, 'old', 'a');
-  const { backup } = await restore(scene.target, scene.path('first'));
-  await write(scene, 'old', 'b');
-  await restore(scene.target, { dir: scene.path('earlier'), backup, sameStore: true });
-  await assert.rejects(scene.open('earlier', { claimTimeout: Infinity }), coded('ERR_MILLRACE_NOT_OWNER'));
 });
 
 test('an old disk catches up after a program without the option has read it, backed it up and expired records', async (t) => {

@@ -6,26 +6,24 @@ import { backups, MillraceError, restore, type Store, verifyBackup } from '../..
 import { steered } from '../support/steered-object-store.ts';
 import { coded, listing } from '../support/test-store.ts';
 import { play, stepsOf } from './model.ts';
-import { fenced, HOUR, ROOMY, Scene } from './scene.ts';
+import { fenced, HOUR, outage, ROOMY, Scene } from './scene.ts';
 
 const NOT_OWNER = coded('ERR_MILLRACE_NOT_OWNER');
 const FOREIGN = coded('ERR_MILLRACE_FOREIGN_FILE');
-/** Such a store claims its target as it opens, and takes appends whatever becomes of that. */
-const PLAIN = { restoreIfMissing: false };
 
 suite('the history of a replica', () => {
   test('is closed to a former writer, though pruning has freed its next number', async (t) => {
     const scene = new Scene(t);
-    const first = await scene.open('first', { ...PLAIN, retain: 0 });
+    const first = await scene.open('first', { retain: 0 });
     await play(first, 0, 4, () => first.replicated());
     const second = await scene.open('second', { retain: 0 });
     await play(second, 4, 8, () => second.replicated());
     const before = listing(scene.target);
     await play(first, 4, 12);
     await assert.rejects(first.replicated(), NOT_OWNER);
-    await play(first, 12, 14);
+    await assert.rejects(first.stream('refused'), fenced('replaced'));
     await first.close();
-    await assert.rejects((await scene.open('first', PLAIN)).replicated(), NOT_OWNER);
+    await assert.rejects(scene.open('first'), NOT_OWNER);
     assert.deepEqual(listing(scene.target), before);
     assert.deepEqual(await scene.history(), [8]);
   });
@@ -39,8 +37,10 @@ suite('the history of a replica', () => {
     await play(store, 3, 4, () => store.replicated());
     const before = listing(scene.target);
     for (const name of ['snapshot', 'moved']) {
-      const older = await scene.open(name, { ...PLAIN, retain: 0 }, ROOMY);
+      scene.steer = outage;
+      const older = await scene.open(name, { retain: 0 }, ROOMY);
       await play(older, 3, 12);
+      scene.steer = undefined;
       await assert.rejects(older.replicated(), NOT_OWNER);
     }
     assert.deepEqual(listing(scene.target), before);
@@ -59,7 +59,8 @@ suite('the history of a replica', () => {
       if (call !== 'create' || !key.endsWith('.backup')) return;
       scene.steer = undefined;
       await (await scene.open('second')).close();
-      second = await scene.open('second', { ...PLAIN, retain: HOUR });
+      second = await scene.open('second', { retain: HOUR });
+      await second.compact();
       await second.replicated();
     };
     await assert.rejects(first.replicated(), NOT_OWNER);
@@ -165,7 +166,10 @@ suite('the history of a replica', () => {
     await assert.rejects(scene.restored({ objects: scene.target }), coded('ERR_MILLRACE_OBJECT_EXISTS'));
     const other = await scene.folder.open({ dir: scene.path('other'), objects: scene.target });
     await play(other, 0, 1, () => other.flush());
-    await assert.rejects((await scene.open('store', { retain: 0 })).replicated(), FOREIGN);
+    await assert.rejects(
+      scene.open('store', { retain: 0 }).then((store) => store.replicated()),
+      FOREIGN,
+    );
     assert.equal(await stepsOf(other), 1);
   });
 
@@ -175,11 +179,10 @@ suite('the history of a replica', () => {
     await play(store, 0, 3, () => store.replicated());
     await assert.rejects(store.backup(scene.target, { keep: 1 }), FOREIGN);
     await store.backup(scene.path('backups'));
+    await (await scene.folder.open({ dir: scene.path('other') })).close();
     for (const target of ['target', 'backups', 'objects'].map((name) => scene.path(name))) {
       const before = listing(target);
-      const other = await scene.open('other', { target, restoreIfMissing: false, retain: 0 });
-      await assert.rejects(other.replicated(), FOREIGN);
-      await other.close();
+      await assert.rejects(scene.open('other', { target, retain: 0 }), FOREIGN);
       if (target !== scene.target) await assert.rejects(scene.open('missing', { target }), FOREIGN);
       assert.deepEqual(listing(target), before);
     }

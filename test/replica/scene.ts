@@ -105,7 +105,7 @@ export class Scene {
     const store = await this.folder.open({
       dir: this.path(name),
       compaction: false,
-      replica: { target, interval: HOUR, restoreIfMissing: true, ...replica },
+      replica: { target, interval: HOUR, ...replica },
       ...options,
     });
     return store.on('replicaFailed', (error) => this.failures.push(error));

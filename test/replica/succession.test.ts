@@ -153,12 +153,13 @@ test('a restore of the latest point catches up, and one of an earlier point begi
   await write(scene, 'old', 'mistake');
   assert.deepEqual(await valuesOf(await scene.open('latest')), ['a', 'mistake']);
   await restore(scene.target, { dir: scene.path('earlier'), backup, sameStore: true });
-  scene.steer = outage;
-  const earlier = await scene.open('earlier');
-  scene.steer = undefined;
-  await append(earlier, 'b').then(() => earlier.close());
+  for (const steer of [outage, undefined]) {
+    scene.steer = steer;
+    await assert.rejects(scene.open('earlier'), coded('ERR_MILLRACE_NOT_OWNER', 'give it a new, empty target'));
+  }
   const target = scene.path('new-target');
-  await (await scene.open('earlier', { target })).close();
+  const earlier = await scene.open('earlier', { target });
+  await append(earlier, 'b').then(() => earlier.close());
   assert.deepEqual(await valuesOf(await scene.open('next', { target })), ['a', 'b']);
 });
 

@@ -17,7 +17,7 @@ suite('a replica, by itself,', () => {
     const program = `
       const { open } = await import(${JSON.stringify(new URL('../../dist/bundle/index.js', import.meta.url))});
       const [dir, target] = process.argv.slice(1);
-      const store = await open({ dir, replica: { target, restoreIfMissing: true, interval: ${HOUR}, wait: 0 } });
+      const store = await open({ dir, replica: { target, interval: ${HOUR}, wait: 0 } });
       const stream = await store.stream('s');
       await stream.storeOffset('reader', await stream.append('early'));
       process.once('beforeExit', () => process.once('beforeExit', () => stream.append('late')));`;

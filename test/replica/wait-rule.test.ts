@@ -8,7 +8,6 @@ const RESTART: WaitState = {
   hasOpened: false,
   isNewcomer: false,
   isSuccessor: false,
-  hadSeenTarget: true,
   claimTimeout: undefined,
   isDown: false,
   isAnswering: false,
@@ -23,10 +22,9 @@ const answering = { isAnswering: true };
 
 /** How a state differs from a plain restart, and the step for each of `EVENTS`. */
 const TABLE: [Partial<WaitState>, ...WaitStep[]][] = [
-  [{}, 5_000, 'progress', 'nothing', 'nothing', 'goOn', 'nothing'],
+  [{}, 5_000, 5_000, 'nothing', 'nothing', 'goOn', 'nothing'],
   [down, 0, 'nothing', 'goOn', 'goOn', 'goOn', 'nothing'],
-  [{ hadSeenTarget: false }, 5_000, 5_000, 'nothing', 'nothing', 'goOn', 'nothing'],
-  [{ isSuccessor: true }, 5_000, 'progress', 'nothing', 'nothing', 'goOn', 'nothing'],
+  [{ isSuccessor: true }, 5_000, 5_000, 'nothing', 'nothing', 'goOn', 'nothing'],
 
   [{ claimTimeout: 0 }, 0, 0, 'goOn', 'goOn', 'goOn', 'nothing'],
   [{ claimTimeout: 5_000 }, 5_000, 5_000, 'nothing', 'nothing', 'goOn', 'nothing'],
@@ -46,9 +44,9 @@ const TABLE: [Partial<WaitState>, ...WaitStep[]][] = [
   [{ ...successor, ...down }, 0, 'nothing', 'goOn', 'goOn', 'goOn', 'nothing'],
   [{ ...successor, claimTimeout: NEVER }, NEVER, NEVER, 'nothing', 'refuse', 'nothing', 'refuse'],
 
-  [writer, 1_000, 'nothing', 'nothing', 'nothing', 'goOn', 'goOn'],
+  [writer, 5_000, 'nothing', 'nothing', 'nothing', 'goOn', 'goOn'],
   [{ ...writer, ...down }, 0, 'nothing', 'goOn', 'goOn', 'goOn', 'goOn'],
-  [{ ...writer, ...newcomer, claimTimeout: NEVER }, 1_000, 'nothing', 'nothing', 'nothing', 'goOn', 'goOn'],
+  [{ ...writer, ...newcomer, claimTimeout: NEVER }, 5_000, 'nothing', 'nothing', 'nothing', 'goOn', 'goOn'],
 ];
 
 function stepsOf(changes: Partial<WaitState>) {

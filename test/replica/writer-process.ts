@@ -16,7 +16,6 @@ const store = await open({
     target: typeof target === 'string' ? target : s3(target),
     interval: 30,
     retain: 300,
-    restoreIfMissing: true,
   },
 });
 store.on('replicaFailed', (error) => {

@@ -48,7 +48,7 @@ export class BackupHistory {
     const from = this.#moments.length - 1;
     const backUp = async () => {
       const store = beside ? await this.#folder.open({ readOnly: true }) : writer;
-      assert.equal((await store.backup(target)).walProblem, undefined);
+      await store.backup(target);
       if (beside) await store.close();
       return { target, from };
     };

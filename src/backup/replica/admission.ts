@@ -1,5 +1,5 @@
 /**
- * Works the gate of a store with `restoreIfMissing`. It is shut until the target is claimed, and again after a quiet
+ * Works the gate of a store with a replica. It is shut until the target is claimed, and again after a quiet
  * interval, in which another writer may have taken this one for gone. The store stops when one has.
  */
 import { nameOf } from '../target/catalogue.ts';
@@ -22,7 +22,7 @@ export interface AdmissionParts {
   readonly progress: Progress;
   /** It has come in the place of another writer, which may be alive, so its edits wait for the claim. */
   readonly isNewcomer: boolean;
-  readonly standby: Pick<Standby, 'hasSeenTarget' | 'isSuccessor'>;
+  readonly standby: Pick<Standby, 'isSuccessor'>;
   /** As the option. */
   readonly claimTimeout: number | undefined;
   /** Starts an attempt, which opens the gate or calls `failed`. */
@@ -42,8 +42,6 @@ export class Admission {
   #cancelPatience: (() => void) | undefined;
   /** Since the last call of `giveUp`. */
   #isAnswering = false;
-  /** Whether the standby had seen the target when the wait began. */
-  #hadSeenTarget = false;
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
@@ -83,9 +81,11 @@ export class Admission {
   failed(error: unknown): void {
     this.isDown = true;
     const { hasUnsentEdits, point } = this.#parts.progress;
+    const isForeign = isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
     // Another new store was first.
-    const isOvertaken = !hasUnsentEdits && point === undefined && isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE');
+    const isOvertaken = isForeign && !hasUnsentEdits && point === undefined;
     if (isOvertaken || isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER')) this.#replaced(error);
+    else if (isForeign && !this.#parts.source.gate.hasOpened) this.#refuse(error);
     else this.#take(this.#decide(isMillraceError(error) && error.retryable ? 'failure' : 'denial'), error);
   }
 
@@ -96,10 +96,8 @@ export class Admission {
   }
 
   async #admit(): Promise<void> {
-    const { source, standby } = this.#parts;
-    const { gate, environment } = source;
+    const { gate, environment } = this.#parts.source;
     const release = environment.timers.hold();
-    this.#hadSeenTarget = standby.hasSeenTarget;
     // The target may be back since the last attempt.
     this.isDown &&= gate.hasOpened;
     this.#take(this.#decide('asked'));
@@ -117,7 +115,6 @@ export class Admission {
       hasOpened: source.gate.hasOpened,
       isNewcomer,
       isSuccessor: standby.isSuccessor,
-      hadSeenTarget: this.#hadSeenTarget,
       claimTimeout,
       isDown: this.isDown,
       isAnswering: this.#isAnswering,

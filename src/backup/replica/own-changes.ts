@@ -4,6 +4,7 @@ import { readHeads } from '../target/head-index.ts';
 import { loadPoint } from '../target/point-format.ts';
 import { readTerms } from '../target/terms.ts';
 import { required } from '../../base/assert.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import { capture, type Captured } from '../capture.ts';
 import { Lineage } from '../lineage.ts';
 import { recoverPoint } from '../point-recovery.ts';
@@ -22,11 +23,18 @@ export async function hasOwnChanges(
   const { manifest: directory, wal: walDirectory } = storePaths(root);
   const storeId = required(readIdentity(fileSystem, root), 'the directory holds a store');
   const rings = hasLog(fileSystem, root) ? undefined : new Map<number, SharedArrayBuffer>();
-  const found = await capture({ manifest: { fileSystem, directory, storeId }, walDirectory, clock, rings });
-  if (found.problems.length > 0) return true;
+  const found = await capture({ manifest: { fileSystem, directory, storeId }, walDirectory, clock, rings }).catch(
+    unlessCorruptWal,
+  );
+  if (found === undefined) return true;
   const [position, mark] = [positionOf(found), readSentMark(fileSystem, root)];
   if (mark !== undefined && isAt(mark, position) && (await isInHistory(place, mark, latest))) return false;
   return !isAt(await lastSent(place, new Lineage(fileSystem, root, place.descriptor)), position);
+}
+
+function unlessCorruptWal(error: unknown): undefined {
+  if (!isMillraceError(error, 'ERR_MILLRACE_WAL_CORRUPT') && !isMillraceError(error, 'ERR_MILLRACE_WAL_GAP'))
+    throw error;
 }
 
 /** For the error of a store that holds such changes. */
@@ -38,7 +46,7 @@ export function rescueAdvice(root: string): string {
   );
 }
 
-function positionOf({ revised, state, lanes }: Omit<Captured, 'problems'>): Position {
+function positionOf({ revised, state, lanes }: Captured): Position {
   const ends = lanes.map(({ lane, recovered }) => [lane, recovered.start.blockSequence] as const);
   return { manifest: String(revised), blocks: blocksOf(state, ends) };
 }

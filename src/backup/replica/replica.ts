@@ -33,7 +33,7 @@ const STALL_TIME = 60_000;
 const RETRY_FIRST = 250;
 const RETRY_MAX = 10_000;
 const RACES_MAX = 3;
-/** With `restoreIfMissing` and unsent edits, a store asks at least this often whether it was replaced. */
+/** With unsent edits, a store asks at least this often whether it was replaced. */
 const CHECK_INTERVAL = 10_000;
 
 /** `needed`: after `open` or for the first edit. `any`: at a tick or for a caller. `last`: at `close()` or exit. */
@@ -50,8 +50,7 @@ export interface ReplicaParts {
   readonly target: Target;
   readonly tenure: Tenure;
   readonly background: Background;
-  /** Only with `restoreIfMissing`. */
-  readonly revived: Revived | undefined;
+  readonly revived: Revived;
 }
 
 export class Replica {
@@ -63,8 +62,8 @@ export class Replica {
   readonly #tenure: Tenure;
   readonly #lineage: Lineage;
   readonly #progress: Progress;
-  readonly #revived: Revived | undefined;
-  readonly #admission: Admission | undefined;
+  readonly #revived: Revived;
+  readonly #admission: Admission;
   readonly #background: Background;
   readonly #task: Task;
   /** A clock that jumps ahead must not expire the history. */
@@ -107,7 +106,7 @@ export class Replica {
     this.#currentAt = background.clock.monotonic();
     // A slow target is no stalled one, but `close()` does not wait for pruning alone.
     target.onAnswer = () => {
-      this.#admission?.answered();
+      this.#admission.answered();
       if (!this.#task.signal.aborted || this.#progress.hasUnsentEdits) Atomics.add(this.#steps, 0, 1);
     };
     const common = { source, target, tenure, progress: this.#progress };
@@ -117,10 +116,9 @@ export class Replica {
       task: this.#task,
       steps: this.#steps,
       pass: () => this.#pass('last'),
-      giveUp: () => this.#admission?.giveUp(closed('had answered')),
+      giveUp: () => this.#admission.giveUp(closed('had answered')),
       end: () => this.#end(),
     });
-    if (revived === undefined) return;
     const { sight, wasMissing, restored, isBehind } = revived;
     const origin = originOf(environment, paths.root);
     this.#standby = new Standby({ source, target, tenure, lineage, origin, retain: settings.retain }, sight);
@@ -138,26 +136,21 @@ export class Replica {
   /** After recovery, and before anything else changes the store. */
   static async attach(parts: ReplicaParts): Promise<Replica> {
     const [replica, { source, revived }] = [new Replica(parts), parts];
-    if (revived === undefined) source.gate.open();
-    else {
-      source.wal?.holdBehind(source.gate);
-      await replica.#progress.resume(revived.wasMissing && revived.restored === undefined);
-    }
+    source.wal?.holdBehind(source.gate);
+    await replica.#progress.resume(revived.wasMissing && revived.restored === undefined);
     return replica;
   }
 
   /** `open` waits for the first attempt only if the store was missing. Else its caller gets time to listen. */
   async start(): Promise<void> {
     const [{ timers }, { interval }] = [this.#background, this.#settings];
-    const restoreIfMissing = this.#revived !== undefined;
     const first = (): Promise<void> => this.#task.attempt(() => this.#pass('needed'));
     this.#task.every(interval, () => this.#pass('any'));
     this.#cancels.push(timers.beforeExit?.(() => void this.departure.exit(), true));
-    if (restoreIfMissing) this.#cancels.push(timers.every(LOOK_INTERVAL, () => this.#look()));
-    if (restoreIfMissing && interval > CHECK_INTERVAL)
-      this.#cancels.push(timers.every(CHECK_INTERVAL, () => this.#checkTerm()));
+    this.#cancels.push(timers.every(LOOK_INTERVAL, () => this.#look()));
+    if (interval > CHECK_INTERVAL) this.#cancels.push(timers.every(CHECK_INTERVAL, () => this.#checkTerm()));
     await this.#standby?.adopt();
-    if (this.#revived?.wasMissing === true) await first();
+    if (this.#revived.wasMissing) await first();
     else this.#cancelRetry = timers.after(0, () => void first());
   }
 
@@ -174,7 +167,7 @@ export class Replica {
 
   stats(): ReplicaStats {
     const lag = this.#isCurrent() ? 0 : this.#background.clock.monotonic() - this.#currentAt;
-    return { ...this.#counters, lag, point: this.#point, restored: this.#revived?.restored };
+    return { ...this.#counters, lag, point: this.#point, restored: this.#revived.restored };
   }
 
   /** Waits through outages, and rejects on any other failure. */
@@ -201,7 +194,7 @@ export class Replica {
     const now = this.#background.clock.monotonic();
     if (this.gate.isOpen || now - this.#probedAt < this.#settings.interval) return;
     this.#probedAt = now;
-    if (this.#standby === undefined) void this.#admission?.check();
+    if (this.#standby === undefined) void this.#admission.check();
     else this.#standby.isProbed = true;
   }
 
@@ -234,7 +227,7 @@ export class Replica {
     if (this.#standby !== undefined) return;
     const isBusy = this.#progress.hasUnsentEdits;
     if (!isBusy) this.gate.shut();
-    if (isBusy || this.#source.wal?.producers.isEmpty === false) void this.#admission?.check();
+    if (isBusy || this.#source.wal?.producers.isEmpty === false) void this.#admission.check();
   }
 
   #isCurrent(): boolean {
@@ -257,10 +250,8 @@ export class Replica {
     this.#currentAt = begunAt;
     this.#failures = 0;
     this.#isQuiet = !hasSent && occasion !== 'needed' && waiters.length === 0;
-    if (this.#admission !== undefined) {
-      this.#admission.isDown = false;
-      if (this.#isQuiet && occasion === 'any') this.#checkTerm();
-    }
+    this.#admission.isDown = false;
+    if (this.#isQuiet && occasion === 'any') this.#checkTerm();
     const warns = hasSent || occasion === 'needed';
     await Promise.all([this.#watch(this.#prune(occasion)), warns && this.#warnOfDeadline()]).catch(this.#task.failed);
     // The runner leaves out the ticks that a long upload covers.
@@ -272,7 +263,7 @@ export class Replica {
   async #isDue(occasion: Occasion, isAwaited: boolean): Promise<boolean> {
     const [progress, standby] = [this.#progress, this.#standby];
     throwIfAborted(this.#ending.signal);
-    if (standby !== undefined && this.#admission?.cause !== undefined) {
+    if (standby !== undefined && this.#admission.cause !== undefined) {
       if (isAwaited || progress.hasUnsentEdits) throw this.#admission.cause as Error;
       return false;
     }
@@ -282,14 +273,14 @@ export class Replica {
       if (this.#tenure.hasTried || (isAwaited && progress.point === undefined)) return true;
       await this.#target.open(!this.#lineage.isOfTarget);
       // A successor takes edits in an outage, so its view of the target must be recent.
-      standby.isProbed ||= occasion === 'any' && this.#revived?.restored !== undefined;
+      standby.isProbed ||= occasion === 'any' && this.#revived.restored !== undefined;
       const wants = isAwaited || (occasion === 'any' && (standby.isOld || !progress.isCurrent));
       return standby.shouldClaim(progress.point, wants, () => progress.forget());
     }
     if (this.#point === undefined) return true;
     if (progress.isCurrent && (isAwaited || occasion !== 'any' || (await this.#shipper?.isStale()) !== true))
       return false;
-    if (isAwaited || this.#revived === undefined) return true;
+    if (isAwaited) return true;
     return !this.#tenure.seesStandby(await this.#tenure.check(this.#target));
   }
 
@@ -317,7 +308,7 @@ export class Replica {
       const error = new MillraceError('ERR_MILLRACE_UNAVAILABLE', message);
       this.#warnOfOutage(error);
       this.#failures += 1;
-      this.#admission?.failed(error);
+      this.#admission.failed(error);
       this.#task.failed(error);
     });
     return work.finally(this.#cancelWatch);
@@ -346,7 +337,7 @@ export class Replica {
   #fail(cause: unknown, waiters: readonly Waiter[]): never {
     throwIfAborted(this.#ending.signal);
     const error = openFailure(this.#source.paths.root, cause);
-    this.#admission?.failed(error);
+    this.#admission.failed(error);
     if (isMillraceError(error) && error.retryable) {
       this.#warnOfOutage(error);
       this.#wakeAfter(backoff(this.#failures, RETRY_FIRST, RETRY_MAX));

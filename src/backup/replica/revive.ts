@@ -1,4 +1,4 @@
-/** `restoreIfMissing`: brings a directory up to the latest point before it is opened. It takes nothing over. */
+/** Brings a directory up to the latest point before it is opened. It takes nothing over. */
 import { resolve } from 'node:path';
 import { type BackupPlace, nameOf } from '../target/catalogue.ts';
 import type { BackupHead } from '../target/format.ts';
@@ -21,7 +21,7 @@ import { Predecessor } from './predecessor.ts';
 import { isVacant, lookAgain, type Origin, type Sight, sightOf } from './sight.ts';
 import { identityOf } from './source.ts';
 import { isWithin, type Target } from './target.ts';
-import type { PointHead, Tenure } from './tenure.ts';
+import { ofOtherStore, type PointHead, type Tenure } from './tenure.ts';
 
 /** How long an existing store waits for the target's first answer, and then for a listing of its points. */
 const ANSWER_PATIENCE = 3_000;
@@ -40,14 +40,14 @@ export interface Revived {
   readonly wasMissing: boolean;
   /** The number of the point that was restored. */
   readonly restored?: number | undefined;
-  /** Absent if the target did not answer, or is another store's. */
+  /** Absent if the target did not answer. */
   readonly sight?: Sight | undefined;
   /** The directory knows that another writer went on, and could not catch up. */
   readonly isBehind?: true | undefined;
 }
 
-/** `undefined` for a directory that was rewound. It stays as it is, and opens as it would without the option. */
-export async function revive(revival: Revival): Promise<Revived | undefined> {
+/** Rejects for a directory that could never be replicated to this target. */
+export async function revive(revival: Revival): Promise<Revived> {
   const { environment, replica, root, target, tenure } = revival;
   const wasMissing = !hasIdentity(environment.fileSystem, root);
   const lineage = new Lineage(environment.fileSystem, root, target.descriptor);
@@ -59,12 +59,12 @@ export async function revive(revival: Revival): Promise<Revived | undefined> {
   const mark = wasMissing ? undefined : readSentMark(environment.fileSystem, root);
   const mayLack = sight ? sight.latest !== undefined && !lineage.has(sight.latest.point) : lineage.isOfTarget;
   if (mark?.isRewound && mayLack) {
-    const what = `${root} was restored to the earlier point ${mark.number}, and is not replicated`;
-    const message = `${what}: give it a new, empty target in place of ${nameOf(target.descriptor)}`;
-    if (replica.claimTimeout === Infinity)
-      throw new MillraceError('ERR_MILLRACE_NOT_OWNER', message, { details: { directory: root } });
-    warn('MILLRACE_REPLICA_BEHIND', message);
-    return undefined;
+    throw new MillraceError(
+      'ERR_MILLRACE_NOT_OWNER',
+      `${root} was restored to the earlier point ${mark.number}, so it cannot continue its replica: give it a new, ` +
+        `empty target in place of ${nameOf(target.descriptor)}`,
+      { details: { directory: root } },
+    );
   }
   if (sight === undefined) return { wasMissing, isBehind: mark?.isBehind };
   return catchUp(revival, lineage, wasMissing, sight).catch((error: unknown) => {
@@ -84,10 +84,9 @@ async function catchUp(revival: Revival, lineage: Lineage, wasMissing: boolean, 
   const lacks = ({ point }: PointHead): boolean => (wasMissing && restored === undefined) || !lineage.has(point);
   if (sight.latest !== undefined && lacks(sight.latest)) {
     refuseOtherKind(sight.latest, revival.settings);
-    if (!wasMissing) {
-      await refuseOwnChanges(revival, target, sight.latest);
-      await markBehind(environment.fileSystem, root);
-    }
+    if (!wasMissing) await refuseOwnChanges(revival, target, sight.latest);
+    if (!replica.restoreIfMissing) throw notRestored(revival, sight.latest, wasMissing);
+    if (!wasMissing) await markBehind(environment.fileSystem, root);
     await tenure.standBy(target);
   }
   let isSuspect = !wasMissing && (await mayLackObjects(revival, sight));
@@ -97,6 +96,7 @@ async function catchUp(revival: Revival, lineage: Lineage, wasMissing: boolean, 
     if (mayBeBusy && !isVacant(sight, lineage, originOf(environment, root)))
       sight = await predecessor.outwait(target, sight);
     if (sight.latest === undefined || !(lacks(sight.latest) || isSuspect)) return { wasMissing, restored, sight };
+    if (!replica.restoreIfMissing && lacks(sight.latest)) throw notRestored(revival, sight.latest, wasMissing);
     const isBehind = !wasMissing && lacks(sight.latest);
     restored = await restorePoint(revival, sight.latest);
     if (isBehind)
@@ -113,18 +113,34 @@ export function originOf(environment: StoreEnvironment, root: string): Origin {
   return agree(mark.writer, identityOf(environment, root)) ? 'written' : 'copied';
 }
 
-/** For an existing store, which opens whatever is wrong with the target. Its first attempt then reports that. */
+/** For an existing store, which opens unless the target is somebody else's. Its first attempt reports other faults. */
 async function glance({ environment, root, target, tenure }: Revival, lineage: Lineage): Promise<Sight | undefined> {
   const { fileSystem, timers } = environment;
   const within = async <T>(work: Promise<T>, time: number): Promise<T | undefined> =>
-    (await finishesWithin(work, time, timers, { keepAlive: true }).catch(() => false)) ? work : undefined;
+    (await finishesWithin(work, time, timers, { keepAlive: true }).catch(unlessForeign)) ? work : undefined;
   const [storeId, mark] = [readIdentity(fileSystem, root), readSentMark(fileSystem, root)];
   // With a target that is always slow, a store that is behind would otherwise never catch up.
   const patience = mark?.isBehind ? LISTING_PATIENCE : ANSWER_PATIENCE;
   const terms = await within(target.open(!lineage.isOfTarget).then(readTerms), patience);
   const sight = terms && (await within(sightOf(target, tenure, terms, mark?.number), LISTING_PATIENCE));
-  const isForeign = storeId && sight?.latest && !bytesEqual(sight.latest.storeId, storeId);
-  return isForeign === true && mark?.number !== 0 ? undefined : sight;
+  // A new store that has had no edit makes way for the one that was first.
+  if (storeId && sight?.latest && !bytesEqual(sight.latest.storeId, storeId) && mark?.number !== 0)
+    throw ofOtherStore(target, sight.latest);
+  return sight;
+}
+
+function unlessForeign(error: unknown): false {
+  if (isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE')) throw error;
+  return false;
+}
+
+function notRestored({ root, target }: Revival, { number }: PointHead, wasMissing: boolean): MillraceError {
+  return new MillraceError(
+    wasMissing ? 'ERR_MILLRACE_STORE_NOT_FOUND' : 'ERR_MILLRACE_NOT_OWNER',
+    `${root} ${wasMissing ? 'holds no store' : 'is behind its replica'}, and ${nameOf(target.descriptor)} has point ` +
+      `${number}: remove replica.restoreIfMissing to restore it, or give the store a new, empty target`,
+    { details: { directory: root } },
+  );
 }
 
 /** Until a restored store takes a shared location over, its former owner may delete segments there. */

@@ -1,5 +1,5 @@
 /**
- * A store with `restoreIfMissing` until it has claimed its target. It notices when another writer goes on, prunes, and
+ * A store with a replica until it has claimed its target. It notices when another writer goes on, prunes, and
  * keeps hold of segments in a location that is still its predecessor's.
  */
 import { copyAll } from '../target/copier.ts';
@@ -51,10 +51,6 @@ export class Standby {
   get isAlone(): boolean {
     const [sight, { lineage, origin, tenure }] = [this.#sight, this.#parts];
     return sight !== undefined && isVacant(sight, lineage, origin) && !tenure.seesStandby(sight.terms);
-  }
-
-  get hasSeenTarget(): boolean {
-    return this.#sight !== undefined;
   }
 
   /** Whether the last writer has closed its store, and no other standby is open. */

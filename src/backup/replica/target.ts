@@ -11,7 +11,7 @@ import { openDescriptor } from '../../object/open-descriptor.ts';
 import { S3_MODULE } from '../../object/own-modules.ts';
 import { writeObject } from '../../object/write-object.ts';
 import { refuseSamePlace } from '../backup.ts';
-import { type BackupTarget, descriptorOf } from '../backup-target.ts';
+import { descriptorOf, type TargetPlace } from '../backup-target.ts';
 import { copyPoolOf, type StoreEnvironment } from '../../store/config/environment.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
 import type { DirectoryCalls, DirectoryResult } from '../../store/threads/directory-job.ts';
@@ -23,7 +23,7 @@ type Call = <Name extends keyof DirectoryCalls>(
 ) => Promise<DirectoryResult<Name>>;
 
 /** Refuses the mistakes that show without a request. */
-export function checkTarget(target: BackupTarget, dir: string, objects: ObjectStoreComponent | undefined): void {
+export function checkTarget(target: TargetPlace, dir: string, objects: ObjectStoreComponent | undefined): void {
   if (objects !== undefined) refuseSamePlace(objects.descriptor, descriptorOf(target));
   if (typeof target === 'string' && isWithin(target, dir))
     throw invalid("option replica.target must be outside the store's directory");
@@ -68,9 +68,8 @@ export class Target implements BackupPlace {
 
   /** Unless it is open. `mayCreate`: that a directory is missing is no sign of a volume with a replica on it. */
   async open(mayCreate: boolean): Promise<this> {
-    const { target, restoreIfMissing: warnsOfMount } = this.#settings;
     if (this.#place !== undefined) return this;
-    await (this.#opening ??= openTarget(target, this.pool, this.#root, { mayCreate, warnsOfMount })
+    await (this.#opening ??= openTarget(this.#settings.target, this.pool, this.#root, mayCreate)
       .then((place) => this.#use(place))
       .finally(() => (this.#opening = undefined)));
     return this;
@@ -114,19 +113,14 @@ export class Target implements BackupPlace {
   }
 }
 
-async function openTarget(
-  target: BackupTarget,
-  pool: Copiers,
-  store: string,
-  { mayCreate, warnsOfMount }: { readonly mayCreate: boolean; readonly warnsOfMount?: boolean },
-): Promise<BackupPlace> {
+async function openTarget(target: TargetPlace, pool: Copiers, store: string, mayCreate: boolean): Promise<BackupPlace> {
   if (typeof target !== 'string') return { objects: await target.open(), descriptor: target.descriptor };
   const { module, options } = descriptorOf(target);
   const descriptor = { module, options: { ...options, onMount: true } };
   const call: Call = (name, ...args) =>
     pool.call({ type: 'call', objects: descriptor, name, args }) as Promise<DirectoryResult<typeof name>>;
   const { isMountPoint } = await call('prepare', mayCreate, store);
-  if (isMountPoint && warnsOfMount === true)
+  if (isMountPoint)
     warn(
       'MILLRACE_REPLICA_MOUNT',
       `${target} is a mount point, so without its volume a lost store would start empty: keep the replica in a ` +

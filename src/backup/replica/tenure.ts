@@ -119,11 +119,7 @@ export class Tenure {
     }
     const { point, ...head } = await readHead(place, number);
     if (point === undefined) throw foreign(place, 'backups that were taken with backup()');
-    if (storeId !== undefined && !bytesEqual(head.storeId, storeId))
-      throw foreign(
-        place,
-        `the replica of store ${hex(head.storeId)}, which restoreIfMissing restores into an empty directory`,
-      );
+    if (storeId !== undefined && !bytesEqual(head.storeId, storeId)) throw ofOtherStore(place, head);
     return { numbers, terms, indexes, history, latest: { ...head, point } };
   }
 
@@ -286,6 +282,10 @@ function gone({ descriptor }: BackupPlace, remedy: string): MillraceError {
 function foreign({ descriptor }: BackupPlace, what: string): MillraceError {
   const message = `${nameOf(descriptor)} holds ${what}: a new replica must have an empty target of its own`;
   return new MillraceError('ERR_MILLRACE_FOREIGN_FILE', message);
+}
+
+export function ofOtherStore(place: BackupPlace, { storeId }: Pick<BackupHead, 'storeId'>): MillraceError {
+  return foreign(place, `the replica of another store, ${hex(storeId)}, which a start on an empty directory restores`);
 }
 
 function notOwner({ descriptor }: BackupPlace, what: string): MillraceError {

@@ -4,8 +4,7 @@
  */
 
 /** Milliseconds that an edit waits for a target that does not answer: for the claim, and after a quiet interval. */
-const CLAIM_PATIENCE = 5_000;
-const CHECK_PATIENCE = 1_000;
+const PATIENCE = 5_000;
 
 export interface WaitState {
   /** Whether any edit waits. */
@@ -16,8 +15,6 @@ export interface WaitState {
   readonly isNewcomer: boolean;
   /** Whether that writer has closed its store, and no other standby is open. */
   readonly isSuccessor: boolean;
-  /** Whether the store had read the target's state before the wait began. */
-  readonly hadSeenTarget: boolean;
   /** As the option. */
   readonly claimTimeout: number | undefined;
   /** Whether the last attempt has failed. */
@@ -42,9 +39,9 @@ export type WaitEvent =
 
 /**
  * A number starts the wait anew, for so many milliseconds. `goOn` lets the edits pass without the target's word, and
- * `refuse` stops the store. `nothing` leaves the wait as it is. So does `progress`, but it counts as a sign of life.
+ * `refuse` stops the store. `nothing` leaves the wait as it is.
  */
-export type WaitStep = number | 'goOn' | 'refuse' | 'progress' | 'nothing';
+export type WaitStep = number | 'goOn' | 'refuse' | 'nothing';
 
 /** What an event means for the waiting edits. */
 export function waitStep(state: WaitState, event: WaitEvent): WaitStep {
@@ -56,8 +53,8 @@ export function waitStep(state: WaitState, event: WaitEvent): WaitStep {
     case 'answer':
       // A target that answers reads and refuses writes would otherwise hold the edits for ever.
       if (state.hasOpened || state.isDown) return 'nothing';
-      // A slow target may yet say that this directory is behind. A plain restart has already heard that it is not.
-      return isPlainRestart(state) ? 'progress' : patience;
+      // A slow target may yet say that this directory is behind.
+      return patience;
     case 'failure':
     case 'denial':
       if (patience === 0) return 'goOn';
@@ -69,18 +66,13 @@ export function waitStep(state: WaitState, event: WaitEvent): WaitStep {
     case 'closing':
       if (state.hasOpened) return 'goOn';
       // A short wait ends by itself, and a target that is answering may still grant the claim.
-      return patience > CLAIM_PATIENCE && (state.isDown || !state.isAnswering) ? 'refuse' : 'nothing';
+      return patience > PATIENCE && (state.isDown || !state.isAnswering) ? 'refuse' : 'nothing';
   }
 }
 
 /** How long the edits wait if no answer comes. */
 function patienceOf({ hasOpened, isNewcomer, isSuccessor, claimTimeout, isDown }: WaitState): number {
-  if (hasOpened) return isDown ? 0 : CHECK_PATIENCE;
+  if (hasOpened) return isDown ? 0 : PATIENCE;
   if (isNewcomer && !isSuccessor) return Infinity;
-  return claimTimeout ?? (isDown ? 0 : CLAIM_PATIENCE);
-}
-
-/** A writer that was up to date on its own disk, and has no `claimTimeout`, takes edits within 5 s. */
-function isPlainRestart({ isNewcomer, hadSeenTarget, claimTimeout }: WaitState): boolean {
-  return !isNewcomer && hadSeenTarget && claimTimeout === undefined;
+  return claimTimeout ?? (isDown ? 0 : PATIENCE);
 }

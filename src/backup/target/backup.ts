@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 import type { ImageObject, StateFacts, StateImage } from '../../coordinator/manifest/image.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
+import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
 import { isLostUpload } from '../../object/object-errors.ts';
@@ -62,8 +63,6 @@ export interface NewBackup {
 export interface Instant {
   /** The store's own objects that it needs. */
   readonly objects: readonly ImageObject[];
-  /** Why records of the WAL may be missing from it. */
-  readonly walProblem: string | undefined;
   /** Called once the target has `objects`. Writes the records of the WAL there. */
   complete(place: BackupPlace): Promise<StateImage>;
   /** Called after `complete`. */
@@ -78,8 +77,8 @@ export interface BackupOptions extends CopyOptions {
    */
   readonly keep?: number;
   /**
-   * Numbers of spared backups to remove once this one is complete. One that is gone already is ignored; one that is not
-   * spared is `ERR_MILLRACE_INVALID_ARGUMENT`. Default none.
+   * Numbers of spared backups to remove once this one is complete. One that is gone already counts as removed; one
+   * that is not spared, or that the target has never had, is `ERR_MILLRACE_INVALID_ARGUMENT`. Default none.
    */
   readonly discard?: readonly number[];
 }
@@ -108,11 +107,6 @@ export interface BackupReport {
   readonly sparedBackups?: readonly number[];
   /** Why older backups or their segments are still there; absent if none are. The next backup tries again. */
   readonly deletionError?: MillraceError;
-  /**
-   * Why the WAL could not be read as of one instant; absent if it could. The backup may then lack unflushed records
-   * although it has trims and deletions that came after them.
-   */
-  readonly walProblem?: string;
 }
 
 /** How often the state is read anew because objects of the one before were deleted during the copy. */
@@ -130,10 +124,11 @@ export async function takeBackup(
   const latest = numbers.length === 0 ? undefined : await chooseBackup(place, numbers.at(-1));
   if (catalogue.terms.length > 0 || latest?.point !== undefined)
     throw new MillraceError('ERR_MILLRACE_FOREIGN_FILE', 'the target holds a replica: back up into a separate target');
+  const unborn = options.discard?.find((each) => each >= number);
+  if (unborn !== undefined) throw invalid(`the target has never had a backup ${unborn}: discard only spared ones`);
   const present = await findPresent(source, place, latest);
   const copied = { objects: 0, bytes: 0 };
   const { image, instant } = await copyInstant(source, place, runner, options, number, present, copied);
-  const { walProblem } = instant;
   const ofStore = new Set(instant.objects.map(({ key }) => key));
   const bytes = sumOf(image.objects);
   const { now, streams, records, objects, encoded } = image;
@@ -150,20 +145,18 @@ export async function takeBackup(
     hasOnlyCopies: objects.every(({ key }) => ofStore.has(key)),
     wal: source.wal(),
   };
-  // A sum of blocks names a state only if no lane is cut short.
-  const ancestry = walProblem === undefined ? await instant.ancestry?.() : undefined;
+  const ancestry = await instant.ancestry?.();
   const isAhead = aheadTest(source, place, catalogue, { head, image }, ancestry);
   const retention = await planRetention(catalogue, options, latest?.followsAll === true, isAhead);
   throwIfAborted(options.signal);
-  // The signs fade as the store moves on, so they are recorded first. An incomplete image may only seem to be behind.
-  for (const spared of walProblem === undefined ? retention.spared : [])
-    if (!marked.has(spared)) await writeNote(place, sparedKey(spared));
+  // The signs fade as the store moves on, so they are recorded first.
+  for (const spared of retention.spared) if (!marked.has(spared)) await writeNote(place, sparedKey(spared));
   if (ancestry?.origin !== undefined) {
     const key = originKey(head, ancestry.origin);
     if (!catalogue.sizes.has(key)) await writeNote(place, key);
   }
   if (source.options !== undefined) await noteOptions(place.objects, source.options);
-  const parts = [encodeHead({ ...head, followsAll: retention.followsAll && walProblem === undefined }), encoded];
+  const parts = [encodeHead({ ...head, followsAll: retention.followsAll }), encoded];
   await repeatIfLost(() => writeObject(place.objects, backupKey(number), parts));
   const { gone, ...failure } = await removeOld(place, catalogue, number, retention, image);
   const discardedBackups = gone.filter((each) => options.discard?.includes(each));
@@ -179,7 +172,6 @@ export async function takeBackup(
     ...(discardedBackups.length === 0 ? {} : { discardedBackups }),
     ...failure,
     ...(retention.spared.length === 0 ? {} : { sparedBackups: retention.spared }),
-    ...(walProblem === undefined ? {} : { walProblem }),
   };
 }
 

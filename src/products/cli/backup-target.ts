@@ -1,5 +1,6 @@
 /** A backup target as an argument: a directory, or a bucket. */
 import { InvalidArgumentError } from 'commander';
+import { parseDirectory } from '../command/addresses.ts';
 import { objectsAt } from '../command/open-place.ts';
 import type { BackupTarget } from '../../index.ts';
 
@@ -9,7 +10,7 @@ const BUCKET = /^s3:\/\/[^/]/;
 export function parseTarget(text: string): string {
   const wrong = text === '' || text.includes('\0') || (isBucket(text) && !BUCKET.test(text));
   if (wrong) throw new InvalidArgumentError('Use a directory path or s3://bucket/prefix/.');
-  return text;
+  return isBucket(text) ? text : parseDirectory(text);
 }
 
 export function isBucket(text: string): boolean {

@@ -14,12 +14,10 @@ import { parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { noteRemaining } from './deletion-note.ts';
 import { examples } from './help.ts';
-import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
-import { note, print, printJson, warn } from './output.ts';
+import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
-import { noteOn, unflushedTotal } from './unflushed-note.ts';
 
 interface BackupOptions {
   readonly keep?: number;
@@ -34,7 +32,7 @@ export function backupCommand(): Command {
     .description(
       'Copies a store into a directory or a bucket. Backups are atomic, and after the first only new segments ' +
         'are copied. Needs only read access, and works beside a running writer. The backup holds a state that the ' +
-        'store had, with the records in its write-ahead log.',
+        'store had, with the records in its write-ahead log, and fails if it cannot read them.',
     )
     .argument('<dir>', 'directory of the store', parseDirectory)
     .argument('<target>', `${TARGET_HELP}; one target per store`, parseTarget)
@@ -61,7 +59,6 @@ async function backup(
   silence('MILLRACE_BACKUPS_SPARED');
   const store = await openEitherWay({ dir, ...(await objectsGiven(objects)) });
   let report: BackupReport;
-  let unflushed: number;
   try {
     const place = await targetOf(target);
     report = await interruptible((signal) =>
@@ -69,23 +66,15 @@ async function backup(
         store.backup(place, { signal, progress, discard, ...(keep === undefined ? {} : { keep }) }),
       ),
     );
-    unflushed = report.walProblem === undefined ? 0 : unflushedTotal(await store.unflushedRecords());
   } finally {
     await store.close();
   }
-  const text = noteOn(dir, 'its streams', unflushed);
-  if (text !== undefined) note(text, json === true);
   const { deletionError, ...done } = report;
-  if (json === true) await printJson({ ...done, unflushedRecords: unflushed });
+  if (json === true) await printJson(done);
   else await print(describe(done));
   if (report.sparedBackups !== undefined) warnOfSpared(report.sparedBackups, json === true);
   // The backup is complete, and that is what its exit code says.
   if (deletionError !== undefined) noteRemaining('older backups or their segments', deletionError, json === true);
-  else
-    for (const number of new Set(discard)) {
-      if (!report.discardedBackups?.includes(number))
-        warnIgnored(`--discard ${number}`, 'as the target had no such backup', json);
-    }
 }
 
 function warnOfSpared(numbers: readonly number[], json: boolean): void {

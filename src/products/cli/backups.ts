@@ -2,13 +2,12 @@
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
 import { bytes, counted, table, time } from '../command/text.ts';
-import { EXIT } from '../command/usage.ts';
+import { EXIT, usageError } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { describeSpared } from '../../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { examples } from './help.ts';
-import { warnIgnored } from './ignored-options.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
@@ -38,7 +37,7 @@ export function backupsCommand(): Command {
     )
     .action((target: string, options: BackupsOptions) => {
       if (options.verify === true) return verify(target, options);
-      if (options.backup !== undefined) warnIgnored('--backup', 'without --verify', options.json);
+      if (options.backup !== undefined) throw usageError('--backup requires --verify');
       return list(target, options.json === true);
     });
 }

@@ -14,7 +14,6 @@ import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { coordinatorOption, PLACE_EXAMPLE, placeOf, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
-import { warnOfReadings } from './time-options.ts';
 
 interface RestoreCommandOptions {
   readonly backup?: number;
@@ -40,8 +39,7 @@ export function restoreCommand(): Command {
     .addOption(
       new Option(
         '--at <time>',
-        'restore the last backup, or point of a replica, up to this time: milliseconds, or a date that is ' +
-          'local unless it has a zone',
+        'restore the last backup, or point of a replica, up to this time: milliseconds, or a date with its zone',
       )
         .argParser(parseTime)
         .conflicts('backup'),
@@ -81,7 +79,6 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
     ...(backup === undefined ? {} : { backup }),
     ...(options.at && { at: options.at.timestamp }),
   };
-  warnOfReadings({ at: options.at }, json === true);
   if (chosen.at !== undefined && chosen.at > systemClock.now())
     note(`--at means ${time(chosen.at)}, which is in the future: check its time zone`, json === true);
   const report = await interruptible((signal) =>

@@ -6,10 +6,8 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import { silence } from '../../errors/warnings.ts';
 import type { OpenOptions, ReplicaOptions, Store } from '../../index.ts';
 import { replicaSettings } from '../../internal.ts';
-import { bareDurationWarning } from '../../units/quantities.ts';
 import { parseDuration } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { warnOfBareNumbers } from './bare-numbers.ts';
 import { note } from './output.ts';
 
 export interface ReplicaFlags {
@@ -22,12 +20,7 @@ export interface ReplicaFlags {
 }
 
 export function withReplicaFlags(command: Command): Command {
-  return warnOfBareNumbers(command, {
-    'replica-interval': bareDurationWarning,
-    'replica-retain': bareDurationWarning,
-    'replica-wait': bareDurationWarning,
-    'replica-claim-timeout': bareDurationWarning,
-  })
+  return command
     .option(
       '--replica <target>',
       `back up continuously, and restore the store if it is missing: ${TARGET_HELP}`,
@@ -65,7 +58,7 @@ export async function replicaOptionsOf(
   if (dir === undefined || flags.readOnly === true)
     throw usageError('--replica must not be used with --coordinator or --read-only');
   const target = await targetOf(replica);
-  return asUsage(async () => replicaSettings({ target, ...times, restoreIfMissing: true, signal }));
+  return asUsage(async () => replicaSettings({ target, ...times, signal }));
 }
 
 /** Why the replica has stopped a store: `'outdated'`, `'replaced'` or `'unclaimed'`. */

@@ -3,7 +3,6 @@ import { Command } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
 import { bytes, counted } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
-import { silence } from '../../errors/warnings.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../../index.ts';
 import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
@@ -42,7 +41,6 @@ export function verifyCommand(): Command {
 }
 
 async function verify(place: Place, json: boolean): Promise<void> {
-  silence('MILLRACE_WAL_UNREADABLE');
   const report = await verifyPlace(place);
   const { problems, unflushedRecords, overdueBytes = 0 } = report;
   if (problems.length > 0) process.exitCode = EXIT.failed;

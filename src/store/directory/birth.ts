@@ -18,11 +18,11 @@ export interface PreparedDirectory {
 }
 
 /** Makes the directory and its parents where they are missing. Throws `ERR_MILLRACE_DIRECTORY_UNUSABLE`. */
-export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedDirectory {
+export function prepareDirectory(fileSystem: FileSystem, dir: string, mode?: number): PreparedDirectory {
   const root = resolve(dir);
   const made: string[] = [];
   try {
-    makeParents(fileSystem, root, made);
+    makeParents(fileSystem, root, made, undefined, mode);
   } catch (error) {
     removeMade(fileSystem, made);
     throw openFailure(root, error);
@@ -32,9 +32,9 @@ export function prepareDirectory(fileSystem: FileSystem, dir: string): PreparedD
 
 /**
  * Makes the directory, and its parents where they are missing; notes them in `made`, outermost first. Root gives the
- * directory itself to the owner of `store`, and keeps the rest.
+ * directory itself to the owner of `store`, and keeps the rest. `mode` is likewise only for the directory itself.
  */
-export function makeParents(fileSystem: FileSystem, path: string, made: string[], store?: string): void {
+export function makeParents(fileSystem: FileSystem, path: string, made: string[], store?: string, mode?: number): void {
   const stat = fileSystem.statSync(path);
   if (stat?.kind === 'file') throw unusable(path, 'it is a file: choose a directory');
   // The dot makes a link tell of what it leads to.
@@ -43,7 +43,7 @@ export function makeParents(fileSystem: FileSystem, path: string, made: string[]
     makeParents(fileSystem, dirname(path), made);
     made.push(path);
   }
-  fileSystem.makeDirectorySync(path, store ?? path);
+  fileSystem.makeDirectorySync(path, store ?? path, mode);
   fileSystem.syncDirectorySync(dirname(path), 'outside');
 }
 

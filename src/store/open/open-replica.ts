@@ -49,9 +49,8 @@ export async function prepareReplica(
   for (const end of [(): Promise<void> => target.close(), (): Promise<void> => tenure.leave(target)])
     opened.push(() => finishesWithin(end(), LEAVE_PATIENCE, environment.timers, { keepAlive: true }));
   try {
-    const revival = { environment, settings, replica, root, target, tenure };
-    const revived = replica.restoreIfMissing ? await revive(revival) : undefined;
-    const isHeir = revived !== undefined && originOf(environment, root) === 'restored';
+    const revived = await revive({ environment, settings, replica, root, target, tenure });
+    const isHeir = originOf(environment, root) === 'restored';
     const attach: PreparedReplica['attach'] = async (jobs, local, { guard, objects }, parts) => {
       const source = sourceOf(jobs, local, parts, isHeir && guard !== undefined ? { guard, objects } : undefined);
       const given = { settings: replica, source, target, tenure, background: jobs.background, revived };

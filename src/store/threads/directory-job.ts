@@ -6,6 +6,7 @@ import { type ErrorData, packError } from '../../errors/millrace-error.ts';
 import { unmounted } from '../../object/mount-file-system.ts';
 import type { ObjectEntry, ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { writeObject } from '../../object/write-object.ts';
+import { copyMode } from '../../base/copy-mode.ts';
 import { refuseInside } from '../directory/refuse-inside.ts';
 import { makeParents, openFailure } from '../directory/birth.ts';
 
@@ -46,7 +47,7 @@ function callsOf(root: string, objects: ObjectStore): DirectoryCalls {
       refuseInside(root);
       // The dot makes a link tell of what it leads to.
       if (!mayCreate && fileSystem.statSync(root + sep + '.') === undefined) throw unmounted(root);
-      makeParents(fileSystem, root, [], store);
+      makeParents(fileSystem, root, [], store, copyMode(store));
       return { isMountPoint: !isOnOneVolume(root, dirname(realPath(root))) };
     },
     write: (key, parts) => writeObject(objects, key, parts).then(() => parts.forEach(releaseMemory)),

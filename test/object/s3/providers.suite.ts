@@ -128,7 +128,7 @@ export function s3ProviderSuite(server: () => S3Server): void {
       for (const offset of [0, 1]) {
         const store = await new StoreFolder(t).open({
           wal: {},
-          replica: { target: s3(options), restoreIfMissing: true },
+          replica: { target: s3(options) },
         });
         assert.equal(await (await store.stream('s')).append(new SeededRandom(1).bytes(300_000)), offset);
         await store.close();

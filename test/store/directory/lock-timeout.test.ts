@@ -1,13 +1,11 @@
 /** An `open` that waits for another writer. */
 import assert from 'node:assert/strict';
-import childProcess from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from '../../../src/index.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
-import { untilUnlocked } from '../../../src/store/directory/lock-watch.ts';
 import { until } from '../../support/child-processes.ts';
 import { StoreProcess } from '../../support/store-process.ts';
 import { coded, listing, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
@@ -130,22 +128,9 @@ test('a waiter goes on when the directory of the holder is replaced', async (t) 
   assert.ok(readdirSync(folder.dir).includes('LOCK'));
 });
 
-test('an abort sends no signal for a flock program that is missing', async (t) => {
-  const folder = new StoreFolder(t);
-  await folder.open();
-  const { spawn } = childProcess;
-  const kill = t.mock.fn(() => true);
-  t.mock.method(childProcess, 'spawn', () => Object.assign(spawn(join(folder.parent, 'flock')), { kill }));
-  const controller = new AbortController();
-  const looked = untilUnlocked(folder.dir, controller.signal);
-  controller.abort();
-  await looked;
-  assert.equal(kill.mock.callCount(), 0);
-});
-
 test('the signal also ends the wait for the writer of a replica', async (t) => {
   const folder = new StoreFolder(t);
-  const replica = { target: join(folder.parent, 'replica'), restoreIfMissing: true };
+  const replica = { target: join(folder.parent, 'replica') };
   const store = await folder.open({ replica });
   await (await store.stream('a')).append('x');
   await store.replicated();
@@ -155,7 +140,7 @@ test('the signal also ends the wait for the writer of a replica', async (t) => {
 
 test('a timeout or a signal of the wrong kind is refused', async (t) => {
   const folder = new StoreFolder(t);
-  for (const lockTimeout of [-1, 0.5, NaN, 2 ** 31, '5s', null] as number[])
+  for (const lockTimeout of [-1, 0.5, NaN, 2 ** 31, '5000', null] as number[])
     await assert.rejects(folder.open({ lockTimeout }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'lockTimeout'));
   await assert.rejects(folder.open({ signal: {} as AbortSignal }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'signal'));
 });
