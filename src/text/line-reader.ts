@@ -1,7 +1,9 @@
 /** How lines that are parsed become records. */
+import { systemClock } from '../base/clock.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { expiredWarning } from '../errors/expired-warning.ts';
 import { checkRecordLimits } from '../record/header-input.ts';
+import { checkTimestampUnit } from '../record/timestamp-units.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { Warn } from './input-forms.ts';
 import type { LineHeaders } from './json-content.ts';
@@ -27,7 +29,7 @@ export type LineReader = (bytes: Buffer, line: number) => LineRecord | undefined
 export interface ReaderOptions extends FieldOptions {
   readonly format: LineFormat;
   readonly warn: Warn;
-  /** The stream's `retention.maxAge`, for a warning. */
+  /** The stream's `retention.maxAge`, for timestamps that have expired. */
   readonly maxAge?: number | undefined;
   /** Every record gets these, behind its own. */
   readonly headers?: LineHeaders | undefined;
@@ -81,6 +83,7 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
     const record: LineRecord =
       format === 'records' ? recordOf(bytes, line, advice, checkId !== undefined) : fieldRecord(bytes, line);
+    checkUnit(record.timestamp, line, maxAge);
     checkId?.(record, line);
     if (warning === undefined && format === 'records') {
       warning = secondsWarning(record.timestamp);
@@ -92,6 +95,15 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
     }
     return record;
   };
+}
+
+/** As for `checkLimits`, the store's own refusal would name no line. */
+function checkUnit(timestamp: number | undefined, line: number, maxAge: number | undefined): void {
+  try {
+    if (timestamp !== undefined) checkTimestampUnit(timestamp, maxAge, systemClock.now());
+  } catch (error) {
+    throw isMillraceError(error) ? refuse(line, error.message, error.code, error.details) : error;
+  }
 }
 
 /** An id that does not rise would pass for a duplicate, and requests are ordered by the first id that they announce. */

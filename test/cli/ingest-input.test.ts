@@ -97,7 +97,7 @@ test('--format records copies the output of read --json, and without it the inpu
   const dir = await directory(t, {
     from: [
       { value: '\ufeffa\r\n"\\\0\u2028😀', key: 'k', timestamp: 0 },
-      { value: Buffer.of(0xff, 10), key: Buffer.of(0xfe), timestamp: Number.MAX_SAFE_INTEGER },
+      { value: Buffer.of(0xff, 10), key: Buffer.of(0xfe), timestamp: Date.UTC(10_000, 0) - 1 },
       { value: null, key: '', timestamp: Number.MIN_SAFE_INTEGER },
       { value: '', timestamp: -1 },
     ],

@@ -18,6 +18,8 @@ import { answerOf } from './server-fixture.ts';
 
 const RECORDS = '/v1/streams/s/records';
 const LINES = `${RECORDS}?format=lines`;
+
+const typeOf = (path: string): string => (path.includes('/records') ? 'text/plain' : 'application/json');
 const publishing = (id: number) => ({ 'millrace-publisher': 'p', 'millrace-publishing-id': id });
 
 /** Its uploads wait until `recover` is called, and none fails. */
@@ -53,7 +55,7 @@ async function withFullRing(
   const start = (path: string, headers: object = {}): ClientRequest =>
     httpRequest(server.url + path, {
       method: 'POST',
-      headers: { 'content-type': 'application/json', ...headers },
+      headers: { 'content-type': typeOf(path), ...headers },
       agent: false,
     }).on('error', () => undefined);
   /** Not counting the request that asks. */
@@ -83,7 +85,7 @@ async function withFullRing(
 }
 
 function raw(method: string, path: string, body: string, more: object = {}): string {
-  const headers = { host: '127.0.0.1', 'content-type': 'application/json', 'content-length': body.length, ...more };
+  const headers = { host: '127.0.0.1', 'content-type': typeOf(path), 'content-length': body.length, ...more };
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return `${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n${body}`;
 }

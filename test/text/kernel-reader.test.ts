@@ -59,6 +59,14 @@ test('mutated lines give the same records, rejects, warnings, errors and places 
   await fc.assert(property, RUNS);
 });
 
+test('a timestamp in a wrong unit is set aside with its line, among old records that are stored', async () => {
+  const times = [1e12, 1e12, Math.floor(Date.now() / 1_000), 1e12, 1_000 * Date.now(), 1e12];
+  const text = times.map((timestamp) => `{"value":"v","timestamp":${timestamp}}\n`).join('');
+  const { records, said } = await same(text, { format: 'records', limits: { maxAge: 86_400_000 } });
+  assert.equal(records.length, 4);
+  assert.match(String(said), /line 3: timestamp \d+ looks like seconds.*line 5: timestamp \d+ is beyond the year 9999/);
+});
+
 test('generated times are read alike', async () => {
   const of = (...choices: string[]) => fc.constantFrom(...choices);
   const two = (max: number) => fc.nat(max).map((number) => String(number).padStart(2, '0'));

@@ -71,6 +71,9 @@ INLINE u32 end_record(u8 *out, i32 value_bytes) {
   __builtin_memset(out, 0, 8);
   draft.end = draft.start + ((out - draft.start + 7) & ~7);
   draft.user_bytes += draft.value_bytes = value_bytes < 0 ? 0 : value_bytes;
+  /* What `timestamp-units.ts` may refuse. */
+  int may_be_seconds = draft.time < settings.expired && 1000 * draft.time >= settings.expired && draft.time < 1e11;
+  if (may_be_seconds || draft.time >= YEAR_10000) return UNSURE;
   if (draft.time < settings.expired) draft.doubts |= EXPIRED;
   return draft.user_bytes > settings.record_bytes_max ? UNSURE : RECORD;
 }
