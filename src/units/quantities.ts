@@ -1,5 +1,5 @@
 /**
- * Sizes and durations as people type them, for the command line and HTTP alike. What is refused throws
+ * Sizes and durations as people type them, for the library, commands and HTTP alike. What is refused throws
  * `ERR_MILLRACE_INVALID_ARGUMENT` with the fix alone: the caller knows where the text came from, and quotes it.
  */
 import { invalid } from '../errors/argument-checks.ts';
@@ -96,20 +96,6 @@ export function readSizeLimit(text: string): number {
   const size = readSize(text);
   if (size >= BARE_BYTES_MIN || /[a-z]/i.test(text)) return size;
   throw invalid(`write the unit, as in ${size}B, ${size}MB or ${size}GB`);
-}
-
-/** The same of a duration. */
-export function bareDurationWarning(name: string, text: string): string | undefined {
-  const value = Number(text);
-  if (Number.isNaN(value) || looksLikeMilliseconds(value)) return undefined;
-  const others = value < SECOND ? `${value}s or ${value}d` : `${value}s`;
-  return `${name} ${value} has no unit and means milliseconds: write ${value}ms, or a unit as in ${others}`;
-}
-
-/** Whole hours do. So do whole minutes and anything from a day on, unless they are whole days in seconds. */
-function looksLikeMilliseconds(value: number): boolean {
-  if (value % HOUR === 0) return true;
-  return value % (DAY / SECOND) !== 0 && (value % MINUTE === 0 || value >= DAY);
 }
 
 function termsOf(text: string, help: string): Term[] {

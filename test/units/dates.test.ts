@@ -46,11 +46,11 @@ suite('dates', () => {
   });
 
   for (const zone of ZONES) {
-    test(`what JavaScript and Temporal print is read back, in ${zone}`, () => {
+    test(`what JavaScript and Temporal print is read back, in ${zone}`, async () => {
       const dates = fc.date({ min: new Date('1980-01-01'), max: new Date('2200-01-01'), noInvalidDate: true });
-      inZone(zone, () =>
-        fc.assert(
-          fc.property(dates, (date) => {
+      await fc.assert(
+        fc.property(dates, (date) =>
+          inZone(zone, () => {
             for (const text of [date.toISOString(), date.toUTCString(), date.toString()]) {
               assert.equal(readDate(text), Date.parse(text), text);
             }

@@ -2,10 +2,17 @@
 import { hash } from 'node:crypto';
 import { count, counted, duration, size } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { ReadFrom, StreamInfo } from '../../index.ts';
+import type { Cleanup, ReadFrom, StreamInfo } from '../../index.ts';
 import type { TimeOptions } from '../../internal.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
-import type { StreamSettings } from './stream-settings.ts';
+
+/** The settings that can remove records. */
+interface Limits {
+  readonly maxAge?: number | 'none';
+  readonly maxBytes?: number | 'none';
+  readonly cleanup?: Cleanup;
+  readonly yes?: true;
+}
 
 interface SeenRecord {
   readonly offset: number;
@@ -30,7 +37,7 @@ interface Loss {
 const SEARCH_RECORDS_MAX = 100_000;
 
 /** Call before the settings are applied. Reads nothing with `--yes`, or if no limit is lower than before. */
-export async function confirmSettings(settings: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<void> {
+export async function confirmSettings(settings: Limits, info: StreamInfo, read: ReadRecords): Promise<void> {
   if (settings.yes === true || info.records === 0) return;
   const found = [await ageLoss(settings, info, read), sizeLoss(settings, info), await keyLoss(settings, info, read)];
   const losses = found.filter((loss): loss is Loss => loss !== undefined && loss.records > 0);
@@ -44,7 +51,7 @@ export async function confirmSettings(settings: StreamSettings, info: StreamInfo
   );
 }
 
-async function ageLoss({ maxAge }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
+async function ageLoss({ maxAge }: Limits, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
   if (typeof maxAge !== 'number' || maxAge >= (info.config.retention.maxAge ?? Infinity)) return undefined;
   const now = Date.now();
   const cutoff = now - maxAge;
@@ -81,7 +88,7 @@ async function firstOf(read: ReadRecords, from: ReadFrom): Promise<SeenRecord | 
 }
 
 /** By the mean size of a record, because an exact count would read all that goes. The newest record stays. */
-function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes, records }: StreamInfo): Loss | undefined {
+function sizeLoss({ maxBytes }: Limits, { config, userBytes, records }: StreamInfo): Loss | undefined {
   if (typeof maxBytes !== 'number' || maxBytes >= Math.min(config.retention.maxBytes ?? Infinity, userBytes)) {
     return undefined;
   }
@@ -90,7 +97,7 @@ function sizeLoss({ maxBytes }: StreamSettings, { config, userBytes, records }: 
 }
 
 /** Key compaction removes records that a later one replaces, and in the end tombstones. */
-async function keyLoss({ cleanup }: StreamSettings, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
+async function keyLoss({ cleanup }: Limits, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
   if (cleanup !== 'compact' || info.config.cleanup === 'compact') return undefined;
   const setting = '--cleanup compact';
   if (info.records > SEARCH_RECORDS_MAX) return { setting, records: info.records, precision: 'up to ' };

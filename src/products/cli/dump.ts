@@ -31,7 +31,7 @@ export function dumpCommand(): Command {
       'Shows the contents of store files: STORE, a write-ahead log file or its shutdown marker, a segment, or a ' +
         'manifest file. Detects the type from the first bytes. Exit code 1 if a file is corrupt.',
     )
-    .argument('<files...>', 'paths of the files', (text, before: string[] = []) => [...before, parsePath(text)])
+    .argument('<files...>', 'paths of the files', (text, before?: string[]) => [...(before ?? []), parsePath(text)])
     .option('--frames', 'for a write-ahead log file, also list the frames of every block')
     .option('--json', 'print one JSON object per file')
     .addHelpText(

@@ -11,9 +11,7 @@ import { loadProgress } from './progress.ts';
 endOnSignals();
 watchOutput();
 const args: readonly string[] = process.argv.slice(2);
-for (const code of ['MILLRACE_WAL_UNREADABLE', 'MILLRACE_MANIFEST_UNSYNCED'] as const) {
-  silence(code, (text) => warn(`${code}: ${text}`, args.includes('--json')));
-}
+silence('MILLRACE_MANIFEST_UNSYNCED', (text) => warn(`MILLRACE_MANIFEST_UNSYNCED: ${text}`, args.includes('--json')));
 try {
   checkRuntime();
   await loadProgress();

@@ -18,8 +18,6 @@ export function untilOption(): Option {
   return new Option('--until <time>', 'only records with an earlier timestamp than this').argParser(parseTime);
 }
 
-export function warnOfReadings(_times: object, _json: boolean): void {}
-
 export function timeOptionsOf({ since, until }: TimeFlags): TimeOptions {
   return { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
 }
