@@ -29,6 +29,8 @@ export class LaneFollower {
   /** A second sync could succeed without the data, so the lane is not read until this filling is flushed. */
   #failed: { readonly filling: number; readonly error: unknown } | undefined;
   #isScanned = false;
+  /** Of each file that ends at an invalid block, its time of modification at the last look behind that. */
+  readonly #lookedAt = new Map<LiveSlot, number | undefined>();
   /** The highest filling that this pass found overwritten, and the pass before. */
   #overwritten: [number, number] = [-1, -1];
 
@@ -72,6 +74,8 @@ export class LaneFollower {
           continue;
         }
         await inSlices(copy.advance(file, flushed, true));
+        if (copy.isStuck) await this.#lookBehind(file, copy);
+        else this.#lookedAt.delete(copy);
         const last = copy.chain.at(-1);
         if (last === undefined || last === this.#synced.get(copy)) continue;
         await syncAsReader(this.#place.fileSystem, file).catch((error: unknown) => {
@@ -135,6 +139,15 @@ export class LaneFollower {
 
   pathOf(filling: number): string {
     return join(this.#place.directory, slotFileName(this.live.lane, slotIndexOf(this.live.geometry, filling)));
+  }
+
+  /** Only a later write tells a corrupt block from a torn one, so an unchanged file is not searched again. */
+  async #lookBehind(file: FileHandle, copy: LiveSlot): Promise<void> {
+    const { slotSequence: flushed } = this.#flushed;
+    const modifiedAt = this.#place.fileSystem.statSync(file.path)?.modifiedAt;
+    if (copy.showsWritten(this.#due, flushed) || this.#lookedAt.get(copy) === modifiedAt) return;
+    await copy.lookBehind(file, flushed, this.live.spares);
+    this.#lookedAt.set(copy, modifiedAt);
   }
 
   /** As in recovery, a younger filling replaces the blocks of older ones from its first sequence on. */

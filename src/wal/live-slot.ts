@@ -41,6 +41,9 @@ export class LiveSlot {
   #last: { readonly position: number; readonly checksum: bigint } | undefined;
   /** Blocks behind a gap. Unless the writer fills it, they show a torn write or corruption. */
   #strays: FoundBlock[] = [];
+  /** How many calls of `advance` in a row have found nothing but an invalid block of the current filling. */
+  #stalls = 0;
+  #hasMetInvalid = false;
 
   /** `allocate` gives the memory of a slot, when there is something to read. */
   constructor(allocate: () => Uint8Array, identity: ScanIdentity) {
@@ -81,6 +84,11 @@ export class LiveSlot {
     return this.#chain[0]?.slotSequence ?? -1;
   }
 
+  /** Whether the chain ends at an invalid block for longer than a write takes. */
+  get isStuck(): boolean {
+    return this.#stalls > 1;
+  }
+
   /** Whether an unflushed block here is of a later write than block `missing`, which therefore was not merely torn. */
   showsWritten(missing: number, flushedFilling: number): boolean {
     const isLater = (block: FoundBlock | undefined): boolean =>
@@ -115,11 +123,20 @@ export class LiveSlot {
     );
   }
 
+  /** Finds the blocks behind a gap, as `scan` does, but in other memory, because the chain is in use. */
+  async lookBehind(file: FileHandle, flushedFilling: number, spares: SpareCopies): Promise<void> {
+    const probe = new LiveSlot(() => spares.take(), this.#identity);
+    await probe.scan(file, flushedFilling).finally(() => probe.release(Infinity, spares));
+    this.#strays = probe.#strays;
+  }
+
   /**
    * Reads the blocks that were written since. Returns whether there were any. `keeps`: the chain is in use, so a file
    * that was reused is not read until `flushedFilling` covers the chain.
    */
   *advance(file: FileHandle, flushedFilling: number, keeps = false): Sliced<boolean> {
+    const stalls = this.#stalls;
+    [this.#stalls, this.#hasMetInvalid] = [0, false];
     const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence ?? -1;
     if (!(filling > flushedFilling)) return false;
     if (filling !== this.filling) {
@@ -137,6 +154,7 @@ export class LiveSlot {
       // Reading a block costs about twice as much as checking it.
       yield 3 * checkingWork(block);
     }
+    if (this.#hasMetInvalid && this.#chain.length === known) this.#stalls = stalls + 1;
     return this.#chain.length > known;
   }
 
@@ -163,6 +181,7 @@ export class LiveSlot {
       // Not that of `header`, which may have been read in the middle of the write.
       const { checksum } = readBlockHeader(viewOf(image), position);
       const block = blockAt(image, position, this.#identity);
+      this.#hasMetInvalid ||= block === undefined;
       if (block?.slotSequence !== filling) return undefined;
       if (block.version > BLOCK_VERSION_MAX) throw fileError(file.path, 'F4', 'too-new');
       const due = (this.#chain[0] ?? block).blockSequence + this.#chain.length;

@@ -167,7 +167,9 @@ async function withUnflushed(t: TestContext): ReturnType<typeof start> {
 test('a reader ends in front of a torn last write, as recovery does', async (t) => {
   const { disk } = await withUnflushed(t);
   disk.flipBit(FIRST_SLOT, 3 * 4096 + 70, 0);
-  assert.deepEqual(await valuesIn((await openReader(disk, DIR)).store), ['flushed', 'x', 'y']);
+  const { store, poll } = await openReader(disk, DIR);
+  for (let round = 0; round < 4; round += 1) await poll();
+  assert.deepEqual(await valuesIn(store), ['flushed', 'x', 'y']);
 });
 
 for (const [what, spoil, code] of [
@@ -217,6 +219,18 @@ test('every kind of read fails while the WAL is forbidden', async (t) => {
   disk.onCall = undefined;
   await poll();
   assert.deepEqual([await valuesIn(reader), reader.stats().readFailure], [['flushed', 'x', 'y', 'z'], undefined]);
+});
+
+test('a running reader fails at a block that was corrupt before it read it, until the writer has flushed', async (t) => {
+  const { disk, writer, reader, poll, seen } = await withUnflushed(t);
+  const follower = assert.rejects(texts(seen.read({ follow: true })), coded(CORRUPT));
+  disk.flipBit(FIRST_SLOT, 2 * 4096 + 70, 0);
+  for (let round = 0; round < 4; round += 1) await poll();
+  await assert.rejects(valuesIn(reader), coded(CORRUPT));
+  await follower;
+  await writer.flush();
+  await poll();
+  assert.deepEqual(await valuesIn(reader), ['flushed', 'x', 'y', 'z']);
 });
 
 test('a WAL whose folder is being replaced is empty, and not lost', async (t) => {
