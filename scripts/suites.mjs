@@ -61,6 +61,7 @@ export const SUITES = {
     'store/directory/lock-methods.',
     'store/directory/lock-succession.',
     'store/directory/lock-timeout.',
+    'store/directory/lock-waiters.',
     'store/directory/lock.',
     'store/full-disk.',
     'store/full-heap.',

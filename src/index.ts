@@ -21,6 +21,7 @@ export type { CompactionOptions } from './compaction/common/settings.ts';
 export type { TaskStats } from './base/background.ts';
 export type { StoreStats } from './store/stats/stats.ts';
 export type { DescribedObject } from './store/maintenance/describe-object.ts';
+export type { ObjectListOptions } from './store/maintenance/object-filter.ts';
 export type { OrphanOptions, OrphanReport } from './store/maintenance/orphans.ts';
 export type { FoundRun, ObjectDescription, ObjectFilter, ObjectState } from './coordinator/coordinator.ts';
 export type { ObjectDeadline } from './coordinator/object-deadline.ts';
@@ -55,8 +56,10 @@ export type {
   HeaderInput,
   NewRecord,
   RecordInput,
+  RecordList,
   RecordOptions,
   RecordValue,
+  ValueInput,
 } from './record/record-input.ts';
 export type { RecordBatch, StreamRecord } from './record/record-batch.ts';
 export type { KeyCompaction } from './record/key-compaction.ts';

@@ -3,7 +3,7 @@
 /** Longer text is data, and comparing it would cost more than it helps. */
 const LENGTH_MAX = 64;
 
-/** The name among `known` that differs from `given` only in case, in separators or by a slip or two, if there is one. */
+/** The name among `known` that differs from `given` only in case, in separators or by a slip or two. */
 export function nearestName(given: string, known: Iterable<string>): string | undefined {
   if (given.length > LENGTH_MAX) return undefined;
   const letters = lettersOf(given);

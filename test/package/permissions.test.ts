@@ -51,7 +51,7 @@ test('each refusal is a coded error, and leaves the store whole', async (t) => {
     expectRefused(flags, [
       "open('new')",
       "open('new', { wal: false })",
-      "open('new', { replica: { target: 'replica', restoreIfMissing: true } })",
+      "open('new', { replica: { target: 'replica' } })",
       "open('killed')",
       "restore('backups', 'new')",
       `${READER}.then((reader) => reader.backup('more'))`,
@@ -64,8 +64,7 @@ test('each refusal is a coded error, and leaves the store whole', async (t) => {
   const served = run(...READS, CLI, 'serve', dir, '--read-only', '--host', '127.0.0.1', '--port', '0');
   assert.match(served.stderr, /UNSUPPORTED.*--allow-net/);
   const { stdout, stderr } = run(...READS, CLI, 'read', dir, 's');
-  assert.equal(stdout, 'flushed\n');
-  assert.match(stderr, /WAL cannot be read.*Permission Model/);
+  assert.deepEqual([stdout, stderr], ['flushed\nlogged\n', '']);
   assert.equal(existsSync(join(folder.parent, 'new')), false);
   assert.deepEqual(await texts((await (await folder.open({ dir })).stream('s')).read()), ['flushed', 'logged']);
 });
