@@ -170,14 +170,16 @@ test('a store that loses its objects while it runs reports kept garbage and its 
   await (await site.open({ dir: site.copy(), takeOver: true, compaction: false })).close();
   await stream.trim(10);
   ahead = 120_000;
-  await store.compact().catch(() => undefined);
+  await store.compact();
+  // The deletion that has found the takeover was refused. No other is tried.
+  const unconfirmed = store.stats().housekeeping?.unconfirmed;
   const told = once(store, 'deletionFailed');
   assert.ok(NOT_OWNER((await store.compact()).deletionError));
   assert.ok(NOT_OWNER((await told)[0]));
   assert.match(store.metrics(), new RegExp(`^millrace_kept_bytes ${bytes}$`, 'm'));
   assert.ok(Number(/^millrace_deadline_overdue_seconds (.*)$/m.exec(store.metrics())?.[1]) >= 60);
   assert.equal((await store.verify()).overdueBytes, bytes);
-  assert.equal(store.stats().housekeeping?.unconfirmed, 0);
+  assert.equal(store.stats().housekeeping?.unconfirmed, unconfirmed);
   await store.close();
 });
 

@@ -171,8 +171,10 @@ suite('no takeover is needed', () => {
   });
 
   test('for several stores at one location, whose claims are no orphans', async (t) => {
-    const site = await filled(t);
-    await fill(site.open({ dir: site.beside('other') }));
+    const site = new Site(t);
+    const other = await site.open({ dir: site.beside('other') });
+    await fill(site.open());
+    await fill(Promise.resolve(other));
     const store = await site.open();
     const { objects, young, orphans } = await store.removeOrphans();
     const segments = filesBelow(join(site.objects, 'segments')).length;
