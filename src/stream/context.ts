@@ -35,6 +35,8 @@ export interface ConsumerTies {
     feedEnd?: number,
   ): Promise<ConsumerOffset[]>;
   has(sourceId: number, reference: string): Promise<boolean>;
+  /** As `has`, for all references at once. */
+  findAll(sourceId: number): Promise<(reference: string) => boolean>;
   /** Whether another process of a shared store runs it. That takes seconds to find out if it has crashed. */
   runsElsewhere(context: StreamContext, sourceId: number, reference: string): Promise<boolean>;
   /** Deletes a consumer's state, and says whether it had one. `deleteOffset` must be durable. */

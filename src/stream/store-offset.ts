@@ -62,9 +62,9 @@ function judgeMove(
   { reference, offset }: OffsetCall,
 ): Promise<'durable' | undefined> | undefined {
   const { consumers, shared, order } = context;
-  const hasState = references.refresh?.(reference, async () => shared && consumers.has(streamId, reference));
-  const verdict = hasState?.then(async (isConsume) => {
-    if (isConsume !== true) return undefined;
+  const found = references.refresh?.(reference, async () => (shared ? consumers.findAll(streamId) : undefined));
+  const verdict = found?.then(async (hasState) => {
+    if (hasState?.(reference) !== true) return undefined;
     if (await consumers.runsElsewhere(context, streamId, reference)) throw runningConsumer(name, reference, offset);
     return 'durable' as const;
   });

@@ -68,9 +68,8 @@ export class SharedReferences implements StreamReferences {
   readonly #heldCalls = new Map<string, Call>();
   /** The coordinator's offsets as last listed, with this process's writes since. */
   #known = new Map<string, number>();
-  #listedAt = -Infinity;
-  /** Shared by the calls of `refresh`. */
-  #listing: Promise<TrackedOffsets> | undefined;
+  /** The last lookup of `refresh`, unless it has failed. */
+  #refreshed: { readonly at: number; readonly found: Promise<unknown> } | undefined;
   readonly #held = new HeldOffsets();
   /** Calls of `store` whose offset is being checked. */
   readonly #checking = new Set<Promise<unknown>>();
@@ -114,10 +113,7 @@ export class SharedReferences implements StreamReferences {
     const options = { belowStart: true, unwritten: callsOf(unwritten, this.#heldCalls, this.#calls) };
     const { superseded, ...stored } = await this.#host.coordinator.trackedOffsets(this.#streamId, options);
     // The listing may be older than a write that finished meanwhile.
-    if (deltas === this.#deltas) {
-      this.#known = new Map(stored.offsets);
-      this.#listedAt = this.#host.clock.monotonic();
-    }
+    if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
     this.trimmed(stored.firstOffset);
     const current = new Map(unwritten);
     for (const reference of superseded ?? []) current.delete(reference);
@@ -161,19 +157,26 @@ export class SharedReferences implements StreamReferences {
   refresh<Found>(reference: string, look: () => Promise<Found>): Promise<Found | undefined> | undefined {
     if (this.#isUnwritten(reference) || this.#lastChecking.has(reference)) return undefined;
     const { clock, maxInterval, marks } = this.#host;
-    const ask = async (): Promise<Found> => {
+    return marks?.patience.ask(() => {
+      const at = clock.monotonic();
       // The offsets that other processes buffer may be as old.
-      const isRecent = clock.monotonic() - this.#listedAt < maxInterval;
-      const listing = isRecent
-        ? undefined
-        : (this.#listing ??= this.tracked().finally(() => (this.#listing = undefined)));
-      const [found, listed] = await Promise.all([look(), listing]);
-      // A listing that a write has overtaken is not kept as a whole.
-      const offset = listed?.offsets.get(reference);
-      if (offset !== undefined) this.#known.set(reference, offset);
-      return found;
-    };
-    return marks?.patience.ask(ask);
+      if (this.#refreshed === undefined || at - this.#refreshed.at >= maxInterval)
+        this.#refreshed = { at, found: this.#listBeside(look) };
+      return this.#refreshed.found as Promise<Found>;
+    });
+  }
+
+  async #listBeside<Found>(look: () => Promise<Found>): Promise<Found> {
+    const deltas = this.#deltas;
+    const [found, { offsets }] = await Promise.all([look(), this.tracked()]).catch((error: unknown) => {
+      this.#refreshed = undefined;
+      throw error;
+    });
+    if (deltas === this.#deltas) return found;
+    // Either may be the later offset. The higher one can only make a step durable without need.
+    for (const [reference, offset] of offsets)
+      this.#known.set(reference, Math.max(offset, this.#known.get(reference) ?? 0));
+    return found;
   }
 
   written(): Promise<unknown> | undefined {

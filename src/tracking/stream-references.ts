@@ -25,8 +25,9 @@ export interface StreamReferences extends PublisherReferences {
    */
   store(reference: string, offset: number | undefined, durable: boolean, check?: Promise<unknown>): Promise<void>;
   /**
-   * Without a WAL: learns where the consumer is, so that `store` can tell a step back, and resolves with what `look`
-   * finds meanwhile. Neither holds it up in an outage. `undefined` if this process is writing that consumer's offset.
+   * Without a WAL: learns where the consumers are, so that `store` can tell a step back, and resolves with what `look`
+   * finds meanwhile. Both answers serve for one interval, and an outage gives none. `undefined` if this process is
+   * writing that consumer's offset.
    */
   refresh?<Found>(reference: string, look: () => Promise<Found>): Promise<Found | undefined> | undefined;
   /** Writes the offsets that were stored so far. `undefined` if they are durable. */

@@ -54,8 +54,9 @@ test('a closed store leaves no listener on the process', async (t) => {
 test('a listener that changes an offset at every beforeExit does not keep the process alive', (t) => {
   const warnings = runProgram(`
     const stream = await (await open(${JSON.stringify({ dir: new StoreFolder(t).dir, wal: SMALL_WAL })})).stream('s');
-    await stream.appendMany(['a', 'b']);
-    process.on('beforeExit', () => [0, 1].map((offset) => stream.storeOffset('billing', offset)));`);
+    await stream.appendMany(Array(1_000).fill('a'));
+    let offset = 0;
+    process.on('beforeExit', () => stream.storeOffset('billing', offset++));`);
   assert.match(warnings, /MILLRACE_OFFSETS_UNSAVED.*keep changing: call close/);
 });
 
