@@ -214,7 +214,7 @@ suite('while a truncation waits for room in an outage', () => {
   test('offsets that it cannot cut are stored, and wrong ones elsewhere are refused', async (t) => {
     const { log, other } = await waiting(t);
     await log.storeOffset('billing', 0);
-    assert.equal(await log.deleteOffset('billing'), true);
+    assert.equal(await log.queryOffset('billing'), 0);
     await assert.rejects(other.storeOffset('billing', 999), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
   });
 
