@@ -20,6 +20,7 @@ one of the headings below, and \`retryable\` says whether the same call may succ
 \`details\` holds context such as file, position and offsets, and \`cause\` any underlying system or service error.
 
 \`isMillraceError(error, code?)\` also recognises errors of another copy of the package, and errors from worker threads.
+The \`name\` of \`ERR_MILLRACE_ABORTED\` is \`AbortError\`, as for Node's own aborts.
 `;
 
 const WARNINGS_INTRODUCTION = `

@@ -11,8 +11,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'a failed attempt ends a claimTimeout',
     file: 'src/backup/replica/wait-rule.ts',
-    source: `claimTimeout ?? (isDown ? 0 : CLAIM_PATIENCE)`,
-    replacement: `isDown ? 0 : (claimTimeout ?? CLAIM_PATIENCE)`,
+    source: `claimTimeout ?? (isDown ? 0 : PATIENCE)`,
+    replacement: `isDown ? 0 : (claimTimeout ?? PATIENCE)`,
     breaks: deploys,
     caughtBy: test('replica/restarts', 'a claimTimeout outlasts failed attempts'),
   },
