@@ -47,8 +47,8 @@ class Operator {
   #source!: Stream | Feed;
   #backup: { readonly image: Image; readonly entries: Entries } | undefined;
   #nextId = 0;
-  /** The places of the records whose handlers run. */
-  #handling = new Set<number>();
+  /** By place, until when a record's handler has run. */
+  #handling = new Map<number, number>();
   /** Whether a move or a truncation may be waiting for the next start. */
   #hasPending = false;
 
@@ -158,7 +158,7 @@ class Operator {
     const host = this.#host;
     const ledger = this.#ledger;
     const { time } = this.#machine;
-    const handling = (this.#handling = new Set<number>());
+    const handling = (this.#handling = new Map<number, number>());
     const { jobs } = ledger.entries;
     const known = new Set(jobs.flatMap(({ id, removal }) => (removal === 'truncated' ? [] : id)));
     const firstNewId = this.#nextId;
@@ -191,8 +191,8 @@ class Operator {
     };
     const tracked = (record: StreamRecord & { position?: number }, attempt: Attempt): Promise<void> => {
       const place = record.position ?? record.offset;
-      handling.add(place);
-      return handler(record, attempt).finally(() => handling.delete(place));
+      handling.set(place, Infinity);
+      return handler(record, attempt).finally(() => handling.set(place, time.now()));
     };
     const ended = consume(this.#source, 'c', tracked, {
       concurrency: this.#pick([1, 4, 16, 16]),
@@ -242,7 +242,7 @@ class Operator {
     if (action === 'restore') return this.#restore();
     if (action === 'move' || action === 'delete offset') await machine.finish(this.#countDeadLetters());
     if (action === 'move') return place < 0 ? undefined : this.#move(place, stored);
-    const isHandled = this.#handling.has(Math.max(0, place));
+    const isHandled = (this.#handling.get(Math.max(0, place)) ?? -1) >= machine.time.now();
     const work = {
       append: () => this.#append(),
       trim: () => this.#trim(place),

@@ -50,8 +50,8 @@ export interface FeedReadOptions {
   readonly signal?: AbortSignal;
   /**
    * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
-   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Without a given or stored position, the reading skips until
-   * its first record in any case.
+   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Without a given or stored position, the reading skips
+   * until its first record in any case.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
