@@ -38,9 +38,9 @@ export function processSettings(runsPreloads: boolean): ProcessSettings {
   // Node runs the preloads of NODE_OPTIONS by itself. Its other options are repeated to override those of the file.
   const options = nodeOptions(inVariable.filter((option) => !isPreload(option))).filter(isKept);
   const execArgv = IS_NODE ? acceptedOf(options) : [];
-  if (inVariable.every(isKept)) return { execArgv };
-  const resolvers = inVariable.filter(isPreload).filter(isKept).flat();
-  const kept = resolvers.map((word) => JSON.stringify(word)).join(' ');
+  if (inVariable.every((option) => isKept(option) && !isOfMainProgram(option))) return { execArgv };
+  const preloads = inVariable.filter(isPreload).filter(isKept).flat();
+  const kept = preloads.map((word) => JSON.stringify(word)).join(' ');
   // Not a copy: a pool starts threads for as long as it lives, and credentials may have been rotated by then.
   const env = new Proxy(process.env, { get: (all, name: string) => (name === 'NODE_OPTIONS' ? kept : all[name]) });
   return { execArgv, env };
@@ -54,9 +54,13 @@ function isOptionalPreload(option: NodeOption): boolean {
   return isPreload(option) && !PACKAGE_RESOLVER.test(option.join(' '));
 }
 
+function isOfMainProgram([name = '']: NodeOption): boolean {
+  return OF_MAIN_PROGRAM.test(name);
+}
+
 /** A setting is what NODE_OPTIONS could hold. Other options choose what the process does, as `--eval` does. */
-function isSetting([name = '']: NodeOption): boolean {
-  return process.allowedNodeEnvironmentFlags.has(name) && !OF_MAIN_PROGRAM.test(name);
+function isSetting(option: NodeOption): boolean {
+  return process.allowedNodeEnvironmentFlags.has(option[0] ?? '') && !isOfMainProgram(option);
 }
 
 function acceptedOf(options: readonly NodeOption[]): string[] {

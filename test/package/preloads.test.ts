@@ -56,6 +56,12 @@ test('threads get the options of the configuration file and of the command line,
   }
 });
 
+test('an option for the main program in NODE_OPTIONS keeps no thread from loading its file', (t) => {
+  const program = `${FILES['app.mjs']} console.log('done');`;
+  const output = project(t, FILES)([process.execPath, '--eval', program], { NODE_OPTIONS: '--input-type=module' });
+  assert.equal(output, 'done\n');
+});
+
 test("a load test under --watch takes none of Node's messages for those of its threads", (t) => {
   const run = project(t, {
     'load.mjs': `
