@@ -107,7 +107,8 @@ async function compareGenerator(wrk: (load: Load) => Promise<string>, options: L
   };
   const measureLoad = async (): Promise<void> => {
     const rate = Math.round(1.1 * theirs.at(-1)!);
-    const result = await loadInChild({ ...options, rate, size, batch: LINES, followers: 0 });
+    // It is meant to fall behind. With a threshold on the rate, only errors fail it.
+    const result = await loadInChild({ ...options, rate, size, batch: LINES, followers: 0, thresholds: ['rate>0'] });
     ours.push(result.verdict.achievedRate);
     outcome = result.outcome;
   };

@@ -143,6 +143,8 @@ test('a server that is killed and restarted loses nothing, and publishers get ev
   const run = (publishers: boolean): Promise<LoadResult> =>
     load({
       ...{ target: url, rate: 1_000, seconds: 5, warmUp: 0, size: 100, streams: 2, verify: true, publishers },
+      // The restart delays records by more than the verdict allows.
+      thresholds: ['rate>0'],
       progress: ({ acknowledged }) => acknowledged > 0 && begun.add(publishers).size === 2 && child.kill('SIGKILL'),
     });
   const [plain, published] = await Promise.all([run(false), run(true), restarted]);
