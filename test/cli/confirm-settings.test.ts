@@ -55,6 +55,36 @@ suite('a setting that would remove records', () => {
     assert.equal(await refusal(stream, { maxBytes: 10 }), '');
   });
 
+  test('goes by the sizes of the newest records, which have to fill the limit', async (t) => {
+    assert.equal(await refusal(await streamWith(t, aged(0, 0, 0)), { maxBytes: 25 }), '');
+    const [small, large] = [{ value: 'x' }, { value: 'x'.repeat(98), headers: { h: 'x' } }];
+    assert.equal(await refusal(await streamWith(t, [large, small, small]), { maxBytes: 10 }), '');
+    assert.match(await refusal(await streamWith(t, [small, small, large]), { maxBytes: 100 }), /about 2 of/);
+    const long = await streamWith(t, Array<RecordInput>(120_000).fill(small));
+    assert.match(await refusal(long, { maxBytes: 105_000 }), /about 15,?000 of/);
+  });
+
+  test('may be the end of key compaction, under a size that then counts replaced values', async (t) => {
+    const keyed = ['a', 'b', 'b', 'b'].map((key) => ({ key, value: '123456789' }));
+    const stream = await streamWith(t, keyed);
+    await stream.configure({ cleanup: 'compact', keyCompaction: { minLag: '7d' } });
+    assert.equal(await refusal(stream, { cleanup: 'delete' }), '');
+    assert.equal(await refusal(stream, { maxBytes: 20 }), '');
+    await stream.configure({ retention: { maxBytes: 20 } });
+    assert.match(await refusal(stream, { cleanup: 'delete' }), /--cleanup delete .*20B would remove about 2 of the 4/);
+    assert.equal(await refusal(stream, { cleanup: 'delete', maxBytes: 'none' }), '');
+  });
+
+  test('may be a shorter time of key compaction', async (t) => {
+    const stream = await streamWith(t, Array<RecordInput>(3).fill({ key: 'a', value: '1' }));
+    await stream.configure({ cleanup: 'compact', keyCompaction: { minLag: '7d' } });
+    assert.match(await refusal(stream, { minCompactionLag: 'none' }), /--min-compaction-lag would remove up to 2 of/);
+    assert.equal(await refusal(stream, { minCompactionLag: 8 * DAY, tombstoneRetention: 1 }), '');
+    await stream.appendMany([{ key: 'a', value: null }]);
+    assert.match(await refusal(stream, { tombstoneRetention: 1 }), /--tombstone-retention would remove up to 1 of/);
+    assert.equal(await refusal(stream, { tombstoneRetention: 2 * DAY }), '');
+  });
+
   test('may be key compaction, once a key is replaced or deleted', async (t) => {
     const stream = await streamWith(t, [{ value: 'x' }, { key: 'a', value: '1' }, { key: 'b', value: '1' }]);
     assert.equal(await refusal(stream, { cleanup: 'compact' }), '');

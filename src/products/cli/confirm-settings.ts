@@ -2,8 +2,10 @@
 import { hash } from 'node:crypto';
 import { count, counted, duration, size } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { Cleanup, ReadFrom, StreamInfo } from '../../index.ts';
+import type { Cleanup, ReadFrom, StreamInfo, StreamRecord } from '../../index.ts';
 import type { TimeOptions } from '../../internal.ts';
+import { COMPACTION_OPTIONS } from '../../limits/compaction-options.ts';
+import { MIB } from '../../limits/limits.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
 
 /** The settings that can remove records. */
@@ -11,15 +13,12 @@ interface Limits {
   readonly maxAge?: number | 'none';
   readonly maxBytes?: number | 'none';
   readonly cleanup?: Cleanup;
+  readonly minCompactionLag?: number | 'none';
+  readonly tombstoneRetention?: number | 'none';
   readonly yes?: true;
 }
 
-interface SeenRecord {
-  readonly offset: number;
-  readonly timestamp: number;
-  readonly key: Buffer | null;
-  readonly value: Buffer | null;
-}
+type SeenRecord = Omit<StreamRecord, 'epoch'>;
 
 /** Reads the stream, wherever it is. */
 export type ReadRecords = (
@@ -35,11 +34,24 @@ interface Loss {
 
 /** How much is read to find out what a setting removes. */
 const SEARCH_RECORDS_MAX = 100_000;
+const SEARCH_BYTES_MAX: number = 64 * MIB;
 
-/** Call before the settings are applied. Reads nothing with `--yes`, or if no limit is lower than before. */
-export async function confirmSettings(settings: Limits, info: StreamInfo, read: ReadRecords): Promise<void> {
+/**
+ * Call before the settings are applied. Reads nothing with `--yes`, or if no limit is lower than before.
+ * `storeTombstones` is the store's `tombstoneRetention`.
+ */
+export async function confirmSettings(
+  settings: Limits,
+  info: StreamInfo,
+  read: ReadRecords,
+  storeTombstones: number = COMPACTION_OPTIONS.tombstoneRetention.default,
+): Promise<void> {
   if (settings.yes === true || info.records === 0) return;
-  const found = [await ageLoss(settings, info, read), sizeLoss(settings, info), await keyLoss(settings, info, read)];
+  const found = [
+    await ageLoss(settings, info, read),
+    await sizeLoss(settings, info, read),
+    await keyLoss(settings, info, read, storeTombstones),
+  ];
   const losses = found.filter((loss): loss is Loss => loss !== undefined && loss.records > 0);
   if (losses.length === 0) return;
   const removals = losses.map((loss) => `${loss.setting} would remove ${loss.precision}${count(loss.records)}`);
@@ -87,27 +99,60 @@ async function firstOf(read: ReadRecords, from: ReadFrom): Promise<SeenRecord | 
   return undefined;
 }
 
-/** By the mean size of a record, because an exact count would read all that goes. The newest record stays. */
-function sizeLoss({ maxBytes }: Limits, { config, userBytes, records }: StreamInfo): Loss | undefined {
-  if (typeof maxBytes !== 'number' || maxBytes >= Math.min(config.retention.maxBytes ?? Infinity, userBytes)) {
-    return undefined;
+/** Retention keeps the newest records that fill the limit. Beyond the search, they count by their mean size. */
+async function sizeLoss(settings: Limits, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
+  const { cleanup, retention } = info.config;
+  const { maxBytes = retention.maxBytes } = settings;
+  const isTable = (settings.cleanup ?? cleanup) === 'compact';
+  if (typeof maxBytes !== 'number' || maxBytes > info.userBytes) return undefined;
+  const isLower = maxBytes < (retention.maxBytes ?? Infinity);
+  // A table's limit does not count its replaced values and tombstones, but will once it is no table.
+  if (!isLower && (isTable || cleanup !== 'compact')) return undefined;
+  const keys = new Set<string>();
+  let [kept, bytes, room] = [0, 0, maxBytes];
+  for await (const { key, value, headers } of read({ from: 'last', reverse: true, limit: SEARCH_RECORDS_MAX })) {
+    const headerBytes = headers.reduce((sum, [name, data]) => sum + Buffer.byteLength(name) + (data?.length ?? 0), 0);
+    const userBytes = (key?.length ?? 0) + (value?.length ?? 0) + headerBytes;
+    const isDead = isTable && key !== null && (keys.size === keys.add(digest(key)).size || value === null);
+    [kept, bytes, room] = [kept + 1, bytes + userBytes, isDead ? room : room - userBytes];
+    if (room <= 0 || bytes >= SEARCH_BYTES_MAX) break;
   }
-  const kept = Math.max(1, Math.floor((records * maxBytes) / userBytes));
-  return { setting: `--max-bytes ${size(maxBytes)}`, records: records - kept, precision: 'about ' };
+  const unseen = info.records - kept;
+  const isCounted = room <= 0 || unseen <= 0;
+  const records = isCounted ? unseen : Math.max(1, unseen - Math.ceil((unseen * room) / (info.userBytes - bytes)));
+  const setting = isLower ? `--max-bytes ${size(maxBytes)}` : `--cleanup delete under a limit of ${size(maxBytes)}`;
+  return { setting, records, precision: 'about ' };
 }
 
 /** Key compaction removes records that a later one replaces, and in the end tombstones. */
-async function keyLoss({ cleanup }: Limits, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
-  if (cleanup !== 'compact' || info.config.cleanup === 'compact') return undefined;
-  const setting = '--cleanup compact';
+async function keyLoss(
+  settings: Limits,
+  info: StreamInfo,
+  read: ReadRecords,
+  storeTombstones: number,
+): Promise<Loss | undefined> {
+  const { cleanup, keyCompaction: { minLag = 0, tombstoneRetention = storeTombstones } = {} } = info.config;
+  const isShorter = (time: number | 'none' | undefined, none: number, before: number): boolean =>
+    (time === 'none' ? none : (time ?? before)) < before;
+  const isNew = cleanup !== 'compact';
+  const losesReplaced = isNew || isShorter(settings.minCompactionLag, 0, minLag);
+  const losesTombstones = losesReplaced || isShorter(settings.tombstoneRetention, storeTombstones, tombstoneRetention);
+  if ((settings.cleanup ?? cleanup) !== 'compact' || !losesTombstones) return undefined;
+  const time = losesReplaced ? '--min-compaction-lag' : '--tombstone-retention';
+  const setting = isNew ? '--cleanup compact' : `a shorter ${time}`;
   if (info.records > SEARCH_RECORDS_MAX) return { setting, records: info.records, precision: 'up to ' };
   const liveKeys = new Set<string>();
-  let keyed = 0;
+  let [keyed, tombstones] = [0, 0];
   for await (const { key, value } of read({ from: 'first', limit: SEARCH_RECORDS_MAX })) {
     if (key === null) continue;
     keyed += 1;
-    // A key may be long.
-    liveKeys[value === null ? 'delete' : 'add'](hash('sha256', key, 'base64'));
+    tombstones += Number(value === null);
+    liveKeys[value === null ? 'delete' : 'add'](digest(key));
   }
-  return { setting, records: keyed - liveKeys.size, precision: '' };
+  return { setting, records: losesReplaced ? keyed - liveKeys.size : tombstones, precision: isNew ? '' : 'up to ' };
+}
+
+/** A key may be long. */
+function digest(key: Buffer): string {
+  return hash('sha256', key, 'base64');
 }

@@ -5,6 +5,7 @@ import { asUsage, usageError } from '../command/usage.ts';
 import type { Cleanup, Compression, StreamConfig, StreamMetadata, StreamOptions } from '../../index.ts';
 import { configOf, KEY_TIMES } from '../../internal.ts';
 import { isNoLimit, readSizeLimit } from '../../units/quantities.ts';
+import { toMilliseconds } from '../../units/values.ts';
 import { checked, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
 import type { StreamAccess } from './store-access.ts';
@@ -84,7 +85,9 @@ export async function checkSettings(settings: StreamSettings, known: StreamAcces
     throw usageError('--delete-when-empty needs a stream with a --max-age');
   }
   await asUsage(() => configOf(streamOptionsOf(settings), known?.config));
-  if (known !== undefined) await confirmSettings(settings, await known.info(), (range) => known.read(range));
+  if (known === undefined) return;
+  const tombstones = toMilliseconds('tombstoneRetention', known.compaction?.tombstoneRetention);
+  await confirmSettings(settings, await known.info(), (range) => known.read(range), tombstones);
 }
 
 /** Changes the stream by the settings that are given. Call `checkSettings` first. */
