@@ -10,7 +10,6 @@ import type { LineHeaders } from './json-content.ts';
 import { refuse, type Where } from './json-line.ts';
 import { afterSpace } from './json-scanner.ts';
 import { type LineRecord, recordOf } from './record-line.ts';
-import { secondsWarning } from './seconds-warning.ts';
 
 /** What a line is. */
 export type LineFormat =
@@ -74,7 +73,6 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
   const checkId = firstPublishingId === undefined ? undefined : idCheck(firstPublishingId, lastId);
   const fieldRecord = fieldRecordReader(options);
   const advice = `; ${names.lines} stores lines unparsed`;
-  let warning: string | undefined;
   let expired: string | undefined;
   return (given, line) => {
     // Of files that were concatenated, each may begin with a byte order mark.
@@ -85,10 +83,6 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
       format === 'records' ? recordOf(bytes, line, advice, checkId !== undefined) : fieldRecord(bytes, line);
     checkUnit(record.timestamp, line, maxAge);
     checkId?.(record, line);
-    if (warning === undefined && format === 'records') {
-      warning = secondsWarning(record.timestamp);
-      if (warning !== undefined) warn(`line ${line}: ${warning}`);
-    }
     if (expired === undefined) {
       expired = expiredWarning(record.timestamp, maxAge);
       if (expired !== undefined) warn(`line ${line}: ${expired}`);

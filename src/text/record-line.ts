@@ -3,7 +3,7 @@ import { quote } from '../errors/quote.ts';
 import { HEADERS_MAX } from '../limits/limits.ts';
 import { contentOrProblem, headersOrProblem, type LineHeaders } from './json-content.ts';
 import { refuse, scanLine, type Where } from './json-line.ts';
-import { JsonProblem, scanJson } from './json-scanner.ts';
+import { JsonProblem, QUOTE, scanJson } from './json-scanner.ts';
 import { isString, scalarText } from './json-values.ts';
 
 export interface LineRecord {
@@ -23,6 +23,7 @@ const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset', 'header
 /** A record has at most four values per header and eight others, yet may be long enough for seconds of scanning. */
 const LIMITS = { maxValues: 5 * HEADERS_MAX };
 const NAME_BYTES_SHOWN = 400;
+const TIME_FORMS = 'must be an integer number of milliseconds, or a time with a zone such as "2026-01-31T12:00:00Z"';
 const PUBLISHERS_ONLY = 'only an HTTP append with the headers Millrace-Publisher and Millrace-Publishing-Id takes it';
 
 /** `line` is where it is, and `advice` says how to store it unparsed: both for errors. Only publishers have ids. */
@@ -92,7 +93,17 @@ function idOrProblem(json: Buffer, start: number, end: number): number | string 
     : 'must be an integer from 0 to 2^53 - 1, in digits';
 }
 
+/** Text is read as `JSON.stringify` writes a `Date` or a time of `Temporal`. */
 function timestampOrProblem(json: Buffer, start: number, end: number): number | string {
-  const timestamp = Number.parseFloat(scalarText(json, start, end));
-  return Number.isSafeInteger(timestamp) ? timestamp : 'must be an integer number of milliseconds';
+  const text = scalarText(json, start, end);
+  const timestamp = json[start] === QUOTE ? instantOf(text) : Number.parseFloat(text);
+  return Number.isSafeInteger(timestamp) ? timestamp : TIME_FORMS;
+}
+
+function instantOf(string: string): number {
+  try {
+    return Temporal.Instant.from(JSON.parse(string) as string).epochMilliseconds;
+  } catch {
+    return NaN;
+  }
 }

@@ -7,14 +7,15 @@ import { atEnd } from '../support/at-end.ts';
 import { finished, MAIN, nextLines, runCli } from './cli-process.ts';
 import { storeWith } from './store-fixture.ts';
 
-test('batch decodes UTF-16 and gzip, and warns of a timestamp in seconds', async (t) => {
+test('batch decodes UTF-16 and gzip, and warns of an expired timestamp', async (t) => {
   const fixture = await storeWith({ s: [] });
   atEnd(t, () => fixture.remove());
-  const text = JSON.stringify({ appends: [{ stream: 's', records: [{ value: 'é', timestamp: 1_800_000_000 }] }] });
+  await runCli(['configure', fixture.store, 's', '--max-age', '1d']);
+  const text = JSON.stringify({ appends: [{ stream: 's', records: [{ value: 'é', timestamp: 1e12 }] }] });
   for (const [offset, input] of [Buffer.from(`\ufeff${text}`, 'utf16le'), gzipSync(text)].entries()) {
     const { stdout, stderr } = await runCli(['batch', fixture.store], input);
     assert.equal(stdout, `batch committed; first offsets: ${offset}\n`, stderr);
-    assert.match(stderr, /looks like seconds/);
+    assert.match(stderr, /is older than/);
   }
 });
 

@@ -230,10 +230,11 @@ suite('decoding', () => {
 
   test('zstd that is cut off anywhere but between frames, damaged or followed by other data is refused', async () => {
     const frame = zstdCompressSync('a\nbc\n', { params: { [constants.ZSTD_c_checksumFlag]: 1 } });
-    const file = Buffer.concat([Buffer.from('502a4d180100000000', 'hex'), frame, frame]);
+    const file = Buffer.concat([frame, Buffer.from('502a4d180100000000', 'hex'), frame]);
     assert.deepEqual(await read(file), { values: ['a', 'bc', 'a', 'bc'], warnings: [] });
     const bad = [Buffer.from(file).fill(1, file.length - 2), Buffer.concat([file, Buffer.from('text\n')])];
-    for (let cut = 1; cut < frame.length; cut += 1) bad.push(file.subarray(0, -cut), file.subarray(0, 9 + cut));
+    for (let cut = 1; cut < frame.length; cut += 1) bad.push(file.subarray(0, -cut));
+    for (let cut = 4; cut < frame.length; cut += 1) bad.push(file.subarray(0, cut));
     for (const bytes of bad) assert.match((await outcomeOf([bytes])).error ?? '', /zstd input is truncated or corrupt/);
   });
 
@@ -335,15 +336,6 @@ suite('parsed lines', () => {
     const list = `[${'0,'.repeat(6_000)}0]`;
     await refused(`{"value":${list}}`, [], /line 1: JSON must not have more than 5120 values; LINES/, RECORDS);
     await refused(list, [], /the input is a JSON array/, RECORDS);
-  });
-
-  test('with timestamps that look like seconds get one warning', async () => {
-    const lines = [5, -1_800_000_000, 1_800_000_000_000, 1_800_000_000, 1_800_000_001].map(
-      (timestamp) => `${JSON.stringify({ value: 'v', timestamp })}\n`,
-    );
-    const { values, warnings } = await read(lines.join(''), RECORDS);
-    assert.deepEqual([values.length, warnings.length], [5, 1]);
-    assert.match(warnings.join(), /^line 4: timestamp 1800000000 looks like seconds.*1970-01-21/);
   });
 
   test('are quoted in errors without what a terminal would act on', async () => {

@@ -38,17 +38,33 @@ test('the limit of a body holds for a single record', async (t) => {
   assert.deepEqual(await texts((await client.store.stream('s')).read()), ['abc']);
 });
 
-test('timestamps that look like seconds are stored as given, with a warning that errors carry too', async (t) => {
+test('expired timestamps are stored as given, with a warning that errors carry too', async (t) => {
   const client = await served(t);
-  const line = { value: 'v', timestamp: 1_800_000_000 };
+  const stream = await client.store.stream('s', { retention: { maxAge: '1d' } });
+  // It keeps those behind it.
+  await stream.append('young');
+  const line = { value: 'v', timestamp: 1e12 };
   for (const answer of [
     await client.ask('POST', PATH, { lines: [line, line] }),
     await client.ask('POST', PATH, { lines: [line, {}] }),
     await client.ask('POST', `${PATH}&timestamp=${line.timestamp}`, { headers: BYTES }),
   ]) {
-    assert.match(JSON.stringify(answer.json()['warnings']), /^\["[^"]*1800000000 looks like seconds[^"]*"\]$/);
+    assert.match(JSON.stringify(answer.json()['warnings']), /^\["[^"]*2001-09-09\S* is older than[^"]*"\]$/);
   }
-  assert.equal((await (await client.store.stream('s')).get(0))?.timestamp, line.timestamp);
+  assert.equal((await stream.get(1))?.timestamp, line.timestamp);
+});
+
+test('the timestamp of a record line may be the text of a Date or a Temporal time, but needs a zone', async (t) => {
+  const client = await served(t);
+  const instant = Temporal.Instant.from('2026-01-31T12:00:00.123999999Z');
+  const times = [new Date(instant.epochMilliseconds), instant, instant.toZonedDateTimeISO('Europe/Paris')];
+  await client.ask('POST', PATH, { lines: times.map((timestamp) => ({ value: 'v', timestamp })) });
+  for (const timestamp of ['2026-01-31T12:00:00', '2026-01-31', '1769860800123', '', '0'.repeat(2_000)]) {
+    const answer = await client.ask('POST', PATH, { lines: [{ value: 'v', timestamp }] });
+    assert.match(answer.text, /line 1: timestamp must be .* a time with a zone/);
+  }
+  const stored = await Array.fromAsync((await client.store.stream('s')).read(), ({ timestamp }) => timestamp);
+  assert.deepEqual(stored, Array(3).fill(instant.epochMilliseconds));
 });
 
 test("the lines in front of one that exceeds the store's limit are kept, though they came in its chunk", async (t) => {

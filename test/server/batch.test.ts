@@ -96,12 +96,13 @@ test('the event loop turns while a large batch is parsed', async (t) => {
   assert.ok(hasTurned);
 });
 
-test('skips a byte order mark, and warns of a timestamp in seconds', async (t) => {
+test('skips a byte order mark, and warns of an expired timestamp', async (t) => {
   const client = await prepared(t);
-  const records = [{ value: 'a' }, { value: 'b', timestamp: 1_800_000_000 }];
+  await (await client.store.stream('out')).configure({ retention: { maxAge: '1d' } });
+  const records = [{ value: 'a' }, { value: 'b', timestamp: '2001-01-01T00:00:00Z' }];
   const body = `\ufeff${JSON.stringify({ appends: [{ stream: 'out', records }] })}`;
   const { warnings } = (await client.ask('POST', PATH, { headers: JSON_TYPE, body })).json();
-  assert.match(String(warnings), /^appends\[0\]\.records\[1\]: timestamp 1800000000 looks like seconds/);
+  assert.match(String(warnings), /^appends\[0\]\.records\[1\]: timestamp 2001-01-01\S* is older than/);
 });
 
 test('a batch with one part that is refused stores nothing, and the error names the part', async (t) => {

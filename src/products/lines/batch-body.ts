@@ -17,7 +17,6 @@ import { isString, scalarText, stringBytes } from '../../text/json-values.ts';
 import { checkLimits } from '../../text/line-reader.ts';
 import { ITEMS_MAX, tooMany } from './record-collector.ts';
 import { recordOf, unknownField } from '../../text/record-line.ts';
-import { secondsWarning } from '../../text/seconds-warning.ts';
 
 /** Appends and offsets together: each may name a stream that has to be loaded. */
 const PARTS_MAX = 10_000;
@@ -88,7 +87,7 @@ export async function commitBatchBody(
   return { firstOffsets: await batch.commit(signal && { signal }), ...(warnings.length > 0 && { warnings }) };
 }
 
-/** Returns warnings about the first timestamp that looks like seconds, and the first expired record. */
+/** Returns a warning about the first expired record. */
 async function addAppends(
   batch: Batch,
   appends: readonly Append[],
@@ -97,7 +96,6 @@ async function addAppends(
   const nextSpool = stagingTogether();
   let items = 0;
   let pauseAt = ITEMS_AT_ONCE;
-  let warning: string | undefined;
   let expired: string | undefined;
   for (const [part, { stream: name, records, expectedOffset }] of appends.entries()) {
     const stream = streamOf(name);
@@ -109,7 +107,6 @@ async function addAppends(
       items += 1 + (record.headers?.length ?? 0);
       if (items > ITEMS_MAX) throw tooMany('records and headers', ITEMS_MAX);
       spool.push(record);
-      warning ??= secondsWarning(record.timestamp)?.replace(/^/, `${where}: `);
       expired ??= expiredWarning(record.timestamp, stream.config.retention.maxAge)?.replace(/^/, `${where}: `);
       if (items < pauseAt) continue;
       pauseAt = items + ITEMS_AT_ONCE;
@@ -117,7 +114,7 @@ async function addAppends(
     }
     batch.appendSpool(stream, spool, expectedOffset);
   }
-  return [warning, expired].filter((text) => text !== undefined);
+  return expired === undefined ? [] : [expired];
 }
 
 function partsOf(body: Buffer): { appends: Append[]; offsets: Offset[] } {

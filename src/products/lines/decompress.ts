@@ -6,8 +6,6 @@ import { KIB } from '../../limits/limits.ts';
 
 export type Compression = 'gzip' | 'zstd';
 
-/** The second is of the skippable frame with which `pzstd` begins. */
-const ZSTD_MAGIC = /^(?:28b52ffd|502a4d18)/;
 /** Some runtimes inflate all of a write however slow the reader is, and deflate expands a thousandfold. */
 const WRITE_BYTES: number = 16 * KIB;
 const OUTPUT_BYTES: number = 64 * KIB;
@@ -16,7 +14,7 @@ const SHARED_WINDOW_LOG = 23;
 
 export function compressionOf(head: Buffer): Compression | undefined {
   const hex = head.toString('hex');
-  return hex.startsWith('1f8b08') ? 'gzip' : ZSTD_MAGIC.test(hex) ? 'zstd' : undefined;
+  return hex.startsWith('1f8b08') ? 'gzip' : hex.startsWith('28b52ffd') ? 'zstd' : undefined;
 }
 
 /**

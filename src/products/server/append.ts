@@ -9,7 +9,6 @@ import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
 import { expiredWarning } from '../../errors/expired-warning.ts';
 import { checkLimits, LINE_FORMATS } from '../../text/line-reader.ts';
 import { headersOfText, type LineRecord } from '../../text/record-line.ts';
-import { secondsWarning } from '../../text/seconds-warning.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { readTime } from '../../units/place.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
@@ -156,8 +155,7 @@ async function appendOne(
   });
   // The publisher's next request may share this one's commit.
   position?.turn.end();
-  const warning =
-    secondsWarning(options.timestamp) ?? expiredWarning(options.timestamp, stream.config.retention.maxAge);
+  const warning = expiredWarning(options.timestamp, stream.config.retention.maxAge);
   exchange.json({ ...(await exchange.patiently(answer)), ...(warning === undefined ? {} : { warnings: [warning] }) });
 }
 

@@ -17,7 +17,7 @@ enum { VALUES, FIELDS, RECORDS, CSV };
 /* What a row is. */
 enum { UNSURE, BLANK, RECORD };
 /* What the caller warns of, once for each input. */
-enum { EXPIRED = 1, LIKE_SECONDS = 2 };
+enum { EXPIRED = 1 };
 
 static struct {
   u32 form, record_bytes_max, is_published, header_count, header_bytes, doubts;

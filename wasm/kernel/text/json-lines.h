@@ -114,7 +114,6 @@ static u32 read_record(i32 count) {
   if (value == 0 || 1 + !!key + !!time + !!offset + !!headers + !!id != count) return UNSURE;
   if (id && (draft.id = natural_of(id->value, id->value_end)) < 0) return UNSURE;
   if (time && (draft.time = integer_of(time->value, time->value_end)) == NO_NUMBER) return UNSURE;
-  if (draft.time >= 1e8 && draft.time < 1e11) draft.doubts |= LIKE_SECONDS;
   if (offset && !time) return UNSURE;
   i32 header_count = headers ? members_of(headers->value, headers->value_end, inner) : 0, key_bytes = -1, value_bytes;
   if (header_count < 0) return UNSURE;
