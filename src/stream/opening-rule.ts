@@ -28,6 +28,9 @@ function lossOf(config: StreamConfig, wanted: StreamConfig, tombstoneRetention: 
     return ['cleanup', config.cleanup, wanted.cleanup];
   if (wanted.retention.deleteWhenEmpty === true && config.retention.deleteWhenEmpty !== true)
     return ['retention.deleteWhenEmpty', false, true];
+  // A first deadline erases the copies of waiting records, whose originals may be gone. A shorter one finds none.
+  if (wanted.deletionDeadline !== undefined && config.deletionDeadline === undefined)
+    return ['deletionDeadline', Infinity, wanted.deletionDeadline];
   const before = boundsOf(config, tombstoneRetention);
   for (const [option, bound] of boundsOf(wanted, tombstoneRetention)) {
     const earlier = before.get(option) ?? 0;

@@ -104,7 +104,8 @@ for (const kind of ['stream', 'feed']) {
     await setDeadlineAlone(first, stream);
     await first.close();
     const store = await folder.open();
-    if (kind === 'feed') for (const deletionDeadline of [null, 1]) await store.stream('s', { deletionDeadline });
+    if (kind === 'feed')
+      for (const deletionDeadline of [null, 1]) await (await store.stream('s')).configure({ deletionDeadline });
     assert.equal((await copiesOf(await sourceOf(store))).config.deletionDeadline, 1);
   });
 

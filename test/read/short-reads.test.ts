@@ -58,7 +58,7 @@ test('a lookup with options configures its stream only if they differ from what 
   const store = await openInThread(t);
   const configurations = () => store.stats().coordinator['configureStream']?.durations.count ?? 0;
   const changes = [
-    { retention: { maxAge: 60_000, maxBytes: 1e9, deleteWhenEmpty: true } },
+    { retention: { maxAge: 60_000, maxBytes: 1e9, deleteWhenEmpty: true }, deletionDeadline: 2e9 },
     { retention: { maxAge: 90_000, maxBytes: 1e9, deleteWhenEmpty: true } },
     { retention: { maxAge: 90_000, maxBytes: 2e9, deleteWhenEmpty: true } },
     { metadata: { owner: 'a' } },

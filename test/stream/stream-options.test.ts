@@ -31,7 +31,7 @@ test('an existing stream takes over the options given and keeps the others, also
 
 test('options that are given at once are all taken over, and one that is wrong keeps none of the others away', async (t) => {
   const store = await openStore(t);
-  const stream = await store.stream('a');
+  const stream = await store.stream('a', { deletionDeadline: 90 });
   const settled = await Promise.allSettled([
     stream.configure({ compression: 'none' }),
     stream.configure({ cleanup: 'gone' } as unknown as StreamOptions),
@@ -153,6 +153,7 @@ test('opening refuses every option that can remove records, and changes nothing'
     [{ retention: { maxAge: '90d' } }, { retention: { maxAge: '7d' } }, 'retention.maxAge'],
     [{ retention: { maxAge: '7d' } }, { retention: { maxAge: '9d', maxBytes: 9 } }, 'retention.maxBytes'],
     [{ retention: { maxAge: 9 } }, { retention: { maxAge: 9, deleteWhenEmpty: true } }, 'retention.deleteWhenEmpty'],
+    [{}, { deletionDeadline: '1d' }, 'deletionDeadline'],
     [{}, { cleanup: 'compact' }, 'cleanup'],
     [{ ...TABLE, retention: { maxBytes: 9 } }, { cleanup: 'delete' }, 'cleanup'],
     [TABLE, { keyCompaction: null }, 'keyCompaction.minLag'],

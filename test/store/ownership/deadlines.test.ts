@@ -39,7 +39,6 @@ test('a copy without a deadline writes, and takes none', async (t) => {
   store.on('deletionFailed', () => undefined);
   const stream = await store.stream('s');
   await assert.rejects(store.stream('new', { deletionDeadline: 60_000 }), REFUSED);
-  await assert.rejects(store.stream('s', { deletionDeadline: 60_000 }), REFUSED);
   await assert.rejects(stream.configure({ deletionDeadline: 60_000 }), REFUSED);
   await stream.configure({ compression: 'none' });
   assert.deepEqual([await store.findStream('new'), stream.config.deletionDeadline], [undefined, undefined]);

@@ -125,7 +125,7 @@ suite('a record leaves the WAL', () => {
     const store = await opening.open();
     await opening.pass(DEADLINE);
     assert.equal(opening.holding().length, 1);
-    await store.stream('s', STRICT);
+    await (await store.stream('s')).configure(STRICT);
     await opening.pass(0);
     assert.deepEqual(opening.holding(), []);
     await store.close();
@@ -191,7 +191,7 @@ suite('a record leaves the WAL', () => {
     await before.close();
     assert.equal(filesHolding(folder).length, 1);
     const store = await folder.open();
-    await store.stream('s', STRICT);
+    await (await store.stream('s')).configure(STRICT);
     await store.compact();
     assert.deepEqual(filesHolding(folder), []);
     await appendSecret(await (await attachProducer(await store.producer())).stream('s'));
