@@ -6,15 +6,15 @@ import { lineMemory } from '../../src/codec/line-memory.ts';
 import { ByteCollector } from '../../src/products/lines/byte-collector.ts';
 import { LineCutter } from '../../src/products/lines/line-cutter.ts';
 import { BodyMemory } from '../../src/products/server/body-memory.ts';
-import { collectGarbage } from '../support/garbage.ts';
+import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { answerOf, served } from './server-fixture.ts';
 
 const MIB = 1_048_576;
 const STAYING = { withdrawal: new AbortController().signal };
 
-function heapBytes(): number {
+function keptBytes(): number {
   collectGarbage();
-  return process.memoryUsage().heapUsed;
+  return usedBytes();
 }
 
 suite('bodies in memory', () => {
@@ -22,13 +22,13 @@ suite('bodies in memory', () => {
     const source = Buffer.alloc(300_000, 'a');
     const cutter = new LineCutter(lineMemory(1, 65_536), MIB, false);
     const bytes = new ByteCollector();
-    const before = heapBytes();
+    const before = keptBytes();
     for (let index = 0; index < source.length; index += 1) {
       for (const _lines of cutter.cut(source.subarray(index, index + 1))) assert.fail('no line has ended');
       bytes.push(source.subarray(index, index + 1));
     }
-    const grown = heapBytes() - before;
-    assert.ok(grown < 8 * MIB, `${grown} bytes of objects for ${2 * source.length} bytes`);
+    const grown = keptBytes() - before;
+    assert.ok(grown < 8 * MIB, `${grown} bytes for ${2 * source.length} bytes`);
     assert.deepEqual([cutter.pendingBytes, bytes.take().equals(source)], [source.length, true]);
   });
 

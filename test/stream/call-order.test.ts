@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import { storeBehindOutages } from '../support/full-ring.ts';
-import { collectGarbage } from '../support/garbage.ts';
+import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { coded, openStore, StoreFolder, texts } from '../support/test-store.ts';
 import { patientStore } from './patient-store.ts';
 
@@ -225,7 +225,7 @@ suite('while a truncation waits for room in an outage', () => {
 
   test('aborted calls keep neither memory nor the other streams of a batch', async (t) => {
     const { store, log, other } = await waiting(t);
-    const heapAfterAborts = async (): Promise<number> => {
+    const usedAfterAborts = async (): Promise<number> => {
       for (let attempt = 0; attempt < 2_000; attempt += 1) {
         const stop = new AbortController();
         const given = store.batch().append(log, ['x']).storeOffset(other, 'billing', 0).commit({ signal: stop.signal });
@@ -233,12 +233,12 @@ suite('while a truncation waits for room in an outage', () => {
         await given.catch(coded('ERR_MILLRACE_ABORTED'));
       }
       collectGarbage();
-      return process.memoryUsage().heapUsed;
+      return usedBytes();
     };
-    // On Node 24, the heap settles only in the third round.
-    for (let round = 0; round < 2; round += 1) await heapAfterAborts();
-    const before = await heapAfterAborts();
-    assert.ok((await heapAfterAborts()) - before < 2_000 * 500);
+    // The heap may settle only in the third round.
+    for (let round = 0; round < 2; round += 1) await usedAfterAborts();
+    const before = await usedAfterAborts();
+    assert.ok((await usedAfterAborts()) - before < 2_000 * 500);
     await other.storeOffset('billing', 1);
   });
 });

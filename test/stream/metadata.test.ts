@@ -7,7 +7,7 @@ import { attachProducer, restore, type Store, type StreamOptions } from '../../s
 import { intercepted } from '../../src/store/space/intercepted.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
-import { collectGarbage } from '../support/garbage.ts';
+import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { useThreads } from '../support/single-thread.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
@@ -56,12 +56,12 @@ suite('stream metadata', () => {
     test(`${what} by handles and listings`, async (t) => {
       const store = await openStore(t);
       collectGarbage();
-      const before = process.memoryUsage().heapUsed;
+      const before = usedBytes();
       const names = Array.from({ length: streams }, (_, index) => `s${index}`);
       const handles = await Promise.all(names.map((name) => store.stream(name, { metadata: large })));
       const listed = await store.streams();
       collectGarbage();
-      const grown = process.memoryUsage().heapUsed - before;
+      const grown = usedBytes() - before;
       assert.ok(grown < 16_000_000, `${grown} bytes`);
       assert.deepEqual([handles[0]?.config.metadata, listed[0]?.config.metadata], [large, large]);
     });

@@ -4,7 +4,7 @@ import { viewOf } from '../../base/bytes.ts';
 
 const CAPACITY_MIN = 4096;
 /** A buffer that one large payload made larger than this is given back. */
-const CAPACITY_KEPT = 8 * 1024 * 1024;
+const CAPACITY_KEPT = 1024 * 1024;
 const VARINT_BYTES_MAX = 8;
 const TWO_POW_31 = 2 ** 31;
 
