@@ -25,20 +25,25 @@ const NAMES: { readonly name: string; readonly heads: (string | undefined)[] }[]
 
 /** As `keyField`, but returns a `TextKey` if all parts are short strings. */
 export function textKey(key: string | null | undefined, headers: RecordOptions['headers']): AppendKey {
-  let text = key ?? '';
+  const text = key ?? '';
   const keyLength = typeof key === 'string' ? key.length : -1;
   if (keyLength > LENGTH_MAX || (keyLength > 0 && !text.isWellFormed())) return keyField(key, headers);
   if (headers === undefined) return keyLength < 0 ? null : { text, keyLength, count: 0 };
-  if (!Array.isArray(headers)) return keyField(key, headers);
+  return Array.isArray(headers) ? withHeaders(key ?? null, keyLength, headers) : keyField(key, headers);
+}
+
+/** Apart, so that `textKey` is small enough to be inlined into an append. */
+function withHeaders(key: string | null, keyLength: number, headers: unknown[]): AppendKey {
+  let text = key ?? '';
   const count = headers.length;
-  if (!(count >= 1 && count <= COUNT_MAX)) return encodeKey(key ?? null, headers, count);
+  if (!(count >= 1 && count <= COUNT_MAX)) return encodeKey(key, headers, count);
   for (let index = 0; index < count; index += 1) {
     const header: unknown = headers[index];
     checkHeaderPair(header, index);
     const name = header[0];
     const value = header[1];
     const head = typeof value === 'string' ? headOf(index, name, value.length) : undefined;
-    if (head === undefined) return encodeRest(key ?? null, headers, count, text, [name, value]);
+    if (head === undefined) return encodeRest(key, headers, count, text, [name, value]);
     text = text + head + (value as string);
   }
   return { text, keyLength, count };

@@ -6,6 +6,13 @@ const TIMESTAMP_MAX: number = Date.UTC(10_000, 0) - 1;
 /** How far ahead a timestamp in seconds is still recognized. */
 const LEAD_MAX: number = 366 * 86_400_000;
 
+/** Whether it is valid and has not expired. Such a timestamp needs no other check. */
+export function isUsualTimestamp(timestamp: number, maxAge: number | undefined, now: number): boolean {
+  return (
+    Number.isSafeInteger(timestamp) && timestamp <= TIMESTAMP_MAX && (maxAge === undefined || timestamp >= now - maxAge)
+  );
+}
+
 /**
  * Throws for an integer that is plainly no time in milliseconds. `maxAge` is that of its stream. Other expired records
  * are taken, because one refusal would block a forwarder for good.
