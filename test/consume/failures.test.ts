@@ -128,7 +128,7 @@ test('no standby brings a deleted consumer back', async (t) => {
   await stream.append('x');
   const both = [1, 2].map(() => start(t, stream, String, { standby: true }));
   await both[0]!.shows(stream, { lag: 0 });
-  await assert.rejects(stream.storeOffset('c', 1), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
+  await assert.rejects(stream.storeOffset('c', 1), coded('ERR_MILLRACE_CONFLICT'));
   await stream.deleteOffset('c');
   for (const { ended } of both) await assert.rejects(ended, coded('ERR_MILLRACE_LEASE_LOST', 'deleted'));
   assert.deepEqual(await stream.offsets(), []);
