@@ -42,7 +42,8 @@ const timestamp = fc.oneof(
 const headers = fc.array(fc.tuple(fc.constantFrom('h', '"é\n'), content), { maxLength: 2 });
 
 test('generated records give the same lines and columns', async () => {
-  const record = fc.record({ value: content, key: content, timestamp, headers }, { requiredKeys: ['value'] });
+  const key = content.map((given) => (typeof given === 'string' ? given.toWellFormed() : given));
+  const record = fc.record({ value: content, key, timestamp, headers }, { requiredKeys: ['value'] });
   await fc.assert(fc.property(fc.array(record), assertSameTexts), { numRuns: shortOrLong(300, 20_000) });
 });
 

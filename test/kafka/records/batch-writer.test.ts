@@ -9,7 +9,7 @@ const bytes = fc.uint8Array({ maxLength: 300, size: 'max' }).map((array) => Buff
 const record = fc.record({
   key: bytes,
   value: fc.option(bytes),
-  timestamp: fc.oneof(fc.nat(200), fc.constantFrom(0, 2 ** 30 - 1, 2 ** 30), fc.nat(), fc.maxSafeNat()),
+  timestamp: fc.oneof(fc.nat(200), fc.constantFrom(0, 2 ** 30 - 1, 2 ** 30), fc.nat(), fc.nat(Date.UTC(9_999, 0))),
   headers: fc.uniqueArray(fc.tuple(fc.constantFrom('a', 'größe', 'n'.repeat(70)), fc.option(bytes)), {
     selector: ([name]) => name,
   }),

@@ -16,7 +16,7 @@ test('options of every kind of server pass', () => {
     { bucket: 'abc', endpoint: 'https://account.example.com/base', conditionalWrites: false, parallelParts: 64 },
     { bucket: 'abc', partBytes: 5 * 1024 * 1024, requestTimeout: 100, attempts: 1 },
   ];
-  for (const options of servers) assert.equal(checkS3Options(options), options);
+  for (const options of servers) assert.deepEqual(checkS3Options(options), options);
 });
 
 test('options that make no bucket are refused by name, and no value is repeated', () => {

@@ -34,8 +34,9 @@ for (const options of [{ wal: {} }, { wal: false }] as const) {
     const store = await folder.open({ ...options, compaction: false });
     store.on('failed', () => assert.fail('appends go on'));
     const warned = t.mock.method(process, 'emitWarning', () => undefined);
-    const bad = await store.stream('bad', { retention: { maxAge: DAY }, deletionDeadline: DAY });
-    const good = await store.stream('good', { retention: { maxAge: DAY } });
+    const [bad, good] = [await store.stream('bad'), await store.stream('good')];
+    await bad.configure({ retention: { maxAge: DAY }, deletionDeadline: DAY });
+    await good.configure({ retention: { maxAge: DAY } });
     await store.compact();
     await store.compact();
     assert.deepEqual(

@@ -192,7 +192,7 @@ suite('wrong time', () => {
     const host = new SimulatedHost(t);
     const store = await host.open();
     const stream = await store.stream('s', { retention: { maxAge: DAY } });
-    await stream.append('microseconds', { timestamp: host.time.now() * 1_000 });
+    await stream.append('far ahead', { timestamp: Date.UTC(9_999, 0) });
     await stream.append('old');
     await stream.append('a little ahead', { timestamp: host.time.now() + DAY });
     await stream.append('old, behind a younger one');

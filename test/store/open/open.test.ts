@@ -215,8 +215,8 @@ interface Harm {
   readonly does: (folder: StoreFolder) => void;
   readonly code: ErrorCode;
   readonly mentions: string;
-  /** Whether a reader, which needs neither WAL nor lock, opens it. Default no. */
-  readonly readable?: boolean;
+  /** Whether the harm is in the WAL, where a reader opens the store and then fails its reads. */
+  readonly isInWal?: boolean;
 }
 
 const HARMS: Readonly<Record<string, Harm>> = {
@@ -244,37 +244,37 @@ const HARMS: Readonly<Record<string, Harm>> = {
     does: (folder) => rewrite(folder.path(...SLOT_0), (bytes) => bytes.writeUInt16LE(99, 4), 40),
     code: 'ERR_MILLRACE_FORMAT_TOO_NEW',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'no WAL file of that name': {
     does: (folder) => rmSync(folder.path(...SLOT_0)),
     code: 'ERR_MILLRACE_WAL_CORRUPT',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'an empty WAL file': {
     does: (folder) => truncateSync(folder.path(...SLOT_0), 0),
     code: 'ERR_MILLRACE_WAL_CORRUPT',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'a WAL file shorter than its header': {
     does: (folder) => truncateSync(folder.path(...SLOT_0), 30),
     code: 'ERR_MILLRACE_WAL_CORRUPT',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'a WAL file cut off': {
     does: (folder) => truncateSync(folder.path(...SLOT_0), 20_000),
     code: 'ERR_MILLRACE_WAL_CORRUPT',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'the other slot in the place of a WAL file': {
     does: (folder) => cpSync(folder.path('wal', 'lane-000-slot-001.wal'), folder.path(...SLOT_0)),
     code: 'ERR_MILLRACE_WAL_CORRUPT',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'a directory in the place of a WAL file': {
     does: (folder) => {
@@ -283,13 +283,13 @@ const HARMS: Readonly<Record<string, Harm>> = {
     },
     code: 'ERR_MILLRACE_WAL_CORRUPT',
     mentions: 'slot-000',
-    readable: true,
+    isInWal: true,
   },
   'no folder of WAL files': {
     does: (folder) => rmSync(folder.path('wal'), { recursive: true }),
     code: 'ERR_MILLRACE_DIRECTORY_UNUSABLE',
     mentions: 'wal',
-    readable: true,
+    isInWal: true,
   },
   'no manifest': {
     does: (folder) => rmSync(folder.path('manifest'), { recursive: true }),
@@ -312,7 +312,7 @@ const HARMS: Readonly<Record<string, Harm>> = {
   },
 };
 
-for (const [what, { does, code, mentions, readable = false }] of Object.entries(HARMS)) {
+for (const [what, { does, code, mentions, isInWal = false }] of Object.entries(HARMS)) {
   test(`${what}: opening names it and changes nothing`, async (t) => {
     const folder = new StoreFolder(t);
     await storeWithRecords(folder);
@@ -324,9 +324,10 @@ for (const [what, { does, code, mentions, readable = false }] of Object.entries(
       await assert.rejects(folder.open(), coded(code, mentions, folder.dir));
       assert.deepEqual(contents(folder.dir), before);
     }
-    if (readable) {
+    if (isInWal) {
       const reader = await folder.open({ readOnly: true });
-      assert.deepEqual(await texts((await reader.stream('a')).read()), numbered(50));
+      const read = async () => texts((await reader.stream('a')).read());
+      await assert.rejects(read, { code: /^ERR_MILLRACE_(WAL_CORRUPT|FORMAT_TOO_NEW|READ_FAILED)$/ });
       await reader.close();
     } else {
       await assert.rejects(folder.open({ readOnly: true }), coded(code, mentions));

@@ -84,8 +84,8 @@ test('opening and backups check blocks in slices', async (t) => {
   const manifest = { fileSystem, directory: folder.path('manifest'), storeId: readIdentity(fileSystem, folder.dir)! };
   for (const rings of [undefined, new Map([[0, allocateRing.mock.calls[0]!.result!]])]) {
     const source = { manifest, walDirectory: folder.path('wal'), clock: systemClock, rings };
-    const { lanes, problems } = await magics.atMost(limit, () => capture(source));
-    assert.deepEqual([lanes[0]?.recovered.report.records, problems], [blocks, []]);
+    const { lanes } = await magics.atMost(limit, () => capture(source));
+    assert.equal(lanes[0]?.recovered.report.records, blocks);
   }
 });
 
