@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, renameSync } from 'node:fs';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { replicaSettings } from '../../src/store/config/replica-options.ts';
 import { until } from '../support/child-processes.ts';
@@ -70,6 +71,26 @@ test('an idle writer that was replaced waits for the answer of a slow target', a
   await write(scene, 'next', 'b');
   scene.steer = () => scene.pass(3_000);
   await assert.rejects(append(old, 'forked'), fenced('replaced'));
+});
+
+test('a silent target holds back only the first change after a pause', async (t) => {
+  const scene = new Scene(t);
+  const store = await scene.open('old');
+  await append(store, 'a').then(() => store.replicated());
+  await ticks(scene, store);
+  const silence = Promise.withResolvers<void>();
+  scene.steer = () => silence.promise;
+  scene.requests.length = 0;
+  const first = append(store, 'b');
+  await until('the check', async () => scene.requests.length > 0);
+  await scene.pass(5_000);
+  await first;
+  for (const value of ['c', 'd', 'e']) {
+    for (let tick = 0; tick < 3; tick += 1) await scene.pass(20_000).then(() => scene.fire(HOUR));
+    const offset = append(store, value);
+    assert.equal(await Promise.race([offset.then(() => value), sleep(4_000, 'held', { ref: false })]), value);
+  }
+  silence.resolve();
 });
 
 test('the durations of a replica may have units', () => {
