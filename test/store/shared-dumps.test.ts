@@ -3,9 +3,15 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { open, type OpenOptions, type Store, type StreamOptions } from '../../src/index.ts';
+import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
+import type { GarbageQueries } from '../../src/coordinator/complete/garbage-survey.ts';
+import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import { MillraceError, open, type OpenOptions, type Store, type StreamOptions } from '../../src/index.ts';
 import { postgres } from '../../src/postgres.ts';
 import { TUNING } from '../../src/limits/compaction-options.ts';
+import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
+import type { ObjectStore } from '../../src/object/object-store.ts';
+import { Collector } from '../../src/store/maintenance/collector.ts';
 import { atEnd } from '../support/at-end.ts';
 import { newSchema, openOn } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
@@ -15,6 +21,8 @@ import { StoreFolder } from '../support/test-store.ts';
 const found = findPostgres();
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
+/** Above the numbers of the objects that a test's store writes. */
+const PLANTED = 1_000_000;
 
 function holding(objects: string, text: string): number {
   const folder = join(objects, 'segments');
@@ -61,7 +69,18 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
       await store.compact();
       return holding(objects, text);
     };
-    return { schema, enter, copiesAt };
+    /** Adds garbage of one byte each. The first object has that age, and each next one 1 ms less. */
+    const plant = (from: number, count: number, age: number, rewriteBy: number | null = null): Promise<unknown> =>
+      server.query(`INSERT INTO ${schema}.objects
+        SELECT ${from} + i, 'segments/' || lpad((${from} + i)::text, 16, '0') || '-000000000000.seg', 'deleting',
+          ${Date.now() - age} + i, 1, 1, '', 0, 0, 0, 0, 0, 0, ${rewriteBy}
+        FROM generate_series(0, ${count - 1}) AS i`);
+    const connect = async () => {
+      const coordinator = await openOn(server, { schema });
+      atEnd(t, () => coordinator.close());
+      return coordinator;
+    };
+    return { schema, enter, copiesAt, plant, connect };
   }
 
   for (const [name, options] of [
@@ -115,11 +134,10 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
   });
 
   test('is a minute for objects that were never committed, and a round lists no garbage', async (t) => {
-    const { schema, enter, copiesAt } = siteOf(t);
+    const { enter, copiesAt, connect } = siteOf(t);
     const store = await enter();
     await merge(store);
-    const other = await openOn(server, { schema });
-    atEnd(t, () => other.close());
+    const other = await connect();
     const { keys } = await other.reserveObjects(1);
     await other.abortObject(keys[0]!);
     const listings = t.mock.method(Object.getPrototypeOf(other) as typeof other, 'listObjects');
@@ -129,6 +147,58 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     assert.equal(await copiesAt(reopened, 120_000), 2);
     assert.deepEqual(await other.classifyKeys(keys), ['gone']);
     assert.deepEqual(new Set(listings.mock.calls.map((call) => call.arguments[0].state)), new Set(['committed']));
+  });
+
+  test('lets a new deadline mark only the latest garbage, and the rest goes even if that went first', async (t) => {
+    const { enter, plant, connect } = siteOf(t);
+    const store = await enter({ compaction: false });
+    await (await store.stream('s')).append('first');
+    await store.close();
+    await plant(PLANTED, 4_500, HOUR);
+    const coordinator = completeCoordinator(await connect());
+    const { streamId } = (await coordinator.findStream('s'))!;
+    await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: HOUR }));
+    const garbage = await coordinator.listObjects({ state: 'deleting' });
+    const marked = new Set(garbage.filter(({ laterDeadline }) => laterDeadline === HOUR).map(({ key }) => key));
+    assert.deepEqual(
+      [...marked],
+      garbage.slice(-1_001).map(({ key }) => key),
+    );
+    await coordinator.deleteStream(streamId);
+
+    let isDown = true;
+    const goes = (key: string): boolean => !isDown || marked.has(key) || key < garbage[0]!.key;
+    const objects = { delete: async (keys: string[]) => keys.filter(goes) } as unknown as ObjectStore;
+    const collector = new Collector(coordinator, objects, () => Infinity, undefined, true);
+    const waiting = async (): Promise<number> => (await coordinator.stats()).objects.deleting;
+    assert.equal(await waiting(), 4_501);
+    await collector.collect(5_000, true);
+    assert.equal(await waiting(), 3_499);
+    isDown = false;
+    await collector.collect(5_000, false);
+    assert.equal(await waiting(), 0);
+    await collector.survey();
+    assert.equal(collector.deadline, Infinity);
+  });
+
+  test('costs a copy that does not own its objects no listing of them', async (t) => {
+    const { plant, connect } = siteOf(t);
+    const inner = (await connect()) as Coordinator & GarbageQueries;
+    await plant(PLANTED, 4_500, 40 * HOUR, Date.now() - DAY);
+    const keptBelow = PLANTED + 4_500;
+    await plant(keptBelow, 3, 37 * HOUR);
+    await plant(keptBelow + 3, 5, 35 * HOUR);
+    const [listings, due] = [t.mock.method(inner, 'listObjects'), t.mock.method(inner, 'oldestGarbage')];
+    const doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', 'a copy');
+    const restriction = { doubt, isOwner: false, keptBelow, review: () => Promise.resolve() };
+    const coordinator = completeCoordinator(inner);
+    const collector = new Collector(coordinator, new MemoryObjectStore(), () => Infinity, restriction, true);
+    assert.deepEqual([await collector.collect(1_000, false), await collector.collect(1_000, false)], [3, 0]);
+    const answers = await Promise.all(due.mock.calls.map(({ result }) => result!));
+    assert.deepEqual([listings.mock.callCount(), answers.flat().length], [0, 3]);
+    const { keptBytes, deadlineOverdue } = collector.ownership;
+    assert.deepEqual([keptBytes, Math.round(deadlineOverdue / HOUR), collector.deadline], [4_500, 24, Infinity]);
+    assert.equal((await coordinator.stats()).objects.deleting, 4_505);
   });
 
   test('protects a lost schema too: an empty one is refused beside the segments', async (t) => {

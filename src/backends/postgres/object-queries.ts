@@ -10,7 +10,13 @@ import type {
   ObjectFilter,
   ObjectState,
 } from '../../coordinator/coordinator.ts';
-import type { GarbageSurvey } from '../../coordinator/complete/garbage-survey.ts';
+import {
+  type Deletable,
+  type GarbagePart,
+  type GarbageSurvey,
+  summed,
+  surveyOf,
+} from '../../coordinator/complete/garbage-survey.ts';
 import type { CutStamp, JobDescription, StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline, MARK_BASE, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
@@ -170,12 +176,19 @@ export async function listJobs(database: Database): Promise<JobDescription[]> {
   }));
 }
 
-export async function objectsToDelete(database: Database, limit: number, grace: number): Promise<string[]> {
+/** The sum keeps the planner from walking the primary key, which would visit all that waits. */
+export async function objectsToDelete(
+  database: Database,
+  limit: number,
+  grace: number,
+  { keptBelow, since }: Deletable = { keptBelow: 0, since: 0 },
+): Promise<string[]> {
   const text = `
     SELECT key FROM ${database.tables.objects}
-    WHERE state = 'deleting' AND state_at <= (SELECT ${timeOf(database.tables)}) - $1::bigint
+    WHERE state = 'deleting' AND state_at BETWEEN $3 AND (SELECT ${timeOf(database.tables)}) - $1::bigint
+      AND number + 0 >= $4
     ORDER BY state_at, number LIMIT $2`;
-  const values = [grace, Math.max(0, most(Math.ceil(limit)))];
+  const values = [grace, Math.max(0, most(Math.ceil(limit))), most(since), most(keptBelow)];
   const rows = await database.readDurably(
     (session) => session.rows<{ key: string }>(text, values),
     (found) => found.map(({ key }) => garbageFact(key)),
@@ -183,32 +196,25 @@ export async function objectsToDelete(database: Database, limit: number, grace: 
   return rows.map(({ key }) => key);
 }
 
-/** An object that was never committed, or without a key all others of one block that are under a deadline. */
-interface GarbageRow extends BlockRow {
-  readonly abandoned: string | null;
-  readonly state_at: number;
-  readonly time_left: number | null;
-}
-
-export function surveyGarbage(database: Database, abandonedAge: number): Promise<GarbageSurvey> {
+/** An owner reads only the rows that may shorten a grace. */
+export function surveyGarbage(database: Database, abandonedAge: number, keptBelow: number): Promise<GarbageSurvey> {
+  const isKept = `number < ${most(keptBelow)}`;
   const text = (within: Within): string => `
-    SELECT number / ${BLOCK} AS block, CASE WHEN committed_at = 0 THEN key END AS abandoned, min(state_at) AS state_at,
-      min(rewrite_by - CASE WHEN rewrite_by > ${MARKS_FROM} THEN ${MARK_BASE} ELSE state_at END) AS time_left
-    FROM ${database.tables.objects}
-    WHERE state = 'deleting' AND (committed_at = 0 OR rewrite_by IS NOT NULL) AND ${within('number')} GROUP BY 1, 2`;
+    SELECT number / ${BLOCK} AS block, ${isKept} AS "isKept",
+      CASE WHEN committed_at = 0 AND NOT ${isKept} THEN key END AS abandoned,
+      sum(bytes)::bigint AS bytes, min(state_at) AS "stateAt",
+      min(rewrite_by) FILTER (WHERE rewrite_by <= ${MARKS_FROM}) AS "rewriteBy",
+      min(rewrite_by - CASE WHEN rewrite_by > ${MARKS_FROM} THEN ${MARK_BASE} ELSE state_at END) AS "timeLeft"
+    FROM ${database.tables.objects} WHERE state = 'deleting' AND ${within('number')}
+      ${keptBelow === 0 ? 'AND (committed_at = 0 OR rewrite_by IS NOT NULL)' : ''}
+    GROUP BY 1, 2, 3`;
   return database.readDurably(
     async (session) => {
       const poll = await Poll.begin(session, database);
-      const rows = await poll.blocks('garbage survey', ['objects'], (within) =>
-        session.list(text(within), [], (row: GarbageRow) => row),
-      );
-      let least = Infinity;
-      const abandoned: string[] = [];
-      for (const row of rows) {
-        if (row.abandoned === null) least = Math.min(least, row.time_left ?? Infinity);
-        else if (poll.moment.now - row.state_at >= abandonedAge) abandoned.push(row.abandoned);
-      }
-      return { timeLeft: Math.max(0, least), abandoned };
+      const read = (within: Within): Promise<(BlockRow & GarbagePart)[]> =>
+        session.list(text(within), [], (row: BlockRow & GarbagePart) => row);
+      const parts = await poll.sums(`garbage from ${keptBelow}`, ['objects'], read, summed);
+      return surveyOf(parts.flat(), poll.moment.now, abandonedAge, keptBelow);
     },
     ({ abandoned }) => abandoned.map(garbageFact),
   );
@@ -230,31 +236,42 @@ export function classifyKeys(database: Database, keys: readonly string[]): Promi
   );
 }
 
+type Totals = Record<'count' | 'bytes' | 'live_bytes' | 'runs', number>;
+
 /** Of the objects of one block that are in one state. */
-interface TotalsRow extends BlockRow {
+interface TotalsRow extends BlockRow, Totals {
   readonly state: ObjectState;
-  readonly count: number;
-  readonly bytes: number;
-  readonly live_bytes: number;
-  readonly runs: number;
+}
+
+function totalsByState(rows: readonly TotalsRow[]): Partial<Record<ObjectState, Totals>> {
+  const byState: Partial<Record<ObjectState, Totals>> = {};
+  for (const row of rows) {
+    const totals = (byState[row.state] ??= { count: 0, bytes: 0, live_bytes: 0, runs: 0 });
+    totals.count += row.count;
+    totals.bytes += row.bytes;
+    totals.live_bytes += row.live_bytes;
+    totals.runs += row.runs;
+  }
+  return byState;
 }
 
 export async function countAll(poll: Poll): Promise<CoordinatorStats> {
   const { session, tables } = poll;
-  const totals = await poll.blocks('totals', ['objects'], (within) => {
+  const read = (within: Within): Promise<TotalsRow[]> => {
     const text = `SELECT number / ${BLOCK} AS block, state, count(*), sum(bytes)::bigint AS bytes,
         sum(live_bytes)::bigint AS live_bytes, sum(live_runs)::bigint AS runs
       FROM ${tables.objects} WHERE ${within('number')} GROUP BY 1, 2`;
     return session.list(text, [], (row: TotalsRow) => row);
-  });
+  };
+  const totals = await poll.sums('totals', ['objects'], read, totalsByState);
   const streams = await poll.blocks('count', ['created', 'settings'], (within) => {
     const text = `SELECT stream_id / ${BLOCK} AS block, count(*) FROM ${tables.streams}
       WHERE ${within('stream_id')} AND NOT starts_with(name, '${INDEX_NAME_PREFIX}')
         AND NOT starts_with(name, '${CONSUMER_NAME_PREFIX}') GROUP BY 1`;
     return session.list(text, [], (row: BlockRow & { readonly count: number }) => row);
   });
-  const sum = (state: ObjectState, column: Exclude<keyof TotalsRow, 'state'> = 'count'): number =>
-    totals.reduce((total, row) => total + (row.state === state ? row[column] : 0), 0);
+  const sum = (state: ObjectState, column: keyof Totals = 'count'): number =>
+    totals.reduce((total, byState) => total + (byState[state]?.[column] ?? 0), 0);
   return {
     streams: streams.reduce((total, { count }) => total + count, 0),
     runs: sum('committed', 'runs'),

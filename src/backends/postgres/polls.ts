@@ -16,6 +16,9 @@ export interface BlockRow {
 /** The SQL condition that an id is in one of the blocks to be read. */
 export type Within = (column: string) => string;
 
+/** Blocks whose rows `Poll.sums` adds up again if one of them has changed. */
+const GROUP_BLOCKS = 128;
+
 export class Poll {
   readonly session: Session;
   readonly tables: Tables;
@@ -78,14 +81,33 @@ export class Poll {
   ): Promise<readonly Row[]> {
     const sorted = (rows: Row[]): Row[] => rows.sort((left, right) => left.block - right.block);
     return this.update<Row[]>(name, topics, async (before = [], changed) => {
-      if (changed === undefined) return sorted(await query(() => 'true'));
+      if (changed === undefined) return sorted(await this.#read(query, changed));
       if (isOutdated !== undefined) for (const row of before) if (isOutdated(row)) changed.add(row.block);
       if (changed.size === 0) return before;
-      const ids = `SELECT generate_series(block * ${BLOCK}, block * ${BLOCK} + ${BLOCK - 1})
-        FROM unnest('{${[...changed].join()}}'::bigint[]) AS block`;
-      const fresh = await this.#byIndex(() => query((column) => `${column} = ANY (ARRAY(${ids}))`));
-      return sorted(before.filter(({ block }) => !changed.has(block)).concat(fresh));
+      return sorted(before.filter(({ block }) => !changed.has(block)).concat(await this.#read(query, changed)));
     });
+  }
+
+  /** As `blocks`, for totals of very many rows: returns the `sum` of each group of blocks, in any order. */
+  async sums<Row extends BlockRow, Sum>(
+    name: string,
+    topics: readonly Topic[],
+    query: (within: Within) => Promise<Row[]>,
+    sum: (rows: readonly Row[]) => Sum,
+  ): Promise<Sum[]> {
+    const groupOf = (block: number): number => Math.floor(block / GROUP_BLOCKS);
+    const groups = await this.update<Map<number, { rows: Row[]; sum: Sum }>>(name, topics, async (before, changed) => {
+      const after = new Map(changed && before);
+      const fresh = Map.groupBy(await this.#read(query, changed), ({ block }) => groupOf(block));
+      for (const group of changed === undefined ? fresh.keys() : new Set(changed.values().map(groupOf))) {
+        const unchanged = after.get(group)?.rows.filter(({ block }) => changed?.has(block) === false) ?? [];
+        const rows = unchanged.concat(fresh.get(group) ?? []);
+        if (rows.length === 0) after.delete(group);
+        else after.set(group, { rows, sum: sum(rows) });
+      }
+      return after;
+    });
+    return Array.from(groups.values(), (group) => group.sum);
   }
 
   /** Each is the revision of the store at which this process noticed the topic's last change. */
@@ -95,6 +117,15 @@ export class Poll {
         before !== undefined && changed?.size === 0 ? before : this.#moment.revision,
       );
     return { settings: await of('settings'), streams: await of('streams') };
+  }
+
+  /** All blocks, if none are given. */
+  async #read<Row>(query: (within: Within) => Promise<Row[]>, blocks: Set<number> | undefined): Promise<Row[]> {
+    if (blocks === undefined) return query(() => 'true');
+    if (blocks.size === 0) return [];
+    const ids = `SELECT generate_series(block * ${BLOCK}, block * ${BLOCK} + ${BLOCK - 1})
+      FROM unnest('{${[...blocks].join()}}'::bigint[]) AS block`;
+    return this.#byIndex(() => query((column) => `${column} = ANY (ARRAY(${ids}))`));
   }
 
   #keep<Answer>(name: string, answer: Answer): Answer {

@@ -17,6 +17,9 @@ import { isStorable } from './records.ts';
 import { streamFact } from './find-stream.ts';
 import { loadTail } from './stream-places.ts';
 
+/** One would do, but a store with little garbage then equals one in any other coordinator. */
+const GARBAGE_MARKED = 1_000;
+
 /** One answer for each. `alsoWrite` runs in the same transaction, if a stream is created. */
 export async function makeStreams(
   database: Database,
@@ -82,10 +85,19 @@ export function configure(
   });
 }
 
+/**
+ * Of the garbage, which may be that of days, only the latest is marked. A mark shortens the grace of all older objects
+ * too; see `shortenedGrace`.
+ */
 async function lockObjectsToMark(loader: Loader, mark: number): Promise<void> {
-  const text = `SELECT number FROM ${loader.tables.objects}
-    WHERE state IN ('committed', 'deleting') AND (rewrite_by IS NULL OR rewrite_by > $1
-      OR rewrite_by BETWEEN (SELECT ${timeOf(loader.tables)}) + $2::bigint AND ${MARKS_FROM})`;
+  const { objects } = loader.tables;
+  const isLooser = `(rewrite_by IS NULL OR rewrite_by > $1
+    OR rewrite_by BETWEEN (SELECT ${timeOf(loader.tables)}) + $2::bigint AND ${MARKS_FROM})`;
+  const text = `SELECT number FROM ${objects} WHERE state = 'committed' AND ${isLooser}
+    UNION ALL SELECT number FROM ${objects} WHERE state = 'deleting' AND ${isLooser} AND state_at >= coalesce((
+      SELECT state_at FROM ${objects} WHERE state = 'deleting' AND committed_at > 0
+      ORDER BY state_at DESC OFFSET ${GARBAGE_MARKED} LIMIT 1
+    ), 0)`;
   const values = [mark, describeDeadline(mark).laterDeadline];
   await loader.lockObjects((await loader.session.rows<{ number: number }>(text, values)).map(({ number }) => number));
 }

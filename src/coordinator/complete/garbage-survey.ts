@@ -1,42 +1,94 @@
 /** What a collector must know of garbage that may wait for a long time, and so is too much to list in each round. */
 import type { Coordinator, ObjectDescription } from '../coordinator.ts';
 import { timeLeft } from '../object-deadline.ts';
+import { parseObjectKey } from '../object-key.ts';
 import { nowOf } from './change-queries.ts';
 
-export interface GarbageSurvey {
-  /** The least `timeLeft` of garbage that was committed; `Infinity` without any under a deadline. */
+/** The garbage that a store may delete. */
+export interface Deletable {
+  /** Objects with lower numbers may be another copy's. It is 0 for the owner. */
+  readonly keptBelow: number;
+  /** None of it became garbage before this time, so a search need not pass all that is kept. */
+  readonly since: number;
+}
+
+export interface GarbageSurvey extends Deletable {
+  /** The least `timeLeft` of what was committed; `Infinity` without any under a deadline. */
   readonly timeLeft: number;
-  /** Keys of the garbage that was never committed, and has waited for the age that was asked for. */
+  /** Keys of what was never committed, and has waited for the age that was asked for. */
   readonly abandoned: readonly string[];
+  /** The size of the rest, and the milliseconds since its earliest deadline: `-Infinity` without one. */
+  readonly kept: { readonly bytes: number; readonly overdue: number };
+}
+
+/** One object or several, with their size in all and the least of their times. */
+export interface GarbagePart {
+  readonly isKept: boolean;
+  /** The key, if it is one deletable object that was never committed. */
+  readonly abandoned: string | null;
+  readonly bytes: number;
+  readonly stateAt: number;
+  readonly rewriteBy: number | null;
+  readonly timeLeft: number | null;
 }
 
 /** Ages are milliseconds since an object became garbage. */
 export interface GarbageQueries {
-  surveyGarbage(abandonedAge: number): Promise<GarbageSurvey>;
+  surveyGarbage(abandonedAge: number, keptBelow: number): Promise<GarbageSurvey>;
   /** As `objectsToDelete`, with `age` in place of the grace. */
-  oldestGarbage(age: number, limit: number): Promise<string[]>;
+  oldestGarbage(age: number, limit: number, deletable: Deletable): Promise<string[]>;
+}
+
+/** Whether a store that does not own its location must keep the object. */
+export function isKept(key: string, keptBelow: number): boolean {
+  return (parseObjectKey(key)?.number ?? 0) < keptBelow;
+}
+
+/** What is kept, what may be deleted, and then each abandoned object. */
+export function summed(parts: readonly GarbagePart[]): [GarbagePart, GarbagePart, ...GarbagePart[]] {
+  const sum = (isKept: boolean): GarbagePart => {
+    const chosen = parts.filter((part) => part.isKept === isKept && part.abandoned === null);
+    const least = (name: 'stateAt' | 'rewriteBy' | 'timeLeft'): number =>
+      chosen.reduce((time, part) => Math.min(time, part[name] ?? Infinity), Infinity);
+    const bytes = chosen.reduce((total, part) => total + part.bytes, 0);
+    const times = { stateAt: least('stateAt'), rewriteBy: least('rewriteBy'), timeLeft: least('timeLeft') };
+    return { isKept, abandoned: null, bytes, ...times };
+  };
+  return [sum(true), sum(false), ...parts.filter(({ abandoned }) => abandoned !== null)];
+}
+
+export function surveyOf(parts: readonly GarbagePart[], now: number, age: number, keptBelow: number): GarbageSurvey {
+  const [kept, committed, ...others] = summed(parts);
+  return {
+    keptBelow,
+    since: keptBelow === 0 ? 0 : others.reduce((time, { stateAt }) => Math.min(time, stateAt), committed.stateAt),
+    timeLeft: Math.max(0, committed.timeLeft ?? Infinity),
+    abandoned: others.flatMap(({ abandoned, stateAt }) => (now - stateAt >= age ? (abandoned ?? []) : [])),
+    kept: { bytes: kept.bytes, overdue: now - (kept.rewriteBy ?? Infinity) },
+  };
 }
 
 /** The PostgreSQL coordinator answers without a listing. */
 export function garbageQueriesOf(inner: Coordinator & Partial<GarbageQueries>): GarbageQueries {
   const list = (): Promise<ObjectDescription[]> => inner.listObjects({ state: 'deleting' });
-  const keysFrom = async (garbage: readonly ObjectDescription[], age: number): Promise<string[]> => {
-    const now = await nowOf(inner);
-    const aged = garbage.filter(({ stateAt }) => now - stateAt >= age);
-    return aged.sort((left, right) => left.stateAt - right.stateAt).map(({ key }) => key);
-  };
   return {
-    async surveyGarbage(abandonedAge) {
-      if (inner.surveyGarbage !== undefined) return inner.surveyGarbage(abandonedAge);
-      const { true: committed = [], false: others = [] } = Object.groupBy(await list(), (object) =>
-        String(object.committedAt > 0),
-      );
-      return {
-        timeLeft: committed.reduce((least, object) => Math.min(least, timeLeft(object)), Infinity),
-        abandoned: await keysFrom(others, abandonedAge),
-      };
+    async surveyGarbage(abandonedAge, keptBelow) {
+      if (inner.surveyGarbage !== undefined) return inner.surveyGarbage(abandonedAge, keptBelow);
+      const parts = (await list()).map((object) => partOf(object, isKept(object.key, keptBelow)));
+      return surveyOf(parts, await nowOf(inner), abandonedAge, keptBelow);
     },
-    oldestGarbage: async (age, limit) =>
-      inner.oldestGarbage?.(age, limit) ?? (await keysFrom(await list(), age)).slice(0, limit),
+    async oldestGarbage(age, limit, deletable) {
+      if (inner.oldestGarbage !== undefined) return inner.oldestGarbage(age, limit, deletable);
+      const [garbage, now] = [await list(), await nowOf(inner)];
+      const due = garbage.filter(({ key, stateAt }) => now - stateAt >= age && !isKept(key, deletable.keptBelow));
+      const oldest = due.sort((left, right) => left.stateAt - right.stateAt).slice(0, limit);
+      return oldest.map(({ key }) => key);
+    },
   };
+}
+
+function partOf(object: ObjectDescription, isKept: boolean): GarbagePart {
+  const { key, committedAt, bytes, stateAt, rewriteBy = null } = object;
+  const abandoned = committedAt > 0 || isKept ? null : key;
+  return { isKept, abandoned, bytes, stateAt, rewriteBy, timeLeft: timeLeft(object) };
 }

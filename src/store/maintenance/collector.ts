@@ -2,7 +2,7 @@
 import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import type { GarbageSurvey } from '../../coordinator/complete/garbage-survey.ts';
+import { type Deletable, isKept } from '../../coordinator/complete/garbage-survey.ts';
 import { COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
@@ -31,8 +31,9 @@ export interface Restriction {
   readonly doubt: MillraceError | undefined;
   /** Also true for an owner whose deletions only wait. */
   readonly isOwner: boolean;
-  keeps(key: string): boolean;
-  /** Brings both up to date. */
+  /** Objects with lower numbers stay. */
+  readonly keptBelow: number;
+  /** Brings these up to date. */
   review(): Promise<void>;
 }
 
@@ -64,8 +65,10 @@ export class Collector {
   readonly #allowanceBytes: (() => number) | undefined;
   readonly #restriction: Restriction | undefined;
   readonly #keepsDumps: boolean;
-  /** What deadlines have shortened the grace of such a store to, as of the latest look. */
-  #grace: number | undefined;
+  /** What is due in such a store, as of the latest look. */
+  #waiting: (Deletable & { readonly grace: number }) | undefined;
+  /** The least `timeLeft` since all that was due last went. Older objects may outlive the one that had it. */
+  #leastLeft = Infinity;
   #kept = NOTHING_KEPT;
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
@@ -84,7 +87,7 @@ export class Collector {
 
   /**
    * `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace.
-   * `keepsDumps`: that grace is `DUMP_GRACE`, which only deadlines shorten.
+   * `keepsDumps`: the grace is `DUMP_GRACE` instead, which only deadlines shorten.
    */
   constructor(
     coordinator: CompleteCoordinator,
@@ -189,6 +192,7 @@ export class Collector {
       .filter((key) => !this.pinned.has(key))
       .slice(0, atOnce);
     if (keys.length === 0) {
+      this.#leastLeft = Infinity;
       this.#undeleted = undefined;
       this.#isFailing = false;
       return 0;
@@ -199,6 +203,7 @@ export class Collector {
       throw refusal;
     });
     this.#passed = Math.max(0, this.#passed - gone.length);
+    if (gone.length === keys.length && keys.length < atOnce) this.#leastLeft = Infinity;
     this.#undeleted = error;
     this.#isFailing = error !== undefined;
     if (error !== undefined && !isQuiet) this.onFailure(error);
@@ -210,12 +215,12 @@ export class Collector {
 
   /** Goes round all that are due, so that objects which never go hold back no newer ones. */
   async #due(atOnce: number): Promise<string[]> {
-    const passed = this.#passed;
-    const [limit, grace] = [this.#kept.objects + passed + atOnce, this.#grace];
-    const waiting = await (grace === undefined
+    const [passed, waiting] = [this.#passed, this.#waiting];
+    const limit = this.#kept.objects + passed + atOnce;
+    const keys = await (waiting === undefined
       ? this.#coordinator.objectsToDelete(limit)
-      : this.#coordinator.oldestGarbage(grace, limit));
-    const due = waiting.filter((key) => this.#restriction?.keeps(key) !== true).slice(0, passed + atOnce);
+      : this.#coordinator.oldestGarbage(waiting.grace, limit, waiting));
+    const due = keys.filter((key) => !this.#keeps(key)).slice(0, passed + atOnce);
     this.#passed = due.length === passed + atOnce && passed < PASSED_MAX ? due.length : 0;
     return [...due.slice(passed), ...due.slice(0, passed)];
   }
@@ -231,25 +236,25 @@ export class Collector {
     const learn = (shortest: number): void =>
       this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
     if (this.#keepsDumps) {
-      const { timeLeft: least, abandoned } = await this.#surveyForDumps();
+      // No dump refers to an object that was never committed, so those get the usual grace.
+      const usual = COORDINATOR_TIMES_DEFAULT.deleteGrace;
+      const survey = await this.#coordinator.surveyGarbage(usual, this.#restriction?.keptBelow ?? 0);
+      const least = (this.#leastLeft = Math.min(this.#leastLeft, survey.timeLeft));
       learn(Math.min(deadline, least));
-      this.#grace = shortenedGrace(deadline, least, hurried);
-      return abandoned.filter((key) => this.#restriction?.keeps(key) !== true);
+      this.#kept = { objects: 0, bytes: survey.kept.bytes, overdue: Math.max(0, survey.kept.overdue) };
+      this.#waiting = { ...survey, grace: shortenedGrace(deadline, least, hurried) };
+      return survey.abandoned.filter((key) => !this.#keeps(key));
     }
     const { now, garbage } = await this.#garbage();
-    learn(leastTimeLeft(garbage, deadline));
+    learn(garbage.reduce((least, object) => Math.min(least, timeLeft(object)), deadline));
     const usual = this.#allowanceBytes();
     const allowanceBytes = this.#isClosing && usual < Infinity ? 0 : usual;
     return earlyGarbage(garbage, { now, allowanceBytes, deadline, hurried }).map(({ key }) => key);
   }
 
-  /** No dump refers to an object that was never committed, so those get the usual grace. */
-  async #surveyForDumps(): Promise<GarbageSurvey> {
-    const survey = await this.#coordinator.surveyGarbage(COORDINATOR_TIMES_DEFAULT.deleteGrace);
-    if (this.#restriction?.doubt !== undefined)
-      return { ...survey, timeLeft: leastTimeLeft((await this.#garbage()).garbage, Infinity) };
-    this.#kept = NOTHING_KEPT;
-    return survey;
+  #keeps(key: string): boolean {
+    const keptBelow = this.#restriction?.keptBelow ?? 0;
+    return keptBelow > 0 && isKept(key, keptBelow);
   }
 
   /** What may be deleted. The rest is only counted, so that it neither hastens the rounds nor uses the allowance. */
@@ -259,7 +264,7 @@ export class Collector {
     const garbage: ObjectDescription[] = [];
     const kept = { ...NOTHING_KEPT };
     for (const object of all) {
-      if (this.#restriction?.keeps(object.key) !== true) garbage.push(object);
+      if (!this.#keeps(object.key)) garbage.push(object);
       else {
         kept.objects += 1;
         kept.bytes += object.bytes;
@@ -274,8 +279,4 @@ export class Collector {
     this.#deadline = deadline;
     this.onDeadline();
   }
-}
-
-function leastTimeLeft(garbage: readonly ObjectDescription[], most: number): number {
-  return garbage.reduce((least, object) => Math.min(least, timeLeft(object)), most);
 }

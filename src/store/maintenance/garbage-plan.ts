@@ -41,12 +41,12 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
 }
 
 /**
- * The grace that deadlines leave to a store that keeps garbage for its dumps; `undefined` if they leave all of it.
+ * The grace that deadlines leave to a store that keeps garbage for its dumps.
  * `least` is the least `timeLeft` of its garbage. The result is for all objects: older ones may hold copies of the
  * same records, and a dump that lacks one object needs none of the others.
  */
-export function shortenedGrace(deadline: number, least: number, hurried: boolean): number | undefined {
-  if (allowsDumpGrace(deadline) && least >= DUMP_GRACE + CLEANER_INTERVAL) return undefined;
+export function shortenedGrace(deadline: number, least: number, hurried: boolean): number {
+  if (allowsDumpGrace(deadline) && least >= DUMP_GRACE + CLEANER_INTERVAL) return DUMP_GRACE;
   const share = Math.floor(Math.min(deadline, least) * DEADLINE_SHARE);
   return hurried ? 0 : Math.min(COORDINATOR_TIMES_DEFAULT.deleteGrace, share);
 }

@@ -8,12 +8,11 @@ import { required } from '../../base/assert.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
 import { openCoordinator } from '../../coordinator/component.ts';
-import type { CoordinatorTimes } from '../../coordinator/coordinator.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
-import { COMPACTION_OPTIONS, type CompactionOptions, DUMP_GRACE } from '../../limits/compaction-options.ts';
+import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
 import { closingOnFailure } from '../closing.ts';
-import { compactionOf, keepsDumps, type Settings } from '../config/options.ts';
+import { compactionOf, type Settings } from '../config/options.ts';
 import { optionsFile, type OptionsPlace, removeUnfinishedOptions } from '../directory/options-file.ts';
 import { type StorePaths, storePaths } from '../directory/paths.ts';
 
@@ -22,21 +21,15 @@ export async function withStoredOptions(fileSystem: FileSystem, settings: Settin
   if (settings.replacesCompaction && settings.tuning === undefined) return settings;
   if (settings.coordinator === undefined)
     return tuned(settings, await optionsFile(fileSystem, pathsOf(settings)).storedOptions());
-  const times = timesOf(settings);
-  const connected = await openCoordinator(settings.coordinator, times, { readOnly: settings.readOnly });
+  const { deleteGrace } = settings.compaction;
+  const connected = await openCoordinator(settings.coordinator, { deleteGrace }, { readOnly: settings.readOnly });
   const result = await closingOnFailure(async (opened) => {
     opened.push(() => connected.close());
     return tuned(settings, await completeCoordinator(connected).storedOptions());
   });
-  if (timesOf(result).deleteGrace === times.deleteGrace)
-    return { ...result, coordinator: { open: async () => connected } };
+  if (result.compaction.deleteGrace === deleteGrace) return { ...result, coordinator: { open: async () => connected } };
   await connected.close();
   return result;
-}
-
-/** What the coordinator of a shared store is opened with. */
-export function timesOf(settings: Settings): Pick<CoordinatorTimes, 'deleteGrace'> {
-  return { deleteGrace: keepsDumps(settings) ? DUMP_GRACE : settings.compaction.deleteGrace };
 }
 
 /** A command that is not there to compact goes on without compaction: the defaults could drop what should stay. */

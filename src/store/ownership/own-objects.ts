@@ -36,6 +36,11 @@ export class OwnObjects {
     this.#parts = parts;
   }
 
+  /** `Infinity` if it has written none. */
+  get firstNumber(): number {
+    return this.#firstNumber;
+  }
+
   /** Only for keys that the coordinator knows: other copies use the same numbers. */
   has(key: string): boolean {
     return (parseObjectKey(key)?.number ?? 0) >= this.#firstNumber;

@@ -12,6 +12,7 @@ import { isOnOneVolume, realPath } from '../../base/node-file-system.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
 import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import { isKept } from '../../coordinator/complete/garbage-survey.ts';
 import type { Reservation } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
@@ -187,9 +188,9 @@ export class OwnerGuard implements DeletionRights {
     return this.#ownership.isHeld;
   }
 
-  /** Whether an object that the coordinator knows must stay, as far as the latest check tells. */
-  keeps(key: string): boolean {
-    return this.doubt !== undefined && !this.#own.has(key);
+  /** Objects with lower numbers must stay, as far as the latest check tells. */
+  get keptBelow(): number {
+    return this.doubt === undefined ? 0 : this.#own.firstNumber;
   }
 
   /** Another process of a shared store may have taken over for all. Never rejects. */
@@ -220,11 +221,10 @@ export class OwnerGuard implements DeletionRights {
   /** A deadline outlives its stream in the objects that held its records. */
   async #owesErasure(): Promise<boolean> {
     if ((await this.#coordinator.shortestDeadline()) < Infinity) return true;
-    for (const state of ['committed', 'deleting'] as const) {
-      const objects = await this.#coordinator.listObjects({ state });
-      if (objects.some(({ key, rewriteBy }) => rewriteBy !== undefined && this.keeps(key))) return true;
-    }
-    return false;
+    const { keptBelow } = this;
+    if ((await this.#coordinator.surveyGarbage(Infinity, keptBelow)).kept.overdue > -Infinity) return true;
+    const objects = await this.#coordinator.listObjects({ state: 'committed' });
+    return objects.some(({ key, rewriteBy }) => rewriteBy !== undefined && isKept(key, keptBelow));
   }
 
   /** Why the store takes no new deletion deadline; `undefined` if it does. */

@@ -187,7 +187,6 @@ test('any amount of kept garbage holds back no other, hastens no round and is no
   const garbage = Array.from({ length: 30_001 }, (_, index) => {
     return { key: formatObjectKey(index + 1, 0), bytes: 1, stateAt: 0, rewriteBy: index === 0 ? 1 : undefined };
   });
-  const own = formatObjectKey(garbage.length, 0);
   let listings = 0;
   const coordinator = {
     stats: async () => ({ now: 0, objects: { deleting: garbage.length }, deletingBytes: garbage.length }),
@@ -197,7 +196,7 @@ test('any amount of kept garbage holds back no other, hastens no round and is no
     confirmDeleted: async (keys: string[]) => assert.deepEqual(keys, [garbage.pop()?.key]),
   } as unknown as Coordinator;
   const doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', 'a copy');
-  const restriction = { doubt, keeps: (key: string) => key !== own, review: () => Promise.resolve() };
+  const restriction = { doubt, keptBelow: garbage.length, review: () => Promise.resolve() };
   const collector = new Collector(completeCoordinator(coordinator), new MemoryObjectStore(), () => 10, restriction);
   assert.equal(await collector.collect(1_000, false), 1);
   await collector.prompt();
