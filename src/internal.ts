@@ -15,7 +15,7 @@ export type { RecordCursor } from './record/record-cursor.ts';
 // Where a reading starts, and its time filter.
 export type { ReadStart, StartWatch } from './stream/read-target.ts';
 export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
-export { timestampOf } from './read/read-options.ts';
+export { timestampOf } from './units/values.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
 export { PackedValues } from './record/packed-values.ts';

@@ -8,10 +8,9 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
 import { describeDirectory } from '../object/directory-component.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
-import { timestampOf } from '../read/read-options.ts';
 import { OBJECTS_EXPECTED } from '../store/config/options.ts';
 import { refuseInside } from '../store/directory/refuse-inside.ts';
-import { type PathInput, type TimeInput, toTimestamp } from '../units/values.ts';
+import { type PathInput, type TimeInput, timestampOf } from '../units/values.ts';
 import { toDirectory } from '../store/config/directory-option.ts';
 import type { BackupDescription } from './backup.ts';
 import type { SharedRestore } from './restore-shared.ts';
@@ -75,7 +74,7 @@ export function requestOf(input: PathInput | RestoreOptions | SharedRestoreOptio
   }
   checkProgress(rest);
   const backup = optional('backup', rest.backup, 1, Number.MAX_SAFE_INTEGER);
-  const at = rest.at === undefined ? undefined : timestampOf(toTimestamp(rest.at), 'option at');
+  const at = rest.at === undefined ? undefined : timestampOf(rest.at, 'option at');
   if (backup !== undefined && at !== undefined) throw invalid('option at must not be combined with option backup');
   const sameStore = flag('sameStore', rest.sameStore);
   return {
@@ -94,7 +93,7 @@ function homeOf(
   objects: RestoreCopying['objects'],
 ): RestoreRequest['home'] {
   if (coordinator === undefined) {
-    if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path, not a URL');
+    if (!isDirectoryPath(dir)) throw invalid('option dir must be a directory path or a file URL');
     return dir;
   }
   if (dir !== undefined || objects === undefined)

@@ -68,10 +68,15 @@ export function shown(value: unknown): string {
     case 'function':
       return 'a function';
     case 'object':
-      return value === null ? 'null' : Array.isArray(value) ? 'an array' : 'an object';
+      return value === null ? 'null' : Array.isArray(value) ? 'an array' : shownObject(value);
     default:
       return String(value);
   }
+}
+
+function shownObject(value: object): string {
+  const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  return type.startsWith('Temporal.Plain') ? `a ${type}, which has no time zone` : 'an object';
 }
 
 /** The error for an argument that is wrong. */

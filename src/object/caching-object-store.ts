@@ -7,6 +7,7 @@ import { throwIfAborted, unlessAborted } from '../errors/aborted.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { assert, required } from '../base/assert.ts';
 import { KIB, MIB } from '../limits/limits.ts';
+import { type SizeInput, toBytes } from '../units/values.ts';
 import { BlockCache, type CachedObject } from './block-cache.ts';
 import { checkRange, objectEndsEarly, objectNotFound } from './object-errors.ts';
 import type { DeleteFailed, ObjectEntry, ObjectStore, ObjectWriter, WriterMemory } from './object-store.ts';
@@ -14,11 +15,11 @@ import { NO_REQUESTS, type RequestTally } from './request-tally.ts';
 
 export interface CachingObjectStoreOptions {
   /** Bytes of blocks kept. */
-  readonly maxBytes: number;
+  readonly maxBytes: SizeInput;
   /** Bytes of a block. Default 256 KiB. */
-  readonly blockBytes?: number;
+  readonly blockBytes?: SizeInput;
   /** The most one request fetches. Default 8 MiB. */
-  readonly maxFetchBytes?: number;
+  readonly maxFetchBytes?: SizeInput;
   /** @internal So many fetches of an object end where its reads do, which saves asking for its size. Default 0. */
   readonly unsizedFetches?: number;
 }
@@ -91,12 +92,13 @@ export class CachingObjectStore implements ObjectStore {
 
   constructor(inner: ObjectStore, options: CachingObjectStoreOptions) {
     this.#inner = inner;
-    this.#blockBytes = options.blockBytes ?? BLOCK_BYTES_DEFAULT;
+    this.#blockBytes = toBytes('blockBytes', options.blockBytes) ?? BLOCK_BYTES_DEFAULT;
     assert(this.#blockBytes > 0, 'a block holds something');
-    this.#maxFetchBlocks = Math.max(1, Math.floor((options.maxFetchBytes ?? FETCH_BYTES_DEFAULT) / this.#blockBytes));
-    this.#maxBytes = this.#fullBytes = options.maxBytes;
+    const maxFetchBytes = toBytes('maxFetchBytes', options.maxFetchBytes) ?? FETCH_BYTES_DEFAULT;
+    this.#maxFetchBlocks = Math.max(1, Math.floor(maxFetchBytes / this.#blockBytes));
+    this.#maxBytes = this.#fullBytes = toBytes('maxBytes', options.maxBytes);
     this.#unsizedFetches = options.unsizedFetches ?? 0;
-    this.#cache = new BlockCache(options.maxBytes, OBJECTS_REMEMBERED_MAX);
+    this.#cache = new BlockCache(this.#maxBytes, OBJECTS_REMEMBERED_MAX);
   }
 
   /** Bytes of blocks held. */

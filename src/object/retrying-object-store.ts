@@ -1,6 +1,7 @@
 /** An object store that tries again what another attempt may achieve. */
 import { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
+import { type DurationInput, type SizeInput, toBytes, toMilliseconds } from '../units/values.ts';
 import { isObjectKey } from './object-key.ts';
 import type { DeleteFailed, ObjectEntry, ObjectStore, ObjectWriter } from './object-store.ts';
 import { NO_REQUESTS, type RequestTally } from './request-tally.ts';
@@ -9,12 +10,12 @@ import type { RetryEnvironment, RetryPolicy } from './retry.ts';
 import { RetryingWriter } from './retrying-writer.ts';
 
 export interface RetryingObjectStoreOptions {
-  readonly policy?: RetryPolicy;
+  readonly policy?: { readonly [Name in keyof RetryPolicy]: Name extends 'attempts' ? number : DurationInput };
   readonly environment?: RetryEnvironment;
   /**
    * Objects up to this size are kept in memory until their commit, so that they can be written again. Default 16 MiB.
    */
-  readonly replayBytes?: number;
+  readonly replayBytes?: SizeInput;
 }
 
 const REPLAY_BYTES_DEFAULT = 16 * MIB;
@@ -28,9 +29,15 @@ export class RetryingObjectStore implements ObjectStore {
 
   constructor(inner: ObjectStore, options: RetryingObjectStoreOptions = {}) {
     this.#inner = inner;
-    this.#policy = options.policy ?? RETRY_DEFAULT;
+    const policy = options.policy ?? RETRY_DEFAULT;
+    this.#policy = {
+      attempts: policy.attempts,
+      firstDelay: toMilliseconds('policy.firstDelay', policy.firstDelay),
+      maxDelay: toMilliseconds('policy.maxDelay', policy.maxDelay),
+      maxElapsed: toMilliseconds('policy.maxElapsed', policy.maxElapsed),
+    };
     this.#environment = options.environment ?? systemRetryEnvironment;
-    this.#replayBytes = options.replayBytes ?? REPLAY_BYTES_DEFAULT;
+    this.#replayBytes = toBytes('replayBytes', options.replayBytes) ?? REPLAY_BYTES_DEFAULT;
   }
 
   async create(key: string): Promise<ObjectWriter> {

@@ -1,9 +1,9 @@
 /** How a stream is read. */
-import { isDate } from 'node:util/types';
-import { checkFunction, checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
+import { checkFunction, checkSignal, flag, invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { type TimeInput, toTimestamp } from '../units/values.ts';
+import { nearestName } from '../errors/spelling.ts';
+import { type TimeInput, timestampOf, toTimestamp } from '../units/values.ts';
 
 /** Where reading starts. */
 export type ReadFrom =
@@ -129,6 +129,9 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
     throw invalid(`limit must be a non-negative integer, not ${shown(limit)}`);
   }
   if (!isPlace(from)) {
+    if (!Object.is(toTimestamp(from), from))
+      throw invalid('from must not be a bare time: write from: { timestamp: time }');
+    checkFromSpelling(from, FROM_NAMES, 'read');
     const given = shown(from) === 'an object' ? 'an object without either field' : shown(from);
     throw invalid(`from must be 'first', 'last', 'next', an offset, { timestamp } or { reference }, not ${given}`);
   }
@@ -164,6 +167,12 @@ function checkTo(to: unknown, reverse: boolean | undefined): void {
   if (to !== -1 || reverse !== true) checkOffset(to);
 }
 
+/** For a `from` that is no place: names the field that it misspells, if any. */
+export function checkFromSpelling(from: unknown, names: ReadonlySet<string>, subject: string): void {
+  if (isPlainObject(from) && Object.keys(from).some((name) => nearestName(name, names) !== undefined))
+    checkOptionNames(from, names, subject, 'from.');
+}
+
 function checkFromNames(from: object): void {
   checkOptionNames(from, FROM_NAMES, 'read', 'from.');
   if ('timestamp' in from && 'reference' in from) {
@@ -184,12 +193,4 @@ function isPlace(from: unknown): boolean {
   if (!('timestamp' in from)) return 'reference' in from;
   timestampOf(from.timestamp);
   return true;
-}
-
-/** In milliseconds since the epoch. Throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no time. */
-export function timestampOf(timestamp: unknown, name: string = 'timestamp'): number {
-  const milliseconds = toTimestamp(timestamp);
-  if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
-  const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`${name} must be a number of milliseconds, a date or an instant, not ${given}`);
 }

@@ -1,7 +1,8 @@
 /** The options `since` and `until` of one reading: which records it wants, and what it has spent on the others. */
 import type { TimeRange } from '../record/frame-times.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { type ReadOptions, timestampOf } from './read-options.ts';
+import { timestampOf } from '../units/values.ts';
+import type { ReadOptions } from './read-options.ts';
 
 export type TimeOptions = Pick<ReadOptions, 'since' | 'until'>;
 

@@ -3,6 +3,7 @@ import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../base/buffer-over.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
+import { type TimeInput, timestampOf } from '../units/values.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { type IdBound, publishedBounds, publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
@@ -180,7 +181,8 @@ export class RecordBatch implements Iterable<StreamRecord> {
   }
 
   /** Index of the first record with this timestamp or a later one, with `reverse` an earlier one; -1 without one. */
-  indexOfTimestamp(timestamp: number): number {
+  indexOfTimestamp(time: TimeInput): number {
+    const timestamp = timestampOf(time);
     for (let index = 0; index < this.length; index += 1) {
       if ((this.timestamp(index) - timestamp) * this.#step >= 0) return index;
     }

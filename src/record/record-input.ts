@@ -74,6 +74,7 @@ const RECORD_FIELDS: ReadonlySet<string> = new Set([
   'offset',
   'epoch',
 ]);
+const FEED_RECORD_FIELDS: ReadonlySet<string> = new Set([...RECORD_FIELDS, 'position', 'stream']);
 
 const JSON_ADVICE = '; to store objects, append them through stream.json()';
 
@@ -195,7 +196,8 @@ function checkOtherFields(record: object | null, isPublished: boolean): void {
     if (first !== undefined)
       throw invalid(`a record has the unknown field ${shown(first)}, and no value${JSON_ADVICE}`);
   }
-  checkOptionNames(record, RECORD_FIELDS, 'a record');
+  // In a record that was not read, `stream` would be meant to choose the stream.
+  checkOptionNames(record, record !== null && 'epoch' in record ? FEED_RECORD_FIELDS : RECORD_FIELDS, 'a record');
   const fields = record as Record<string, unknown>;
   if (!isPublished && fields.publishingId !== undefined)
     throw invalid('a record with a publishingId must be appended through stream.publisher(), which deduplicates it');

@@ -1,6 +1,7 @@
 /** Opening a stream never removes records: a program's restart must not undo what an operator has chosen to keep. */
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
+import { BYTE_UNITS, DURATION_UNITS, inUnits } from '../units/quantities.ts';
 
 /** Returns `wanted`, unless it keeps less than `config`. `tombstoneRetention` is the store's. */
 export function keepingRecords(
@@ -11,7 +12,7 @@ export function keepingRecords(
 ): StreamConfig {
   const [option, from, to] = lossOf(config, wanted, tombstoneRetention) ?? [];
   if (option === undefined) return wanted;
-  const change = `${option} from ${from === Infinity ? 'none' : from} to ${to}`;
+  const change = `${option} from ${printed(option, from)} to ${printed(option, to)}`;
   throw new MillraceError(
     'ERR_MILLRACE_INVALID_ARGUMENT',
     `opening stream ${JSON.stringify(stream)} must not change its ${change}, which can remove records: ` +
@@ -21,6 +22,11 @@ export function keepingRecords(
 }
 
 type Change = readonly [option: string, from: number | string | boolean, to: number | string | boolean];
+
+function printed(option: string, value: Change[1] | undefined): string {
+  if (typeof value !== 'number' || value === 0) return String(value);
+  return value === Infinity ? 'none' : inUnits(value, option === 'retention.maxBytes' ? BYTE_UNITS : DURATION_UNITS);
+}
 
 function lossOf(config: StreamConfig, wanted: StreamConfig, tombstoneRetention: number): Change | undefined {
   // A table's `maxBytes` does not count its replaced values, which would then push out live ones.

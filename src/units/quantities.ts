@@ -43,6 +43,7 @@ const SIZES: Spellings = [
 
 const SIZE_HELP = 'use a positive number of bytes, or a number with a unit, such as 10GiB, 500MB or 1.5GB';
 const DURATION_HELP = 'use a positive number with the unit ms, s, m, h, d or w, such as 7d, 1.5h or 1h30m';
+const MONTHS_HELP = 'months and years vary in length: use days, such as 30d or 365d';
 /** A number and the letters behind it. */
 const TERM = /(\d*\.\d+|\d+)\s*([a-z]*)\s*/giy;
 const LENGTH_MAX = 100;
@@ -65,9 +66,10 @@ export function readSize(text: string): number {
   return inRange(product(term, lengthOf(term, SIZES, SIZE_HELP), SIZE_HELP), 1, SIZE_HELP);
 }
 
-/** `7d`, `1.5h`, `90 min` or `1h30m`, in milliseconds: at least `least`. Only 0 needs no unit. */
+/** `7d`, `1.5h`, `90 min`, `1h30m` or `P7D`, in milliseconds: at least `least`. Only 0 needs no unit. */
 export function readDuration(text: string, least: number = 1): number {
   if (text === '0') return inRange(0, least, DURATION_HELP);
+  if (/^\s*p/i.test(text)) return inRange(millisecondsOf(isoDuration(text.trim())), least, DURATION_HELP);
   let total = 0;
   let previous = Infinity;
   for (const term of termsOf(text, DURATION_HELP)) {
@@ -75,15 +77,33 @@ export function readDuration(text: string, least: number = 1): number {
     if (unit === 'M' && previous !== HOUR) {
       throw invalid(`M could be minutes or months: use ${amount}m for minutes, or days, such as 30d`);
     }
-    if (/^(mos?|mons?|months?|y|yrs?|years?)$/i.test(unit)) {
-      throw invalid('months and years vary in length: use days, such as 30d or 365d');
-    }
+    if (/^(mos?|mons?|months?|y|yrs?|years?)$/i.test(unit)) throw invalid(MONTHS_HELP);
     const length = lengthOf(term, DURATIONS, DURATION_HELP);
     if (length >= previous) throw invalid(DURATION_HELP);
     total += product(term, length, DURATION_HELP);
     previous = length;
   }
   return inRange(total, least, DURATION_HELP);
+}
+
+/** In whole milliseconds. */
+export function millisecondsOf(duration: Temporal.Duration): number {
+  if (duration.years !== 0 || duration.months !== 0) throw invalid(MONTHS_HELP);
+  return Math.trunc(duration.with({ weeks: 0 }).total('milliseconds')) + duration.weeks * 7 * DAY;
+}
+
+function isoDuration(text: string): Temporal.Duration {
+  try {
+    return Temporal.Duration.from(text);
+  } catch {
+    throw invalid(DURATION_HELP);
+  }
+}
+
+/** A value of at least 1 as options take it, in the largest of `units` that leaves no rest: `90s`, `10GiB`. */
+export function inUnits(value: number, units: Readonly<Record<string, number>>): string {
+  const [unit, length] = Object.entries(units).findLast(([, each]) => value % each === 0) ?? ['B', 1];
+  return `${value / length}${unit}`;
 }
 
 /** Whether the text takes a limit away. A limit that is not set is printed as `unlimited` or `off`. */

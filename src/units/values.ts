@@ -1,13 +1,13 @@
 /**
- * Times, durations, sizes and paths in the forms in which programs have them. Each function returns a value of another
- * type as it is, so that the caller's own check of type and range refuses it.
+ * Times, durations, sizes and paths in the forms in which programs have them. Each conversion returns a value of
+ * another type as it is, so that the caller's own check of type and range refuses it.
  */
 import { fileURLToPath } from 'node:url';
 import { isDate } from 'node:util/types';
 
 import { messageOf } from '../base/any-error.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
-import { DURATION_UNITS, readDuration, readSize } from './quantities.ts';
+import { millisecondsOf, readDuration, readSize } from './quantities.ts';
 
 /** Milliseconds since the epoch, a `Date`, a `Temporal.Instant` or a `Temporal.ZonedDateTime`. */
 export type TimeInput = number | Date | { readonly epochMilliseconds: number };
@@ -31,15 +31,19 @@ export function toTimestamp<T>(value: T): Converted<T, TimeInput, number> {
   return ('epochMilliseconds' in value ? value.epochMilliseconds : value) as number;
 }
 
+/** As `toTimestamp`, but throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no time. */
+export function timestampOf(timestamp: unknown, name: string = 'timestamp'): number {
+  const milliseconds = toTimestamp(timestamp);
+  if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
+  const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
+  throw invalid(`${name} must be a number of milliseconds, a date or an instant, not ${given}`);
+}
+
 /** In whole milliseconds. `name` is the option's. */
 export function toMilliseconds<T>(name: string, value: T): Converted<T, DurationInput, number> {
   if (typeof value === 'string') return read(name, value, (text) => readDuration(text, 0));
   if (Object.prototype.toString.call(value) !== '[object Temporal.Duration]') return value as number;
-  const duration = value as Temporal.Duration;
-  if (duration.years !== 0 || duration.months !== 0) {
-    throw invalid(`option ${name} must not have months or years, which vary in length: use days`);
-  }
-  return Math.trunc(duration.with({ weeks: 0 }).total('milliseconds')) + duration.weeks * 7 * DURATION_UNITS.d;
+  return read(name, String(value), () => millisecondsOf(value as Temporal.Duration));
 }
 
 /** In bytes. `name` is the option's. */

@@ -198,3 +198,18 @@ test('a store and a producer refuse the options that they do not apply', async (
   assert.equal(await producer.stream('s', { retention: { maxAge: 1_000 } }), held);
   assert.equal(await held.append('a'), 0);
 });
+
+test('a record of a feed is appended as it is, but no other record names a stream', async (t) => {
+  const store = await openStore(t);
+  const feed = await store.feed('all', { prefix: 'in' });
+  await (await store.stream('in')).append('1', { key: 'k' });
+  const copy = await store.stream('copy');
+  await copy.appendMany(await collect(feed.read()));
+  await copy.json().appendMany(await collect(feed.json().read()));
+  await store
+    .batch()
+    .append(copy, await collect(feed.read()))
+    .commit();
+  assert.deepEqual(await texts(copy.read()), ['1', '1', '1']);
+  await assert.rejects(copy.appendMany([{ value: '1', stream: 'in' } as never]), /no option stream/);
+});

@@ -135,10 +135,9 @@ test('an empty object is refused where limits would stay, and a config can still
   for (const option of ['retention', 'keyCompaction']) {
     const refused = coded('ERR_MILLRACE_INVALID_ARGUMENT', `${option}: null`);
     await assert.rejects(stream.configure({ [option]: {} }), refused);
-    await assert.rejects(
-      store.stream('a', { [option]: { ...(option === 'retention' && { maxAge: undefined }) } }),
-      refused,
-    );
+    await assert.rejects(store.stream('a', { [option]: {} }), {
+      message: /: leave the option out, or put it under ifNew$/,
+    });
   }
   const { config } = await store.stream('plain');
   for (const round of [1, 2]) assert.deepEqual((await store.stream('copy', config)).config, DEFAULTS, `round ${round}`);
@@ -186,4 +185,26 @@ test('a restart opens a stream with the same options, or with ones that keep mor
   const more = { retention: { maxAge: '8d', maxBytes: null }, keyCompaction: { tombstoneRetention: '2d' } };
   assert.deepEqual((await again.stream('a', more)).config.retention, { maxAge: 8 * 86_400_000 });
   assert.equal((await again.stream('a', { cleanup: 'delete' })).config.cleanup, 'delete');
+});
+
+test('a field that is undefined changes nothing', async (t) => {
+  const store = await openStore(t);
+  const unset = { retention: { maxAge: undefined }, keyCompaction: { minLag: undefined } };
+  const stream = await store.stream('a', unset);
+  await stream.configure({ retention: { maxAge: 5 }, keyCompaction: { minLag: 5 } });
+  await store.stream('a', unset);
+  await stream.configure(unset);
+  assert.deepEqual(stream.config, { ...DEFAULTS, retention: { maxAge: 5 }, keyCompaction: { minLag: 5 } });
+});
+
+test('a refused limit says what to write, in the units of options', async (t) => {
+  const store = await openStore(t);
+  const stream = await store.stream('a', { retention: { maxAge: '90d' } });
+  for (const maxAge of [Infinity, 0, 'none'])
+    await assert.rejects(stream.configure({ retention: { maxAge } }), /null for no limit/);
+  await assert.rejects(store.stream('a', { maxAge: 5 } as never), /write retention\.maxAge/);
+  await assert.rejects(store.stream('a', { ifNew: { maxBytes: 5 } } as never), /write ifNew\.retention\.maxBytes/);
+  await assert.rejects(stream.configure({ minLag: 5 } as never), /write keyCompaction\.minLag/);
+  await assert.rejects(store.stream('a', { retention: { maxAge: '36h' } }), /from 90d to 36h/);
+  await assert.rejects(store.stream('a', { retention: { maxBytes: '1GiB' } }), /from none to 1GiB/);
 });

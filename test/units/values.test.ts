@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { attachProducer, open } from '../../src/index.ts';
+import { CachingObjectStore, MemoryObjectStore, RetryingObjectStore } from '../../src/objects.ts';
+import { putObject } from '../../src/testing/object-store-contract.ts';
 import { toBytes, toMilliseconds, toPath, toTimestamp } from '../../src/units/values.ts';
+import { collect, openStore } from '../support/test-store.ts';
 
 const refused = (message: RegExp) => ({ code: 'ERR_MILLRACE_INVALID_ARGUMENT', message });
 
@@ -36,4 +40,51 @@ test('a file URL is its path, and another URL stays text', () => {
   assert.equal(toPath('dir', 'file:///a%20b/c'), '/a b/c');
   assert.equal(toPath('dir', new URL('s3://bucket/a')), 's3://bucket/a');
   assert.throws(() => toPath('dir', 'file://host/a'), refused(/dir is no URL of a local file/));
+});
+
+test('a duration may be the text that Temporal prints', () => {
+  assert.equal(toMilliseconds('maxAge', 'P1W1D'), 691_200_000);
+  assert.equal(toMilliseconds('maxAge', 'PT1M0.5S'), 60_500);
+  assert.throws(() => toMilliseconds('maxAge', 'P1M'), refused(/vary in length/));
+  for (const text of ['P', 'P7', '-P7D']) assert.throws(() => toMilliseconds('maxAge', text), refused(/such as 7d/));
+});
+
+test('a batch finds any form of a time, and refuses what is none', async (t) => {
+  const stream = await (await openStore(t)).stream('a');
+  await stream.appendMany([10, 20].map((timestamp) => ({ value: '', timestamp })));
+  const [batch] = await collect(stream.readBatches());
+  assert.ok(batch !== undefined);
+  for (const time of [15, new Date(15), Temporal.Instant.fromEpochMilliseconds(15)])
+    assert.equal(batch.indexOfTimestamp(time), 1);
+  for (const time of ['15', undefined, NaN])
+    assert.throws(() => batch.indexOfTimestamp(time as never), refused(/a date or an instant/));
+});
+
+test('producers and the wrappers of object stores take units', async (t) => {
+  const handle = await (await openStore(t)).producer({ slotBytes: '1MiB' });
+  await (await attachProducer(handle)).close();
+  assert.equal(handle.lane.geometry.slotBytes, 2 ** 20);
+
+  const policy = { attempts: 2, firstDelay: '1ms', maxDelay: '1s', maxElapsed: '1m' };
+  const retrying = new RetryingObjectStore(new MemoryObjectStore(), { policy, replayBytes: '1MiB' });
+  const caching = new CachingObjectStore(retrying, { maxBytes: '1MiB', blockBytes: '1KiB', maxFetchBytes: '1KiB' });
+  await putObject(retrying, 'a', new Uint8Array(4_096));
+  await caching.read('a', 0, 1);
+  assert.equal(caching.cachedBytes, 1_024);
+  assert.throws(() => new RetryingObjectStore(caching, { replayBytes: '1M' }), refused(/replayBytes/));
+  assert.throws(() => new RetryingObjectStore(caching, { policy: { ...policy, maxDelay: '5' } }), refused(/maxDelay/));
+});
+
+test('a time or a place in the wrong form is refused with the right one', async (t) => {
+  const store = await openStore(t);
+  const [stream, feed] = [await store.stream('a'), await store.feed('f', { prefix: 'a' })];
+  const plain = Temporal.PlainDateTime.from('2026-01-31T12:00') as never;
+  await assert.rejects(stream.append('', { timestamp: plain }), refused(/no time zone/));
+  await assert.rejects(async () => collect(stream.read({ since: plain })), refused(/no time zone/));
+  for (const from of [new Date(), Temporal.Now.instant()] as never[])
+    await assert.rejects(async () => collect(stream.read({ from })), refused(/write from: \{ timestamp/));
+  const from = { refrence: 'r' } as never;
+  for (const source of [stream, feed])
+    await assert.rejects(async () => collect(source.read({ from })), refused(/write from\.reference/));
+  await assert.rejects(open({ temporary: true, replica: { target: 's3://bucket' } }), refused(/path or file URL/));
 });

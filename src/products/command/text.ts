@@ -1,6 +1,6 @@
 /** Numbers, times and tables for people. */
 import { printable } from '../../errors/quote.ts';
-import { BYTE_UNITS, DURATION_UNITS } from '../../units/quantities.ts';
+import { BYTE_UNITS, DURATION_UNITS, inUnits } from '../../units/quantities.ts';
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'] as const;
 const UNIT_STEP = 1_000;
@@ -38,11 +38,6 @@ export function duration(milliseconds: number): string {
 /** Bytes, at least 1, in the same way: `10GiB`, `500MB`, `1234567B`. */
 export function size(value: number): string {
   return inUnits(value, BYTE_UNITS);
-}
-
-function inUnits(value: number, units: Readonly<Record<string, number>>): string {
-  const [unit, length] = Object.entries(units).findLast(([, each]) => value % each === 0) ?? ['B', 1];
-  return `${value / length}${unit}`;
 }
 
 /** Milliseconds since the epoch as ISO 8601; out of a calendar's range, as they are. */

@@ -59,7 +59,7 @@ export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
     throw invalid('option replica.signal must be an AbortSignal');
   if (!isDirectoryPath(target))
     checkComponent(
-      'option replica.target must be a directory path (not a URL), `s3(...)`, or a custom `{ descriptor, open }`',
+      'option replica.target must be a directory path or file URL, `s3(...)`, or a custom `{ descriptor, open }`',
       target,
     );
   return {

@@ -8,13 +8,14 @@ import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
 import type { PublisherMark } from '../../record/tracking-state.ts';
 import type { IdRange, RefusalState } from '../../append/refused-ids.ts';
 import type { OpenStreamOptions } from '../../stream/stream-options.ts';
+import type { SizeInput } from '../../units/values.ts';
 
 /** The ring of a producer. */
 export interface ProducerOptions {
   /** Slots of the producer's ring. Default: as the store's. */
   readonly slots?: number;
   /** Bytes of a slot. Default: as the store's. The ring grows to `slots` times this of memory, and as much disk. */
-  readonly slotBytes?: number;
+  readonly slotBytes?: SizeInput;
 }
 
 /**

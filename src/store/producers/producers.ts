@@ -15,6 +15,7 @@ import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { OpenStreamOptions } from '../../stream/stream-options.ts';
+import { toBytes } from '../../units/values.ts';
 import { resized, sameGeometry } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
 import { sourceOf } from './guest.ts';
@@ -235,7 +236,7 @@ export class Producers {
     this.#check();
     checkOptionNames(options, OPTION_NAMES, 'store.producer');
     const slots = optional('slots', options.slots, SLOTS_MIN, SLOTS_MAX);
-    const slotBytes = optional('slotBytes', options.slotBytes, SLOT_BYTES_MIN, SLOT_BYTES_MAX);
+    const slotBytes = optional('slotBytes', toBytes('slotBytes', options.slotBytes), SLOT_BYTES_MIN, SLOT_BYTES_MAX);
     const geometry = resized(this.#host.geometry, { slots, slotBytes });
     const problem = geometryProblem(geometry);
     if (problem !== undefined)

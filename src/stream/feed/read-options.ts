@@ -1,7 +1,7 @@
 /** How a feed is read, and what a reader gets. */
 import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { checkFollow } from '../../read/read-options.ts';
+import { checkFollow, checkFromSpelling } from '../../read/read-options.ts';
 import { hasTimeFilter } from '../../read/time-filter.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
 import { toTimestamp } from '../../units/values.ts';
@@ -87,6 +87,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   }
   const isReference = typeof from === 'object' && from !== null && 'reference' in from;
   if (!(from === 'first' || from === 'next' || typeof from === 'number' || isReference)) {
+    checkFromSpelling(from, FROM_NAMES, 'feed.read');
     throw invalid(`from of a feed must be 'first', 'next', a position or { reference }, not ${shown(from)}`);
   }
   if (isReference) checkOptionNames(from, FROM_NAMES, 'feed.read', 'from.');
