@@ -37,19 +37,25 @@ export interface JsonForm {
   readonly kind: 'spanning' | 'whole array' | 'whole object';
 }
 
-/** An array of objects that is a member of an object. */
+/** An array of objects inside an object. */
 interface Wrapped {
+  /** Its path. */
   readonly name: string;
   /** Whether the object is hardly a record itself, as an order with its items is. */
   readonly isPlain: boolean;
 }
 
 const HEAD_BYTES = 300;
-/** An array with more elements is neither a row nor a part of one record. */
+/** An array with more elements is no row. */
 const ROW_LENGTH_MAX = 100;
+/** So many objects are a page of results, and not the few items of one record. */
+const PAGE_LENGTH_MIN = 10;
+/** Each level is scanned once more. */
+const WRAPPER_DEPTH_MAX = 4;
 const LIST_START = /^\s*\[\s*(?:[[\]{]|$)/;
 const OPEN_END = /[[{,]\s*$/;
 const NEXT_OBJECT = /^\[?\s*\{\s*"/;
+const NEXT_ELEMENT = /^,\s*\{\s*"/;
 const COLLECTION = /^\s*\{[^{]*"type":\s*"FeatureCollection"/;
 const PLAIN_NAME = /^[\w.-]+$/;
 
@@ -68,6 +74,11 @@ export function jsonFormOf(line: Buffer, names: OptionNames): JsonForm | undefin
     if (!(error instanceof JsonProblem)) throw error;
     // Such an array may also be cut off inside a string, or have too many values for a line.
     if (isList && error.position === Infinity) return { kind: 'spanning', advice: ofArray };
+    const { position } = error;
+    if (NEXT_ELEMENT.test(line.toString('latin1', position, position + HEAD_BYTES)) && first === OPEN_BRACE) {
+      const advice = `the input has several JSON values on a line: enclose them in [ and ], and use ${names.json}`;
+      return isJson(line.subarray(0, position)) ? { kind: 'whole array', advice } : undefined;
+    }
     const advice = spanningAdvice(line, error, names);
     return advice === undefined ? undefined : { kind: 'spanning', advice };
   }
@@ -106,21 +117,27 @@ function pathOption({ name }: Wrapped, { path }: OptionNames): string {
   return `${path}${path.startsWith('-') ? ' ' : '='}${PLAIN_NAME.test(name) ? name : quote(name)}`;
 }
 
-/** The longest, in a value that was scanned. */
+/** Follows the largest member that is an object or an array of objects, in a value that was scanned. */
 function wrappedIn(json: Buffer): Wrapped | undefined {
+  const path: string[] = [];
   let members = 0;
-  let [name, list] = [json, json.subarray(0, 0)];
-  scanJson(json, (nameStart, nameEnd, start, end) => {
-    members += 1;
-    if (json[start] !== OPEN_BRACKET || json[afterSpace(json, start + 1)] !== OPEN_BRACE) return;
-    if (end - start <= list.length || nameEnd - nameStart > HEAD_BYTES) return;
-    [name, list] = [json.subarray(nameStart, nameEnd), json.subarray(start, end)];
-  });
-  if (list.length === 0) return undefined;
+  let value = json;
+  do {
+    const object = value;
+    let name = (value = object.subarray(0, 0));
+    scanJson(object, (nameStart, nameEnd, start, end) => {
+      members += 1;
+      if (object[object[start] === OPEN_BRACKET ? afterSpace(object, start + 1) : start] !== OPEN_BRACE) return;
+      if (end - start <= value.length || nameEnd - nameStart > HEAD_BYTES) return;
+      [name, value] = [object.subarray(nameStart, nameEnd), object.subarray(start, end)];
+    });
+    if (value.length > 0) path.push(JSON.parse(name.toString()) as string);
+  } while (value[0] === OPEN_BRACE && path.length < WRAPPER_DEPTH_MAX);
+  if (value[0] !== OPEN_BRACKET) return undefined;
   let length = 0;
-  scanJson(list, undefined, undefined, () => (length += 1));
-  const isPlain = members === 1 || length > ROW_LENGTH_MAX || COLLECTION.test(json.toString('latin1', 0, HEAD_BYTES));
-  return { name: JSON.parse(name.toString()) as string, isPlain };
+  scanJson(value, undefined, undefined, () => (length += 1));
+  const isBare = members === path.length || COLLECTION.test(json.toString('latin1', 0, HEAD_BYTES));
+  return { name: path.join('.'), isPlain: isBare || length >= PAGE_LENGTH_MIN };
 }
 
 export function isJson(text: Buffer): boolean {

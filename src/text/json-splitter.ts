@@ -9,6 +9,7 @@ import type { ErrorCode } from '../errors/codes.ts';
 import { type ErrorDetails, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { JSON_DEPTH_MAX, KIB } from '../limits/limits.ts';
+import { type OptionNames, PARAMETER_NAMES } from './input-forms.ts';
 import { BACKSLASH, OPEN_BRACE, OPEN_BRACKET, QUOTE, TO_CLOSING } from './json-scanner.ts';
 
 const [TAB, NEWLINE, CARRIAGE_RETURN, SPACE, COMMA, COLON] = [0x09, 0x0a, 0x0d, 0x20, 0x2c, 0x3a];
@@ -38,6 +39,7 @@ interface Step {
 export class JsonSplitter {
   readonly #path: string | undefined;
   readonly #maxBytes: number;
+  readonly #names: OptionNames;
   #state = VALUE;
   /** The closing byte of each object and array that is open. */
   readonly #closers: number[] = [];
@@ -68,7 +70,8 @@ export class JsonSplitter {
   #countBefore = 0;
 
   /** `maxBytes` is of an element without its white space. */
-  constructor(path: string | undefined, maxBytes: number) {
+  constructor(path: string | undefined, maxBytes: number, names: OptionNames = PARAMETER_NAMES) {
+    this.#names = names;
     this.#path = path;
     this.#maxBytes = maxBytes;
   }
@@ -303,7 +306,11 @@ export class JsonSplitter {
     if (depth === this.#elementDepth) this.#endElement();
     if (depth > 0 || this.#path === undefined) return;
     if (!this.#hasFoundList) {
-      throw this.#fault(`the JSON value that ends here has no array ${quote(this.#path)}: check its spelling and case`);
+      const { path, json } = this.#names;
+      throw this.#fault(
+        `the JSON value that ends here has no array ${quote(this.#path)}: check its spelling and case; ${path} takes ` +
+          `names joined by dots, such as hits.hits; for an array at the top level, drop it and use ${json}`,
+      );
     }
     this.#hasFoundList = false;
   }
@@ -331,7 +338,8 @@ export class JsonSplitter {
     if (this.#elementDepth < 0) {
       return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `a name in JSON must have at most ${maxBytes} bytes`);
     }
-    const advice = this.#elementDepth === 0 ? ': if it holds the records in an array, give the path of that' : '';
+    const advice =
+      this.#elementDepth === 0 ? `: if it holds the records in an array, name that with ${this.#names.path}` : '';
     return this.#error('ERR_MILLRACE_RECORD_TOO_LARGE', `it exceeds ${maxBytes} bytes${advice}`, { maxBytes });
   }
 

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test, type TestContext } from 'node:test';
-import { gzipSync } from 'node:zlib';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { StoreFolder } from '../support/test-store.ts';
 import { CliHost, finished, MAIN } from './cli-process.ts';
 
@@ -98,4 +98,28 @@ test('a forgotten stream name is noticed, as in ingest ./data *.txt', async (t) 
   const { dir, parent } = withFiles(t, 'a\n', 'b\n');
   const { stderr } = await finished(spawn(process.execPath, [MAIN, 'ingest', dir, '0.txt', '1.txt'], { cwd: parent }));
   assert.match(stderr, /0\.txt is taken as the name of the stream/);
+});
+
+test('an empty input makes no stream with the name of a file, unless standard input is named', async (t) => {
+  const { dir, parent } = withFiles(t, 'a\n');
+  const run = (...args: string[]) => {
+    const child = spawn(process.execPath, [MAIN, 'ingest', dir, '0.txt', ...args], { cwd: parent });
+    child.stdin.end();
+    return finished(child);
+  };
+  for (const { code, stderr } of [await run(), await run('--expected-offset', '0')]) {
+    assert.match(`${code} ${stderr}`, /^2 .*the file 0\.txt is taken as the name of the stream/);
+  }
+  assert.equal((await host.run(['info', dir, '0.txt'])).code, 1);
+  assert.deepEqual([(await run('-')).code, (await run()).code], [0, 0]);
+});
+
+test('a compressed file that is cut off is to be resumed from an intact copy', async (t) => {
+  const cut = [gzipSync, zstdCompressSync].map((pack) => Buffer.concat([pack('a\n'), pack('b\n').subarray(0, -2)]));
+  const { files, ingest } = withFiles(t, ...cut);
+  for (const file of files) {
+    const { stderr } = await ingest(file);
+    assert.match(stderr, /truncated.*on an intact copy of the input with --from-line/);
+    assert.doesNotMatch(stderr, /--raw/);
+  }
 });

@@ -285,6 +285,34 @@ suite('forms', () => {
     await refused('{"offset":0,"timestamp":-5,"key":"k","value":"v"}\n', [], /output of a read: RECORDS .*RAW/);
   });
 
+  test('a page of results is refused as a line, and noted as JSON, also if it is nested or repeated', async () => {
+    const page = (length: number): object[] => Array.from({ length }, (_, id) => ({ id }));
+    for (const [value, jsonPath, length] of [
+      [{ Events: page(10), NextToken: 'x' }, 'Events', 10],
+      [{ took: 1, shards: { total: 1 }, hits: { total: 50, hits: page(50) } }, 'hits.hits', 50],
+      [{ Records: page(2) }, 'Records', 2],
+    ] as const) {
+      const text = JSON.stringify(value);
+      await refused(text, [], RegExp(`use PATH=${jsonPath};`));
+      for (const input of [text, text + text]) {
+        assert.match((await read(input, JSON_FORMAT)).warnings.join(), RegExp(`as one record: .*PATH=${jsonPath}$`));
+      }
+      assert.equal((await read(text, { ...JSON_FORMAT, jsonPath })).values.length, length);
+    }
+    const order = JSON.stringify({ order: { id: 7, items: page(9) } });
+    for (const options of [{}, JSON_FORMAT])
+      assert.deepEqual(await read(order, options), { values: [order], warnings: [] });
+    await refused(lines.join(), [], /several JSON values on a line: enclose them in \[ and \], and use JSON/);
+  });
+
+  test('errors about the place of the records name the path and its syntax', async () => {
+    await refused('[{"id":1}]', [], /PATH takes names joined by dots.*drop it and use JSON$/, {
+      ...JSON_FORMAT,
+      jsonPath: '$',
+    });
+    await refused('{"a":[{"id":1}]}', [], /exceeds 10 bytes: .* with PATH$/, { ...JSON_FORMAT, maxLineBytes: 10 });
+  });
+
   test('logs and JSON lines that only resemble those are stored', async () => {
     for (const text of [
       '[2026-01-31 12:00] started [ok]',

@@ -132,6 +132,13 @@ test('a single body that would stop a JSON reader is refused, unless it is raw',
   assert.deepEqual(await texts(stream.read()), ['{\n"n": 1\n}\n', long, '1\n2\n', '{}{}']);
 });
 
+test('a body of no known type is told the formats', async (t) => {
+  const client = await served(t);
+  for (const headers of [{}, { 'content-type': 'text/csv' }]) {
+    assert.match((await client.ask('POST', PATH, { headers, body: 'a\nb\n' })).text, /format=lines.*format=json/);
+  }
+});
+
 test('the timestamp of a single record may be the text of an instant', async (t) => {
   const client = await served(t);
   await client.ask('POST', `${PATH}&timestamp=2026-01-31T13:00%2B01:00[Europe/Paris]`, { headers: BYTES });

@@ -75,7 +75,8 @@ export class IngestAccount {
     if (rest === 'void' || (records + rejected === 0 && ledger.fromLine === 1)) {
       return ledger.couldSetAside ? amended(`${stored}: ${remedy}run the command again`) : failure;
     }
-    const rerun = `run the command on the same input with --from-line ${line}`;
+    const input = 'compression' in failure.details ? 'an intact copy of the input' : 'the same input';
+    const rerun = `run the command on ${input} with --from-line ${line}`;
     return amended(`${stored}: to resume, ${isOfLine ? remedy : ''}${rerun}`, {
       fromLine: line,
     });

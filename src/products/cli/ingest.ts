@@ -1,5 +1,5 @@
 /** `millrace ingest`: lines of standard input or of files become records. */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { required } from '../../base/assert.ts';
 import { bytes, counted } from '../command/text.ts';
@@ -28,12 +28,15 @@ import {
   withStreamSettings,
 } from './stream-settings.ts';
 
-interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {}
+interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {
+  /** No flag: no input is named, and the stream has the name of a file. */
+  readonly isNamedAsFile?: boolean;
+}
 
 interface Outcome {
   readonly kept: Kept;
-  /** Where the stream ends, if nothing was kept. */
-  readonly next: number;
+  /** Where the stream ends, if nothing was kept; `undefined` if there is no stream. */
+  readonly next: number | undefined;
   readonly failure: Error | undefined;
   readonly rest: Stored['rest'];
 }
@@ -49,7 +52,8 @@ export function ingestCommand(): Command {
     .summary('append the lines of standard input or of files to a stream')
     .description(
       'Durably appends standard input or files to a stream, one record for each line, CSV row or JSON element. ' +
-        'Creates the store and the stream if they do not exist. Ctrl-C stops cleanly: a pipe gets ' +
+        'Creates the store and the stream if they do not exist. A setting that makes an existing stream keep less ' +
+        'needs --yes. Ctrl-C stops cleanly: a pipe gets ' +
         `${LAST_LINES_SECONDS} seconds to end, and all whole lines read by then are stored and counted. With a URL, ` +
         'the records of other writers may lie between them, and a lost connection ends the command.',
     )
@@ -75,7 +79,8 @@ export function ingestCommand(): Command {
     .action((store: StoreLocation, stream: string, given: readonly string[], options: IngestOptions) => {
       if (given.indexOf('-') < given.lastIndexOf('-')) throw usageError('standard input must be named only once');
       const files = (given.length === 0 ? ['-'] : given).map((file) => (file === '-' ? undefined : file));
-      return interruptible((signal) => ingest(store, stream, files, options, signal));
+      const isNamedAsFile = given.length === 0 && existsSync(stream) && statSync(stream).isFile();
+      return interruptible((signal) => ingest(store, stream, files, { ...options, isNamedAsFile }, signal));
     });
 }
 
@@ -170,10 +175,14 @@ async function appendTo(
 ): Promise<Outcome> {
   const known = await store.findStream(name, signal);
   const before = await known?.info();
-  await checkSettings(options, known);
-  if (known !== undefined) await applySettings(options, known);
-  const configured = (): Promise<StreamAccess> => store.stream(name, streamOptionsOf(options));
-  let stream = known;
+  const isChange = await checkSettings(options, known, 'ingest');
+  const configured = async (): Promise<StreamAccess> => {
+    if (known === undefined) return store.stream(name, streamOptionsOf(options));
+    // The first line may come much later, and a plain restart must not undo what was configured meanwhile.
+    if (isChange) await applySettings(options, known);
+    return known;
+  };
+  let stream: StreamAccess | undefined;
   const failed = new AbortController();
   let expired: Kept | undefined;
   const renew = async ({ config }: StreamAccess): Promise<AppendTarget> => {
@@ -188,23 +197,35 @@ async function appendTo(
     const target = watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
     return { ...target, inputBytes: first.inputBytes };
   };
-  // A new one is made for the first line that is good.
+  // The stream is made or changed for the first line that is good.
   const appender = new BoundedAppender(() => abortingOnFailure(failed, open));
   const maxAge = maxAgeOf(options, known);
   const failure = await attempt(() =>
     appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge, account),
   );
   // Of an input without a line as well, unless it was refused or cut short.
-  if (failure === undefined && !signal.aborted) stream ??= await configured();
+  if (failure === undefined && !signal.aborted && stream === undefined) {
+    if (known === undefined) refuseNameOfFile(name, options);
+    stream = await configured();
+  }
   // Also after a failure: what is still on the way may become durable, and is counted then.
   await appender.settled();
   // That of an append is about earlier lines than one of the input, and may leave their outcome unknown.
   const appendFailure = await attempt(() => appender.finish());
   const kept = keptOf(appender.kept, stream?.kept, expired);
   // The summary must not depend on a server that may be gone by now.
-  const info = failure === undefined && kept.records === 0 ? await stream?.info() : before;
+  const info = failure === undefined && kept.records === 0 ? await (stream ?? known)?.info() : before;
   const rest = appendFailure === undefined || isRefusal(appendFailure) ? 'absent' : 'unknown';
-  return { kept, next: info?.durableOffset ?? 0, failure: appendFailure ?? failure, rest };
+  return { kept, next: info?.durableOffset ?? (stream && 0), failure: appendFailure ?? failure, rest };
+}
+
+/** For a new stream that would get no records. */
+function refuseNameOfFile(name: string, { isNamedAsFile }: IngestOptions): void {
+  if (isNamedAsFile !== true) return;
+  throw usageError(
+    `standard input has no records, and the file ${name} is taken as the name of the stream: ` +
+      'name a stream before the file, or add - to create an empty stream of that name',
+  );
 }
 
 /** A server also counts parts of batches, but not what went to the `expired` predecessors of its stream. */
@@ -225,25 +246,26 @@ async function appendAt(
   const { expectedOffset } = options;
   const known = await (expectedOffset === 0 ? store.findStream(name, signal) : existingStream(store, name, signal));
   const before = await known?.info();
-  await checkSettings(options, known);
+  const isChange = await checkSettings(options, known, 'ingest');
   const collector = new RecordCollector();
   const input = new BoundedAppender(collector);
   let { kept } = input;
   let rest: Stored['rest'] = 'void';
-  let next = before?.durableOffset ?? 0;
+  let next = before?.durableOffset;
   const failure = await attempt(async () => {
     // The records are under the old retention until the new one applies.
     const maxAge = Math.min(maxAgeOf({}, known), maxAgeOf(options, known));
     await appendInput(input, options, signal, maxAge, account);
     const interrupted = interruption(signal);
     if (interrupted !== undefined) throw interrupted;
+    if (known === undefined && input.kept.records === 0) refuseNameOfFile(name, options);
     const stream = known ?? (await store.stream(name, {}));
     rest = 'unknown';
     await stream.appendAt(collector.records, expectedOffset);
     rest = 'absent';
     next = expectedOffset + input.kept.records;
     kept = { ...input.kept, firstOffset: expectedOffset, nextOffset: next };
-    await applySettings(options, stream);
+    if (isChange) await applySettings(options, stream);
   });
   if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
   return { kept, next, failure, rest: isRefusal(failure) ? 'void' : rest };
@@ -295,7 +317,7 @@ async function printSummary(
   { kept, next, failure, rejected, columns, account }: Result,
   { json, csv, rejects }: IngestOptions,
 ): Promise<void> {
-  const { firstOffset = next, nextOffset = next, records } = kept;
+  const { firstOffset = next ?? 0, nextOffset = next ?? 0, records } = kept;
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
     await printJson({
@@ -309,8 +331,9 @@ async function printSummary(
     return;
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
+  const place = records === 0 && next === undefined ? '' : ` in ${name}: ${offsets}`;
   const aside =
     rejects === undefined ? '' : `; ${counted(rejected, `rejected ${account.noun}`)} set aside in ${rejects}`;
-  await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept in ${name}: ${offsets}${aside}\n`);
+  await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept${place}${aside}\n`);
   if (columns.length > 0) await print(`${counted(columns.length, 'column')}: ${quote(columns.join(', '))}\n`);
 }

@@ -1,4 +1,5 @@
 /** The settings of a stream as options of a command, and as lines for people. */
+import { isDeepStrictEqual } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Cell, duration, size } from '../command/text.ts';
 import { asUsage, usageError } from '../command/usage.ts';
@@ -60,7 +61,7 @@ export function withStreamSettings(command: Command): Command {
       parseAge,
     )
     .option('--metadata <json>', 'a JSON object of at most 16 KiB that replaces the metadata, or none', parseMetadata)
-    .option('-y, --yes', 'apply the settings even if they remove records that the stream holds');
+    .option('-y, --yes', 'apply the settings even if they remove records, now or later');
 }
 
 /** What the settings change in a stream: a limit or time that is not named stays. */
@@ -79,15 +80,26 @@ function given(fields: Readonly<Record<string, unknown>>): object | undefined {
   return Object.fromEntries(entries.map(([name, value]) => [name, value === 'none' ? null : value]));
 }
 
-/** Throws for settings that contradict each other or those of `known`, or that would remove its records. */
-export async function checkSettings(settings: StreamSettings, known: StreamAccess | undefined): Promise<void> {
+/**
+ * Throws for settings that contradict each other or those of `known`, or that would remove its records. Returns whether
+ * they change it.
+ */
+export async function checkSettings(
+  settings: StreamSettings,
+  known: StreamAccess | undefined,
+  command: 'configure' | 'ingest',
+): Promise<boolean> {
   if (settings.deleteWhenEmpty === true && typeof (settings.maxAge ?? known?.config.retention.maxAge) !== 'number') {
     throw usageError('--delete-when-empty needs a stream with a --max-age');
   }
   await asUsage(() => configOf(streamOptionsOf(settings), known?.config));
-  if (known === undefined) return;
+  if (known === undefined) return true;
+  const info = await known.info();
+  const wanted = configOf(streamOptionsOf(settings), info.config);
   const tombstones = toMilliseconds('tombstoneRetention', known.compaction?.tombstoneRetention);
-  await confirmSettings(settings, await known.info(), (range) => known.read(range), tombstones);
+  const opening = command === 'ingest' ? wanted : undefined;
+  await confirmSettings(settings, info, (range) => known.read(range), tombstones, opening);
+  return !isDeepStrictEqual(wanted, info.config);
 }
 
 /** Changes the stream by the settings that are given. Call `checkSettings` first. */

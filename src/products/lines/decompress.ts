@@ -2,6 +2,7 @@
 import type { Gunzip, ZstdDecompress } from 'node:zlib';
 import { Signal } from '../../base/signal.ts';
 import { invalid } from '../../errors/argument-checks.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { KIB } from '../../limits/limits.ts';
 
 export type Compression = 'gzip' | 'zstd';
@@ -19,7 +20,7 @@ export function compressionOf(head: Buffer): Compression | undefined {
 
 /**
  * All members or frames, one after the other. Each chunk is used up before the next is asked for. `isShared`: many
- * inputs may be open at once. `advice` ends errors.
+ * inputs may be open at once. `advice` ends the error for an input that is not just cut off.
  */
 export async function* decompressed(
   chunks: AsyncIterable<Buffer>,
@@ -30,8 +31,11 @@ export async function* decompressed(
   const corrupt = (reason: string): Error =>
     reason.includes('too much memory')
       ? invalid('the window of the zstd input is too large: compress it without --long and --ultra')
-      : invalid(
-          `the ${compression} input is truncated or corrupt (${reason}): check it with ${compression} -t${advice}`,
+      : new MillraceError(
+          'ERR_MILLRACE_INVALID_ARGUMENT',
+          `the ${compression} input is truncated or corrupt (${reason}): check it with ${compression} -t` +
+            (reason.includes('unexpected end') ? '' : advice),
+          { details: { compression } },
         );
   const zlib = await import('node:zlib');
   const params = isShared ? { [zlib.constants.ZSTD_d_windowLogMax]: SHARED_WINDOW_LOG } : {};

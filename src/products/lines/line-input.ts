@@ -106,7 +106,7 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
 function elementSink(memory: LineMemory, appender: BoundedAppender, options: LineInputOptions): Sink {
   const { jsonPath, names, ledger } = options;
   const maxLineBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
-  const splitter = new JsonSplitter(jsonPath, maxLineBytes);
+  const splitter = new JsonSplitter(jsonPath, maxLineBytes, names);
   const named = (text: string): string =>
     text.replace(/^line (\d+)/, (_, number: string) => splitter.placeOf(Number(number)).name);
   const warn: Warn = (warning) => options.warn(named(warning));
@@ -129,11 +129,11 @@ function elementSink(memory: LineMemory, appender: BoundedAppender, options: Lin
     kernel: read && KernelReader.of(options),
     ledger,
   });
-  let ofSoleValue: string | undefined;
+  let ofFirstValue: string | undefined;
   const take = async (parts: Iterable<Buffer>): Promise<void> => {
     for (const part of parts) {
-      const isSole = lines.count === 0 && part.length > 0 && part.indexOf('\n') === part.length - 1;
-      if (isSole && splitter.isSequence && !parsesLines(options)) ofSoleValue = innerAdvice(part, names, true);
+      const isFirst = lines.count === 0 && part.length > 0 && splitter.isSequence && !parsesLines(options);
+      if (isFirst) ofFirstValue = innerAdvice(part.subarray(0, part.indexOf('\n')), names, true);
       await lines.push(part);
     }
   };
@@ -143,7 +143,8 @@ function elementSink(memory: LineMemory, appender: BoundedAppender, options: Lin
     push: (chunk) => take(splitter.push(chunk)),
     async end() {
       await take(splitter.end());
-      if (lines.count === 1 && ofSoleValue !== undefined) warn(`the input is stored as one record: ${ofSoleValue}`);
+      const what = lines.count === 1 ? 'the input' : 'each value of the input';
+      if (splitter.isSequence && ofFirstValue !== undefined) warn(`${what} is stored as one record: ${ofFirstValue}`);
     },
   };
 }

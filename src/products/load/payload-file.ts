@@ -108,7 +108,7 @@ function memoryOf({ value, key, headers = [] }: LineRecord): number {
 }
 
 function failureOf(path: string, cause: unknown): MillraceError {
-  const message = `payload file ${path}: ${messageOf(cause)}`;
+  const message = `file of records ${path}: ${messageOf(cause)}`;
   if (isMillraceError(cause)) return new MillraceError(cause.code, message, { details: cause.details });
   const code = (cause as Error).name === 'AbortError' ? 'ERR_MILLRACE_ABORTED' : 'ERR_MILLRACE_INVALID_ARGUMENT';
   return new MillraceError(code, message, { cause });

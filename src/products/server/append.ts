@@ -94,8 +94,10 @@ function appenderOf(exchange: Exchange): AppendBody {
   }
   if (isOfLines(exchange)) return appendMany.bind(undefined, exchange, lineQueryOf(exchange));
   if (SINGLE.has(mediaType)) return appendOne.bind(undefined, exchange, optionsOf(exchange), exchange.queryFlag('raw'));
-  const known = 'application/x-ndjson for many records, application/octet-stream for one';
-  throw badRequest(415, `unsupported content type ${mediaType === '' ? '(none)' : quote(mediaType)}: send ${known}`);
+  const known =
+    'add format=lines for a record per line or format=json for one per JSON value, ' +
+    'or send application/x-ndjson for lines that describe records or application/octet-stream for one record';
+  throw badRequest(415, `unsupported content type ${mediaType === '' ? '(none)' : quote(mediaType)}: ${known}`);
 }
 
 async function targetOf(exchange: Exchange): Promise<Stream> {

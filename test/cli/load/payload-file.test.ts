@@ -55,7 +55,7 @@ test('a long file is read only a bounded way ahead, and then from its start agai
 });
 
 test('a file that is missing, empty or wrong is refused with the cause', async (t) => {
-  const refused = (cause: string) => coded('ERR_MILLRACE_INVALID_ARGUMENT', 'payload file', cause);
+  const refused = (cause: string) => coded('ERR_MILLRACE_INVALID_ARGUMENT', 'file of records', cause);
   await assert.rejects(opened(t, `${fileOf(t, '')}-not`), refused('ENOENT'));
   await assert.rejects(opened(t, fileOf(t, '')), refused('no records'));
   await assert.rejects(opened(t, fileOf(t, '{"a":1}\noops\n'), { keyField: 'a' }), refused('line 2'));
