@@ -15,7 +15,6 @@ export type { RecordCursor } from './record/record-cursor.ts';
 // Where a reading starts, and its time filter.
 export type { ReadStart, StartWatch } from './stream/read-target.ts';
 export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
-export { timestampOf } from './units/values.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
 export { PackedValues } from './record/packed-values.ts';
@@ -34,6 +33,7 @@ export { checkedRecord } from './record/record-snapshot.ts';
 export { NO_HEADERS } from './record/header-format.ts';
 export { offsetConflict } from './append/expected-offset.ts';
 export { configOf } from './stream/stream-options.ts';
+export { lossOf } from './stream/opening-rule.ts';
 export { metadataText } from './record/stream-metadata.ts';
 export { KEY_TIMES } from './record/key-compaction.ts';
 export { replicaSettings } from './store/config/replica-options.ts';

@@ -28,7 +28,8 @@ function printed(option: string, value: Change[1] | undefined): string {
   return value === Infinity ? 'none' : inUnits(value, option === 'retention.maxBytes' ? BYTE_UNITS : DURATION_UNITS);
 }
 
-function lossOf(config: StreamConfig, wanted: StreamConfig, tombstoneRetention: number): Change | undefined {
+/** The first option by which `wanted` keeps less than `config`. */
+export function lossOf(config: StreamConfig, wanted: StreamConfig, tombstoneRetention: number): Change | undefined {
   // A table's `maxBytes` does not count its replaced values, which would then push out live ones.
   if (wanted.cleanup !== config.cleanup && (wanted.cleanup === 'compact' || wanted.retention.maxBytes !== undefined))
     return ['cleanup', config.cleanup, wanted.cleanup];
