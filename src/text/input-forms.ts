@@ -43,12 +43,13 @@ interface Wrapped {
   readonly name: string;
   /** Whether the object is hardly a record itself, as an order with its items is. */
   readonly isPlain: boolean;
+  readonly length: number;
 }
 
 const HEAD_BYTES = 300;
 /** An array with more elements is no row. */
 const ROW_LENGTH_MAX = 100;
-/** So many objects are a page of results, and not the few items of one record. */
+/** So many objects may be a page of results. They may also be the items of an order, so they get only a warning. */
 const PAGE_LENGTH_MIN = 10;
 /** Each level is scanned once more. */
 const WRAPPER_DEPTH_MAX = 4;
@@ -107,9 +108,9 @@ export function generalAdvice({ json, path }: OptionNames): string {
 }
 
 /** For a first value that is doubted or refused as a record: the option that reads the records inside it, if any. */
-export function innerAdvice(value: Buffer, names: OptionNames, mustBePlain: boolean): string | undefined {
+export function innerAdvice(value: Buffer, names: OptionNames, mustBeLikely: boolean): string | undefined {
   const wrapped = isJson(value) ? wrappedIn(value) : undefined;
-  if (wrapped === undefined || (mustBePlain && !wrapped.isPlain)) return undefined;
+  if (wrapped === undefined || (mustBeLikely && !wrapped.isPlain && wrapped.length < PAGE_LENGTH_MIN)) return undefined;
   return `if the records are the elements of its array, use ${pathOption(wrapped, names)}`;
 }
 
@@ -137,7 +138,7 @@ function wrappedIn(json: Buffer): Wrapped | undefined {
   let length = 0;
   scanJson(value, undefined, undefined, () => (length += 1));
   const isBare = members === path.length || COLLECTION.test(json.toString('latin1', 0, HEAD_BYTES));
-  return { name: path.join('.'), isPlain: isBare || length >= PAGE_LENGTH_MIN };
+  return { name: path.join('.'), isPlain: isBare || length > ROW_LENGTH_MAX, length };
 }
 
 export function isJson(text: Buffer): boolean {

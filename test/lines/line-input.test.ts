@@ -288,8 +288,8 @@ suite('forms', () => {
   test('a page of results is refused as a line, and noted as JSON, also if it is nested or repeated', async () => {
     const page = (length: number): object[] => Array.from({ length }, (_, id) => ({ id }));
     for (const [value, jsonPath, length] of [
-      [{ Events: page(10), NextToken: 'x' }, 'Events', 10],
-      [{ took: 1, shards: { total: 1 }, hits: { total: 50, hits: page(50) } }, 'hits.hits', 50],
+      [{ Events: page(101), NextToken: 'x' }, 'Events', 101],
+      [{ took: 1, shards: { total: 1 }, hits: { total: 500, hits: page(500) } }, 'hits.hits', 500],
       [{ Records: page(2) }, 'Records', 2],
     ] as const) {
       const text = JSON.stringify(value);
@@ -302,6 +302,9 @@ suite('forms', () => {
     const order = JSON.stringify({ order: { id: 7, items: page(9) } });
     for (const options of [{}, JSON_FORMAT])
       assert.deepEqual(await read(order, options), { values: [order], warnings: [] });
+    const large = JSON.stringify({ id: 7, items: page(100) });
+    assert.deepEqual(await read(large, {}), { values: [large], warnings: [] });
+    assert.match((await read(large, JSON_FORMAT)).warnings.join(), /as one record: .*PATH=items$/);
     await refused(lines.join(), [], /several JSON values on a line: enclose them in \[ and \], and use JSON/);
   });
 
