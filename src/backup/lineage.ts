@@ -19,6 +19,15 @@ const ENTRIES = 64;
 const SECTION_BYTES: number = ENTRIES * CHECKSUM_BYTES;
 const FILE_BYTES_MAX: number = 16 * SECTION_BYTES;
 
+/** Keeps only the names of the targets. It writes in place, so that a full disk does not stop it. */
+export async function forgetPoints(fileSystem: FileSystem, root: string): Promise<void> {
+  const [path, all] = [join(root, REPLICA_FILE), Buffer.alloc(FILE_BYTES_MAX)];
+  if (fileSystem.statSync(path) === undefined) return;
+  const bytes = all.subarray(0, readFileAtSync(fileSystem, path, all));
+  for (let at = 0; at < bytes.length; at += SECTION_BYTES) all.fill(0, at + CHECKSUM_BYTES, at + SECTION_BYTES);
+  await changeFile(fileSystem, { type: 'overwrite', path, bytes, syncs: true });
+}
+
 export class Lineage {
   readonly path: string;
   readonly #fileSystem: FileSystem;

@@ -35,6 +35,8 @@ export interface SentMark extends Position {
   readonly isRewound?: true;
   /** The store has seen that another writer went on. */
   readonly isBehind?: true;
+  /** The WAL has lost blocks that this point holds. */
+  readonly hasLost?: true;
 }
 
 /** `ends`: by lane, one past the last block, where that may be unflushed. */

@@ -16,6 +16,7 @@ import type { StoreEnvironment } from '../../store/config/environment.ts';
 import type { Settings } from '../../store/config/options.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
 import { hasIdentity, readIdentity } from '../../store/directory/identity.ts';
+import { lostBlocks } from './lost-blocks.ts';
 import { hasOwnChanges, rescueAdvice } from './own-changes.ts';
 import { Predecessor } from './predecessor.ts';
 import { isVacant, lookAgain, type Origin, type Sight, sightOf } from './sight.ts';
@@ -58,6 +59,7 @@ export async function revive(revival: Revival): Promise<Revived> {
     : await glance(revival, lineage);
   const mark = wasMissing ? undefined : readSentMark(environment.fileSystem, root);
   const mayLack = sight ? sight.latest !== undefined && !lineage.has(sight.latest.point) : lineage.isOfTarget;
+  if (mark?.hasLost && mayLack) throw lostBlocks(root, target.descriptor);
   if (mark?.isRewound && mayLack) {
     throw new MillraceError(
       'ERR_MILLRACE_NOT_OWNER',

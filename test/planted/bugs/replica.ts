@@ -33,6 +33,14 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     caughtBy: test(RIVALS, 'is closed to an older copy'),
   },
   {
+    name: 'a WAL that has lost its tail may continue a replica',
+    file: 'src/backup/replica/lost-blocks.ts',
+    source: `blocks < mark.blocks || `,
+    replacement: ``,
+    breaks,
+    caughtBy: test('replica/lost-blocks', 'a zeroed tail is refused'),
+  },
+  {
     name: 'a point is confirmed without a look at the terms',
     file: TENURE,
     source: `return this.check(place);`,
