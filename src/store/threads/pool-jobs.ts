@@ -12,6 +12,7 @@ import { systemRandom } from '../../base/random.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
 import type { RewriteEnvironment } from '../../compaction/rewrite/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
+import { asAccessDenied } from '../../errors/access-denied.ts';
 import { packError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { type FlushJob, runFlushJob } from '../../flush/flush-job.ts';
@@ -60,7 +61,7 @@ export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
     const value = await runJob(job).finally(closeIdleFiles).catch(endUnlessLoaded);
     return { ok: true, value, requests: await requestsSince(name) };
   } catch (error) {
-    const packed = packError(asOutOfMemory(error) ?? error, 'ERR_MILLRACE_WORKER_DIED');
+    const packed = packError(asOutOfMemory(error) ?? asAccessDenied(error) ?? error, 'ERR_MILLRACE_WORKER_DIED');
     return { ok: false, error: packed, requests: await requestsSince(name) };
   }
 }
