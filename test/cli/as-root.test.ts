@@ -51,7 +51,7 @@ suite('as root', { skip: process.geteuid?.() !== 0 && 'only root can give files 
     test(`${command} leaves every file with the owner of the directory`, async (t) => {
       const dir = await killedStore(new StoreFolder(t));
       const args = command.split(' ').map((word) => word.replace('DIR', dir));
-      const { code, stderr } = await host.run(args, BATCH);
+      const { code, stderr } = await host.run(args, command.startsWith('batch') ? BATCH : 'b');
       assert.equal(code, 0, stderr);
       assert.equal(await foreignFiles(dir), '');
     });

@@ -102,7 +102,9 @@ suite('info', () => {
   test('prints names and values for people', async () => {
     const fixture = await storeWith({ values: [{ value: 'one', timestamp: 0 }] });
     await withStore({ dir: fixture.store }, async (store) => {
-      await store.stream('values', {
+      await (
+        await store.stream('values')
+      ).configure({
         retention: { maxBytes: 5_000_000, maxAge: 4_000_000_000_000 },
         cleanup: 'compact',
       });

@@ -147,7 +147,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     (await database.query(`SELECT FROM ${schema}.schema_versions`)).length;
 
   test('only serve and ingest create a schema', async () => {
-    const looking = ['ls', 'read s', 'info s', 'offsets s', 'verify', 'objects', 'serve --read-only --inline'];
+    const looking = ['ls', 'read s', 'info s', 'offsets s', 'verify', 'objects', 'serve --read-only'];
     for (const line of [...looking, 'gc', 'compact', 'trim s 1', 'configure s --max-age 1d', 'offsets s --set a=1']) {
       const { stderr } = await host.run([...line.split(' '), ...placeOf('absent')]);
       assert.match(stderr, /REFUSED: schema absent holds no store: check the parameter/, line);

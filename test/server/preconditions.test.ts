@@ -9,7 +9,7 @@ const MATCH_ANY = { 'if-match': '*' };
 const MATCH_NONE = { 'if-none-match': '*' };
 const PARAMETERS: Readonly<Record<string, string>> = { stream: 's', feed: 'f', offset: '0', file: 'app.js' };
 const BODIES: Readonly<Record<string, Ask>> = {
-  putStream: { json: { cleanup: 'compact' } },
+  putStream: { json: { compression: 'none' } },
   patchStream: { json: { cleanup: 'compact' } },
   trimStream: { json: { before: 1 } },
   appendRecords: { lines: [{ value: 'c' }] },

@@ -52,7 +52,8 @@ suite('ranges', () => {
   test('name the gap of a consumer that was overtaken', async (t) => {
     const client = await served(t);
     await overtake(client.store);
-    const slow = await client.get(`${RECORDS}?consumer=slow`);
+    assert.equal((await client.get(`${RECORDS}?consumer=slow`)).status, 416);
+    const slow = await client.get(`${RECORDS}?consumer=slow&onTrimmed=skip`);
     assert.deepEqual([slow.status, slow.headers['millrace-skipped']], [200, 'from=5, to=10']);
     assert.equal((await client.get(`${RECORDS}?consumer=done`)).headers['millrace-skipped'], undefined);
   });

@@ -35,7 +35,11 @@ if (step === 'fill') {
   });
   await each(held.length, (index) => held[index]!.append('x'));
   // A change beside the flush makes the backup load a second copy of the streams, for which there is no room.
-  await Promise.all([store.backup(target), store.stream(nameOf(0), { metadata: { changed: true } })]);
+  await Promise.all([
+    assert.rejects(store.backup(target), { code: 'ERR_MILLRACE_TOO_MANY_STREAMS' }),
+    store.stream(nameOf(0), { metadata: { changed: true } }),
+  ]);
+  await store.backup(target);
   const flushed = held.length;
   held.length = 4_000;
   // One frame each, which stay in the WAL.

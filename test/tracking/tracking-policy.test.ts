@@ -34,10 +34,11 @@ test('for any workload, either tracking is within its budget of user bytes or th
       let early = 0;
       let seen = 0;
       let last = -100;
+      let offset = 0;
       for (const { userBytes, consumers, tick, ticks } of phases) {
-        for (let index = 0; index < ticks; index += 1) {
+        for (let index = 0; index < ticks; index += 1, offset += 1) {
           stream.userBytes += userBytes;
-          for (let name = 0; name < consumers; name += 1) void tracker.store(`consumer ${name}`, index, false);
+          for (let name = 0; name < consumers; name += 1) void tracker.store(`consumer ${name}`, offset, false);
           simulation.advance(tick);
           for (const delta of log.slice(seen)) {
             if (delta.at - last < maxInterval) early += delta.bytes;
@@ -60,12 +61,13 @@ test('no stored offset waits longer than the maximum interval', async () => {
       const { stream, tracker, log } = simulation;
       const since = new Map<string, number>();
       let seen = 0;
+      let offset = 0;
       for (const { userBytes, consumers, tick, ticks } of phases) {
-        for (let index = 0; index < ticks; index += 1) {
+        for (let index = 0; index < ticks; index += 1, offset += 1) {
           stream.userBytes += userBytes;
           const now = simulation.clock.monotonic();
           for (let name = 0; name < consumers; name += 1) {
-            void tracker.store(`${name}`, index, false);
+            void tracker.store(`${name}`, offset, false);
             if (!since.has(`${name}`)) since.set(`${name}`, now);
           }
           simulation.advance(tick);

@@ -53,7 +53,7 @@ describe('options of the PostgreSQL coordinator', () => {
     ['a schema that would need quotes', { schema: 'Robert"; DROP' }],
     ['a schema of 64 characters', { schema: 'a'.repeat(64) }],
     ['no connections', { maxConnections: 0 }],
-    ['a timeout that is no number', { statementTimeout: '5s' }],
+    ['a timeout without a unit', { statementTimeout: '5' }],
     ['a password that is a number', { password: 5 }],
     ['an ssl that is a word', { ssl: 'yes' }],
     ['a migrate that is a word', { migrate: 'no' }],

@@ -138,8 +138,9 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
     assert.deepEqual([await orders.queryOffset('mail'), await orders.publisher('till').lastPublishingId()], [1, 7]);
     assert.deepEqual(await texts((await store.feed('all')).read()), ['a', 'b']);
     await useAll(store);
-    await site.open();
-    assert.deepEqual(await site.layout(), layoutIn(goldenDump()));
+    const fresh = new Site(t);
+    await fresh.open();
+    assert.deepEqual(await fresh.layout(), layoutIn(goldenDump()));
   });
 
   for (const version of OLD_VERSIONS) {
