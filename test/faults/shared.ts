@@ -27,7 +27,7 @@ const STREAMS: readonly string[] = ['left', 'right'];
 const CLIENTS = 3;
 const STORE_ID = new Uint8Array(16).fill(7);
 /** Milliseconds after which reservations, leases and graces have ended. */
-const LONG = 3 * 3_600_000;
+const LONG = 37 * 3_600_000;
 
 /** What was asked for, and what was answered. */
 class Book {
