@@ -18,7 +18,7 @@ import type { StoreEvents } from '../../src/store/store-events.ts';
 import { stagedOf } from '../support/staged-records.ts';
 import { atEnd } from '../support/at-end.ts';
 import { turnBack } from '../support/postgres-old-schemas.ts';
-import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+import { findPostgres, fromVersion, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CliHost, type CliProcess, finished, MAIN, nextLines, runCli, startCli, succeed } from './cli-process.ts';
 
@@ -287,7 +287,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.match(await output('verify'), /^intact/);
   });
 
-  test('a role that may not upgrade the schema is told who may', async () => {
+  test('a role that may not upgrade the schema is told who may', fromVersion(14), async () => {
     await host.run(['ingest', 's', ...placeOf('owned')], '');
     await database.script(turnBack('owned', 3));
     await database.query(`CREATE ROLE app LOGIN PASSWORD 'app' IN ROLE pg_read_all_data, pg_write_all_data`);
@@ -315,7 +315,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.deepEqual(await response.json(), { status: 'failed', code: 'ERR_MILLRACE_REFUSED', reason: 'rolled back' });
   });
 
-  test('a server is not ready once a refused commit has stopped its store', async (t) => {
+  test('a server is not ready once a refused commit has stopped its store', fromVersion(14), async (t) => {
     await host.run(['ingest', 's', ...placeOf('stopped')], '');
     await database.query(`CREATE ROLE revoked LOGIN PASSWORD 'revoked' IN ROLE pg_read_all_data`);
     await database.query('GRANT ALL ON ALL TABLES IN SCHEMA stopped TO revoked');

@@ -9,7 +9,7 @@ import { postgres, type PostgresOptions } from '../../src/postgres.ts';
 import { runCli, succeed } from '../cli/cli-process.ts';
 import { atEnd } from '../support/at-end.ts';
 import { newSchema } from '../support/postgres-coordinators.ts';
-import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
+import { findPostgres, fromVersion, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { listing, numbered, texts } from '../support/test-store.ts';
 import { assertNotOwner, deleteAll, NOT_OWNER, owns } from './ownership/ownership-site.ts';
@@ -159,15 +159,19 @@ suite("the owner of a shared store's objects", { skip: 'missing' in found && fou
     for (const store of stores) assert.equal((await store.compact({ force: true })).deletionError, undefined);
   });
 
-  test('a role that may not ask for the system identifier is the same owner, and its copy is not', async (t) => {
-    const site = await new Site(t, server).fill();
-    const role = { user: site.name, password: 'dummy', migrate: false };
-    const script = `CREATE ROLE ${role.user} LOGIN PASSWORD 'dummy' IN ROLE pg_read_all_data, pg_write_all_data;
+  test(
+    'a role that may not ask for the system identifier is the same owner, and its copy is not',
+    fromVersion(14),
+    async (t) => {
+      const site = await new Site(t, server).fill();
+      const role = { user: site.name, password: 'dummy', migrate: false };
+      const script = `CREATE ROLE ${role.user} LOGIN PASSWORD 'dummy' IN ROLE pg_read_all_data, pg_write_all_data;
       REVOKE EXECUTE ON FUNCTION pg_control_system() FROM PUBLIC`;
-    execFileSync(join(bin, 'psql'), ['-Xq', '-c', script, urlOf(server, site.name)]);
-    await assertNotOwner(site.open({ ...role, ...(await site.copyByTemplate()) }));
-    assert.ok(await owns(site.open(role)));
-  });
+      execFileSync(join(bin, 'psql'), ['-Xq', '-c', script, urlOf(server, site.name)]);
+      await assertNotOwner(site.open({ ...role, ...(await site.copyByTemplate()) }));
+      assert.ok(await owns(site.open(role)));
+    },
+  );
 
   test("the command line notes a copy until it takes over, which stops the former owner's deletions", async (t) => {
     const site = await new Site(t, server).fill();

@@ -31,6 +31,11 @@ export function findPostgres(): { bin: string } | { missing: string } {
   return bin === undefined ? { missing: `${name} is not installed: run scripts/install-services` } : { bin };
 }
 
+/** The options of a test whose own statements need a later version than the oldest that millrace supports. */
+export function fromVersion(least: number): { skip: string | false } {
+  return { skip: Number(VERSION ?? least) < least && `the test needs PostgreSQL ${least}` };
+}
+
 function findPrograms(): string | undefined {
   const installed = INSTALLATIONS.filter((root) => existsSync(root));
   const versions = VERSION === undefined ? installed.flatMap((root) => readdirSync(root)) : [VERSION];

@@ -15,7 +15,7 @@ import { until } from '../../support/child-processes.ts';
 import { startKafka } from '../../support/kafka.ts';
 import { shortOrLong } from '../../support/length.ts';
 import { newSchema } from '../../support/postgres-coordinators.ts';
-import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { findPostgres, fromVersion, PostgresServer } from '../../support/postgres-server.ts';
 import { coded, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 import { countsOf, drain, fail, hang, HOUR, keyed, leaveWaiting, ownStreams, start } from '../running.ts';
 import { sourceOf } from '../workload.ts';
@@ -75,7 +75,9 @@ suite('consumers on PostgreSQL', { skip: 'missing' in found && found.missing }, 
   test('no deadline is set if closing keeps the copies from being erased', (t) => closesAfterDeadline(t, true));
   test('waiting records are in no count, listing, feed or list of topics', hides);
   for (const locale of shortOrLong(['en-u-ka-shifted'], ['en-u-ka-shifted', 'en-US', 'da-u-kn-ka-shifted']))
-    test(`consumers are found without reading idle streams, in the collation ${locale}`, (t) => looksUp(t, locale));
+    test(`consumers are found without reading idle streams, in the collation ${locale}`, fromVersion(15), (t) =>
+      looksUp(t, locale),
+    );
   test('waiting records survive the replica and a move to a shared store', survivesMove);
   test('the unchanged offset replays through a backup, and from another process', replaysAfterMove);
 });

@@ -318,7 +318,8 @@ describe('errors of the PostgreSQL coordinator', { skip }, () => {
         ${statement};
         RETURN NEW;
       END $$;
-      CREATE OR REPLACE TRIGGER break BEFORE INSERT ON ${schema}.streams
+      DROP TRIGGER IF EXISTS break ON ${schema}.streams;
+      CREATE TRIGGER break BEFORE INSERT ON ${schema}.streams
         FOR EACH ROW EXECUTE FUNCTION ${schema}.break()`);
   }
 

@@ -9,7 +9,6 @@ import { openPostgresCoordinator } from '../../../src/backends/postgres/postgres
 import { open } from '../../../src/index.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
 import { makeStream, reserveKey } from '../../../src/testing/coordinator/samples.ts';
-import { until } from '../../support/child-processes.ts';
 import { findPgBouncer, startPgBouncer } from '../../support/pgbouncer.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { PostgresProxy } from '../../support/postgres-proxy.ts';
@@ -37,9 +36,6 @@ describe('PostgreSQL coordinator at an address that moves', { skip }, () => {
     await store.stream('empty');
     standby = await primary.startStandby();
     await standby.query('SELECT pg_wal_replay_pause()');
-    await until('the pause', async () => {
-      return (await standby.query(`SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`)).length === 1;
-    });
     await (await store.stream('new')).append('record');
     await store.close();
   });

@@ -291,8 +291,6 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
     const standby = await server.startStandby();
     atEnd(t, () => standby.stop());
     await standby.script('SELECT pg_wal_replay_pause()');
-    const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
-    await until('the pause', async () => (await standby.query(paused)).length > 0);
     await declare(await upgraded.join());
     const readers: Process[] = [];
     for (const { join } of [grown, upgraded]) {

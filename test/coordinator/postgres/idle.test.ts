@@ -22,7 +22,7 @@ import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
 import { Followed } from '../../support/followed.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
-import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { findPostgres, fromVersion, PostgresServer } from '../../support/postgres-server.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { numbered } from '../../support/test-store.ts';
 
@@ -72,63 +72,67 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     return coordinator;
   };
 
-  test('a round of every timer reads fewer rows than there are streams, and still notices changes', async (t) => {
-    const [schema, directory] = [newSchema(), temporaryDirectory()];
-    atEnd(t, () => directory.remove());
-    const ticks = new Set<() => void>();
-    const timers: Timers = { ...systemTimers, every: (_, tick) => (ticks.add(tick), () => ticks.delete(tick)) };
-    const tickUntil = (what: string, isDone: () => boolean): Promise<void> =>
-      until(what, async () => (ticks.forEach((tick) => tick()), isDone()));
-    const join = async (options: Partial<OpenOptions>): Promise<Store> => {
-      const place = {
-        objects: directory.path,
-        coordinator: postgres({ ...server.options, schema, maxConnections: 2 }),
+  test(
+    'a round of every timer reads fewer rows than there are streams, and still notices changes',
+    fromVersion(15),
+    async (t) => {
+      const [schema, directory] = [newSchema(), temporaryDirectory()];
+      atEnd(t, () => directory.remove());
+      const ticks = new Set<() => void>();
+      const timers: Timers = { ...systemTimers, every: (_, tick) => (ticks.add(tick), () => ticks.delete(tick)) };
+      const tickUntil = (what: string, isDone: () => boolean): Promise<void> =>
+        until(what, async () => (ticks.forEach((tick) => tick()), isDone()));
+      const join = async (options: Partial<OpenOptions>): Promise<Store> => {
+        const place = {
+          objects: directory.path,
+          coordinator: postgres({ ...server.options, schema, maxConnections: 2 }),
+        };
+        const store = await openIn({ ...systemEnvironment, timers }, { wal: false, ...place, ...options });
+        atEnd(t, () => store.close());
+        return store;
       };
-      const store = await openIn({ ...systemEnvironment, timers }, { wal: false, ...place, ...options });
-      atEnd(t, () => store.close());
-      return store;
-    };
-    const writer = await join({ diskless: { inline: true }, compaction: { interval: 100 } });
-    await writer.feed('all', { prefix: 's' });
-    const names = numbered(STREAMS, 's');
-    const written = await Promise.all(names.map((name, at) => writer.stream(name, KINDS[at % KINDS.length])));
-    const batch = writer.batch();
-    for (const stream of written) batch.append(stream, [{ key: 'k', value: 'first' }]).storeOffset(stream, 'c', 0);
-    await batch.commit();
-    const reader = await join({ readOnly: true });
-    const read = await Promise.all(names.map((name) => reader.stream(name)));
-    const followers = read.map((stream) => new Followed(stream, { from: 1 }));
-    const fed = (await reader.feed('all')).read({ from: STREAMS, follow: true })[Symbol.asyncIterator]().next();
-    const local = { host: '127.0.0.1', port: 0 };
-    const http = await serve(reader, local);
-    atEnd(t, () => http.close());
-    await serveKafka(writer, local);
-    await serveKafka(writer, { ...local, leaseDuration: 2_000 });
-    const lease = await writer.stream('@kafka-lease');
+      const writer = await join({ diskless: { inline: true }, compaction: { interval: 100 } });
+      await writer.feed('all', { prefix: 's' });
+      const names = numbered(STREAMS, 's');
+      const written = await Promise.all(names.map((name, at) => writer.stream(name, KINDS[at % KINDS.length])));
+      const batch = writer.batch();
+      for (const stream of written) batch.append(stream, [{ key: 'k', value: 'first' }]).storeOffset(stream, 'c', 0);
+      await batch.commit();
+      const reader = await join({ readOnly: true });
+      const read = await Promise.all(names.map((name) => reader.stream(name)));
+      const followers = read.map((stream) => new Followed(stream, { from: 1 }));
+      const fed = (await reader.feed('all')).read({ from: STREAMS, follow: true })[Symbol.asyncIterator]().next();
+      const local = { host: '127.0.0.1', port: 0 };
+      const http = await serve(reader, local);
+      atEnd(t, () => http.close());
+      await serveKafka(writer, local);
+      await serveKafka(writer, { ...local, leaseDuration: 2_000 });
+      const lease = await writer.stream('@kafka-lease');
 
-    const rowsOf = rowCounter(t, schema, 'streams|runs|objects|inline|consumer|publisher|feed_pages');
-    const tasks = ['compaction', 'housekeeping', 'expiry', 'space', 'journals', 'refresh', 'settings', 'statistics'];
-    const round = async (): Promise<void> => {
-      await lease.configure({ metadata: { ...lease.config.metadata, renewals: Date.now() } });
-      await reader.freshMetrics();
-      const since = Date.now();
-      const haveRun = (store: Store, wanted: string[]): boolean =>
-        wanted.every((name) => (store.stats().background?.[name]?.lastSuccessAt ?? 0) > since);
-      await tickUntil('a round', () => haveRun(writer, tasks) && haveRun(reader, tasks.slice(-3)));
-    };
-    const counts: number[] = [];
-    // The first rounds merge, and learn what there is.
-    while (counts.length < 3 || Math.max(...counts.slice(-3)) >= STREAMS) {
-      assert.ok(counts.push(await rowsOf(round)) < 30, `rows read in each round: ${counts.join()}`);
-    }
-    t.diagnostic(`rows read in each round: ${counts.join()}`);
+      const rowsOf = rowCounter(t, schema, 'streams|runs|objects|inline|consumer|publisher|feed_pages');
+      const tasks = ['compaction', 'housekeeping', 'expiry', 'space', 'journals', 'refresh', 'settings', 'statistics'];
+      const round = async (): Promise<void> => {
+        await lease.configure({ metadata: { ...lease.config.metadata, renewals: Date.now() } });
+        await reader.freshMetrics();
+        const since = Date.now();
+        const haveRun = (store: Store, wanted: string[]): boolean =>
+          wanted.every((name) => (store.stats().background?.[name]?.lastSuccessAt ?? 0) > since);
+        await tickUntil('a round', () => haveRun(writer, tasks) && haveRun(reader, tasks.slice(-3)));
+      };
+      const counts: number[] = [];
+      // The first rounds merge, and learn what there is.
+      while (counts.length < 3 || Math.max(...counts.slice(-3)) >= STREAMS) {
+        assert.ok(counts.push(await rowsOf(round)) < 30, `rows read in each round: ${counts.join()}`);
+      }
+      t.diagnostic(`rows read in each round: ${counts.join()}`);
 
-    await written[7]!.configure({ metadata: { owner: 'ann' } });
-    await written[8]!.append('second');
-    await tickUntil('the news', () => read[7]!.config.metadata !== undefined && followers[8]!.values.length === 1);
-    assert.equal((await fed).done, false);
-    await until('the lag', async () => (await reader.freshMetrics()).includes('{stream="s8",consumer="c"} 1'));
-  });
+      await written[7]!.configure({ metadata: { owner: 'ann' } });
+      await written[8]!.append('second');
+      await tickUntil('the news', () => read[7]!.config.metadata !== undefined && followers[8]!.values.length === 1);
+      assert.equal((await fed).done, false);
+      await until('the lag', async () => (await reader.freshMetrics()).includes('{stream="s8",consumer="c"} 1'));
+    },
+  );
 
   test('the sweep of Kafka commits looks their topics up again only after a change', async (t) => {
     const directory = temporaryDirectory();
@@ -148,7 +152,7 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     assert.deepEqual([...subject.store.externalConsumers.source!.streamIds()], []);
   });
 
-  test('after a change, polls read only its blocks and answer as a new process does', async (t) => {
+  test('after a change, polls read only its blocks and answer as a new process does', fromVersion(15), async (t) => {
     const schema = newSchema();
     const [writer, watcher] = [await openCoordinator(t, schema), await openCoordinator(t, schema)];
     const rowsOf = rowCounter(t, schema, 'streams|runs|objects');

@@ -34,8 +34,6 @@ test('what a standby has yet to replay is an outage for whoever has seen it', { 
   const standby = await primary.startStandby();
   atEnd(t, () => standby.stop());
   await standby.script('SELECT pg_wal_replay_pause()');
-  const paused = `SELECT WHERE pg_get_wal_replay_pause_state() = 'paused'`;
-  await until('the pause', async () => (await standby.query(paused)).length > 0);
   await append('grown', 'c', 'd');
   await writer.deleteStream('replaced');
   for (const name of ['replaced', 'new']) await append(name, 'x');

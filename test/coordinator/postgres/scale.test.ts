@@ -11,7 +11,7 @@ import {
   sampleRun,
 } from '../../../src/testing/coordinator/samples.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
-import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { findPostgres, fromVersion, PostgresServer } from '../../support/postgres-server.ts';
 
 const RUNS = 12_000;
 
@@ -60,7 +60,7 @@ describe('PostgreSQL coordinator with a long stream', { skip }, () => {
     return (await count()) - before;
   };
 
-  test('finding runs anywhere in it reads what it returns', async () => {
+  test('finding runs anywhere in it reads what it returns', fromVersion(15), async () => {
     await server.query(`ANALYZE ${schema}.runs`);
     for (const from of [0, RUNS / 2, RUNS - 3]) {
       const read = await rowsRead((opened) => opened.findRuns(streamId, from, { maxRuns: 3, maxBytes: 10_000 }));
