@@ -10,10 +10,22 @@ import { invalid, shown } from '../errors/argument-checks.ts';
 import { millisecondsOf, readDuration, readSize } from './quantities.ts';
 
 /** Milliseconds since the epoch, a `Date`, a `Temporal.Instant` or a `Temporal.ZonedDateTime`. */
-export type TimeInput = number | Date | { readonly epochMilliseconds: number };
+export type TimeInput =
+  | number
+  | Date
+  | {
+      /** The time. */
+      readonly epochMilliseconds: number;
+    };
 
 /** Milliseconds, text with a unit such as `'7d'`, or a `Temporal.Duration` without months and years. */
-export type DurationInput = number | string | { readonly [Symbol.toStringTag]: 'Temporal.Duration' };
+export type DurationInput =
+  | number
+  | string
+  | {
+      /** Identifies the class without the types of `Temporal`. */
+      readonly [Symbol.toStringTag]: 'Temporal.Duration';
+    };
 
 /** Bytes, or text with a unit such as `'1GiB'`. */
 export type SizeInput = number | string;
