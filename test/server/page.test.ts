@@ -51,8 +51,8 @@ test('a failure behind a full page is left to the next', async (t) => {
 test('an end that is no offset is refused, and so are times in the wrong order', async (t) => {
   const client = await served(t);
   await client.store.stream('orders');
-  for (const to of ['', 'last', '-1', '@', `@${1e12}`, '@2026-02-01'])
+  for (const to of ['', 'last', '-1', '@', '@1000000000000', '@2026-02-01'])
     assert.equal((await client.get(`${PATH}?to=${to}`)).status, 400, to);
-  assert.equal((await client.get(`${PATH}?since=${1e12 + 1}&until=${1e12}`)).status, 400);
-  await expectPage(client, `since=${1e12}&until=${1e12}`, 0, false);
+  assert.equal((await client.get(`${PATH}?since=1000000000001&until=1000000000000`)).status, 400);
+  await expectPage(client, 'since=1000000000000&until=1000000000000', 0, false);
 });
