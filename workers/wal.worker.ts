@@ -1,7 +1,7 @@
 /** Entry of the WAL worker and of its compressor: binds `runWal` or `runCompressor` to this thread's port. */
 import { type MessagePort, parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { systemClock } from '../src/base/clock.ts';
-import { collectGarbage } from '../src/base/garbage-limit.ts';
+import { collectGarbage } from '../src/base/collect-garbage.ts';
 import { NodeFileSystem } from '../src/base/node-file-system.ts';
 import { PACKAGE_VERSION } from '../src/base/package-version.ts';
 import { systemPlatform, unsyncedPlatform } from '../src/base/platform.ts';
@@ -46,7 +46,7 @@ inbox.close();
 /** Resolves with whether the store was stopped without a failure. */
 function serveStore(doorbell: Doorbell, hasServed: boolean): Promise<boolean> {
   let store = nextStore(doorbell, COLLECT_AFTER);
-  if (hasServed && store?.isSameRing !== true) collectGarbage();
+  if (hasServed && store?.isSameRing !== true) collectGarbage('major');
   while (store === undefined) store = nextStore(doorbell, Infinity);
   const platform = store.lanes[0]?.isTemporary === true ? unsyncedPlatform : systemPlatform;
   return runWal(store, messages, new NodeFileSystem(platform), systemClock);

@@ -1,50 +1,32 @@
 /**
- * Runs garbage collections, and bounds the buffers that wait for one in a thread that is millrace's own. V8 starts one
- * for their sake only after 32 to 64 MiB, in each thread, and the allocator keeps most of what is freed then.
+ * Decides when millrace asks for a garbage collection: when a part of the thread's memory has grown by more than a
+ * rule allows. `docs/internals/decisions/collections.md` explains the three rules.
  */
-import { runInNewContext } from 'node:vm';
+import { oldSpaceBytes, SAFE_SHARE } from '../limits/heap.ts';
+import { KIB, MIB } from '../limits/limits.ts';
 import { v8 } from './built-ins.ts';
-import { systemTimers, type Timers } from './timers.ts';
-import { knowsAllFlags, maySetFlags } from './v8-flags.ts';
+import { type Collection, collectGarbage } from './collect-garbage.ts';
+import { systemTimers } from './timers.ts';
 
-const LOOK_INTERVAL = 50;
-/** Bun has another collector, and walks the whole heap to measure it. */
-const IS_V8: boolean = !('Bun' in globalThis);
+/** Of the whole thread, whoever has allocated it, and garbage included. */
+interface HeapUse {
+  readonly bufferBytes: number;
+  readonly objectBytes: number;
+}
 
 export interface Heap {
-  /** Bytes of buffers and of objects, garbage included. */
-  measure(): { readonly bufferBytes: number; readonly objectBytes: number };
-  collect(): void;
+  measure(): HeapUse;
+  collect(collection: Collection): void;
 }
 
-export class GarbageLimit {
-  readonly #limitBytes: number;
-  readonly #heap: Heap;
-  /** The least that was seen since the last collection, which frees buffers in the background. */
-  #leastBytes = Infinity;
-
-  /** Looks at intervals from now on, which keep no thread alive. */
-  constructor(limitBytes: number, heap: Heap = THIS_HEAP, timers: Timers = systemTimers) {
-    this.#limitBytes = IS_V8 ? limitBytes : Infinity;
-    this.#heap = heap;
-    if (this.#limitBytes < Infinity) timers.every(LOOK_INTERVAL, () => this.look());
-  }
-
-  look(): void {
-    if (this.#limitBytes === Infinity) return;
-    const { bufferBytes, objectBytes } = this.#heap.measure();
-    this.#leastBytes = Math.min(this.#leastBytes, bufferBytes);
-    // A collection takes time by the objects, so a large heap gets fewer.
-    if (bufferBytes - this.#leastBytes < Math.max(this.#limitBytes, objectBytes / 2)) return;
-    this.#heap.collect();
-    this.#leastBytes = this.#heap.measure().bufferBytes;
-  }
+export interface GarbageRule {
+  readonly watches: keyof HeapUse;
+  readonly collection: Collection;
+  /** The work between two looks at the heap, each of which takes half a microsecond. */
+  readonly workPerLook: number;
+  /** How far the watched part may grow before a collection. */
+  growthBytes(use: HeapUse): number;
 }
-
-type Collector = (options?: { readonly type: 'minor' }) => unknown;
-
-let collector: Collector | undefined;
-let mayCollectYoung: boolean | undefined;
 
 const THIS_HEAP: Heap = {
   measure: () => {
@@ -54,31 +36,83 @@ const THIS_HEAP: Heap = {
   collect: collectGarbage,
 };
 
-/** Runs a full collection in this thread, on Bun and where the runtime has V8's flags. */
-export function collectGarbage(): void {
-  if (IS_V8) (collector ??= exposedCollector())?.();
-  else (globalThis as unknown as { Bun: { gc(isFull: boolean): void } }).Bun.gc(true);
-}
+export class GarbageLimit {
+  readonly #rule: GarbageRule;
+  readonly #heap: Heap;
+  #work = 0;
+  /** The least that was seen since the last request. V8's own collections lower it too, and so make requests rarer. */
+  #leastBytes = Infinity;
 
-/** The same for the young generation alone, whose cost does not depend on the old one. */
-export function collectYoungGarbage(): void {
-  mayCollectYoung ??= knowsAllFlags();
-  if (mayCollectYoung) (collector ??= exposedCollector())?.({ type: 'minor' });
-}
-
-/** `undefined` in a runtime without V8's flags, or if another thread has reset the flag meanwhile. */
-function exposedCollector(): Collector | undefined {
-  const find = (): typeof collector => runInNewContext('globalThis.gc') as typeof collector;
-  try {
-    // The flag is one for the whole process, and stays on if the application has set it.
-    const present = find();
-    if (present !== undefined) return present;
-    if (!maySetFlags()) return () => undefined;
-    v8().setFlagsFromString('--expose-gc');
-    const exposed = find();
-    v8().setFlagsFromString('--no-expose-gc');
-    return exposed;
-  } catch {
-    return undefined;
+  constructor(rule: GarbageRule, heap: Heap = THIS_HEAP) {
+    this.#rule = rule;
+    this.#heap = heap;
   }
+
+  /** Work has been done, which may have left garbage behind. */
+  spent(work: number): void {
+    this.#work += work;
+    if (this.#work >= this.#rule.workPerLook) this.look();
+  }
+
+  look(): void {
+    const { watches, collection } = this.#rule;
+    const use = this.#heap.measure();
+    this.#work = 0;
+    this.#leastBytes = Math.min(this.#leastBytes, use[watches]);
+    if (use[watches] - this.#leastBytes < this.#rule.growthBytes(use)) return;
+    this.#heap.collect(collection);
+    this.#leastBytes = this.#heap.measure()[watches];
+  }
+}
+
+/** Dead buffers would cause full collections, since V8 runs a minor one for them only at 128 MiB. Work is in bytes. */
+export const READ_RULE: GarbageRule = {
+  watches: 'bufferBytes',
+  collection: 'minor',
+  workPerLook: 512 * KIB,
+  growthBytes: () => 8 * MIB,
+};
+
+/** A full collection could promote more dead objects than the old space has room for. Work is that of a `Slicer`. */
+export function fullHeapRule(oldSpace: () => number): GarbageRule {
+  let safeBytes: number | undefined;
+  return {
+    watches: 'objectBytes',
+    collection: 'minor',
+    workPerLook: 1_024,
+    growthBytes: ({ objectBytes }) => (objectBytes > (safeBytes ??= oldSpace() * SAFE_SHARE) ? MIB : Infinity),
+  };
+}
+
+/** V8 would let 32 to 64 MiB of buffers wait in each thread. A large heap takes longer to collect, so it gets fewer. */
+export function budgetRule(limitBytes: number): GarbageRule {
+  return {
+    watches: 'bufferBytes',
+    collection: 'major',
+    workPerLook: 0,
+    growthBytes: ({ objectBytes }) => Math.max(limitBytes, objectBytes / 2),
+  };
+}
+
+/** Bun walks the whole heap to measure it. Neither Bun nor Deno has flags to set. */
+const IS_BUN: boolean = 'Bun' in globalThis;
+const IS_NODE: boolean = !IS_BUN && !('Deno' in globalThis);
+/** Milliseconds between two looks under a memory budget. */
+const LOOK_INTERVAL = 50;
+
+/** Versions of V8 after 14 count buffers with the heap, and need no help. */
+export const youngBuffers: GarbageLimit | undefined =
+  IS_NODE && Number.parseInt(process.versions.v8, 10) <= 14 ? new GarbageLimit(READ_RULE) : undefined;
+
+export const youngObjects: GarbageLimit | undefined = IS_NODE
+  ? new GarbageLimit(fullHeapRule(oldSpaceBytes))
+  : undefined;
+
+/** Applies a memory budget from now on. Only for a thread that is millrace's own, since collections stop it. */
+export function limitGarbage(limitBytes: number): GarbageLimit | undefined {
+  if (IS_BUN || limitBytes === Infinity) return undefined;
+  const limit = new GarbageLimit(budgetRule(limitBytes));
+  systemTimers.every(LOOK_INTERVAL, () => limit.look());
+  limit.look();
+  return limit;
 }

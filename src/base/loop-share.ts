@@ -5,7 +5,7 @@
  */
 import { KIB, MIB } from '../limits/limits.ts';
 import { setImmediate } from './event-loop.ts';
-import { youngBuffers } from './young-buffers.ts';
+import { youngBuffers } from './garbage-limit.ts';
 
 /** A turn costs microseconds; reading so many bytes takes a millisecond or more. */
 const BYTES_A_TURN: number = MIB;

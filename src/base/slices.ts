@@ -3,7 +3,7 @@
  * counted, not timed: a small store never pauses, and a simulation replays by its seed.
  */
 import { setImmediate } from './event-loop.ts';
-import { youngObjects } from './young-objects.ts';
+import { youngObjects } from './garbage-limit.ts';
 
 /** A computation that yields the work done since its previous yield. One unit is roughly a microsecond. */
 export type Sliced<Result> = Generator<number, Result, void>;

@@ -4,7 +4,7 @@
  */
 import { alignUp } from '../base/bytes.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
-import { youngBuffers } from '../base/young-buffers.ts';
+import { youngBuffers } from '../base/garbage-limit.ts';
 import { copyOut, decompressForNow } from '../codec/compression.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';

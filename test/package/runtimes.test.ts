@@ -30,10 +30,10 @@ for (const { name, command, missing } of RUNTIMES) {
 
     test('a limit on garbage measures the heap only where that is cheap', (t) => {
       const { parent } = new StoreFolder(t);
-      const script = `import { GarbageLimit } from '${GARBAGE_LIMIT}';
-        new GarbageLimit(1, { measure: () => process.exit(3) }).look();`;
+      const script = `import { limitGarbage, youngObjects } from '${GARBAGE_LIMIT}';
+        console.log([limitGarbage(2 ** 20), youngObjects].map(Boolean).join());`;
       writeFileSync(join(parent, 'look.mjs'), script);
-      assert.equal(run(parent, ['look.mjs']).status, name === 'Bun' ? 0 : 3);
+      assertPrints(run(parent, ['look.mjs']), `${name !== 'Bun'},${name === 'Node'}\n`);
     });
 
     test('the Kafka listener starts, or says that it needs Node', (t) => {

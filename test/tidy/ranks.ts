@@ -92,7 +92,7 @@ const TOP_LEVEL: Readonly<Record<string, readonly string[]>> = {
 const FILE_SYSTEM_MODULES = /^(node:)?fs(\/promises)?$/;
 const FILE_SYSTEM_USERS = new RegExp(
   [
-    String.raw`^src\/base\/(address-space|inherit-owner|journal|thread-priority|v8-flags)\.ts$`,
+    String.raw`^src\/base\/(address-space|collect-garbage|inherit-owner|journal|thread-priority)\.ts$`,
     String.raw`^src\/base\/node-(file-system|options)\.ts$`,
     String.raw`^src\/products\/(cli|command|load)\/`,
     String.raw`^src\/base\/(descriptors|pinned-files|remove|platform)\.ts$`,

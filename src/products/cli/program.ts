@@ -1,11 +1,12 @@
 /** All commands under one name. */
 import { Command } from 'commander';
+import { limitGarbage } from '../../base/garbage-limit.ts';
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { silence } from '../../errors/warnings.ts';
+import { memoryPlan } from '../../limits/memory-budget.ts';
 import { checkParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
 import { withLockTimeout } from './lock-timeout.ts';
-import { applyMemoryBudget } from './memory-budget.ts';
 import { withStrictOptions } from './strict-options.ts';
 import { refuseUnshared } from './unshared-commands.ts';
 
@@ -79,7 +80,8 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     // Errors are printed in one place, in one form.
     .configureOutput({ outputError: () => undefined })
     .exitOverride()
-    .hook('preAction', applyMemoryBudget)
+    // A command owns its process, so the budget applies to this thread too. A malformed one fails every command.
+    .hook('preAction', () => void limitGarbage(2 * memoryPlan().garbageBytes))
     .hook('preAction', (_, command) => checkParameters(command))
     .addHelpText('after', DETAILS);
   for (const name of names) {

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
-import { youngBuffers } from '../../base/young-buffers.ts';
+import { youngBuffers } from '../../base/garbage-limit.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { KIB, METADATA_DEPTH_MAX } from '../../limits/limits.ts';

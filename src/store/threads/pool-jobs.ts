@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { CopyJob } from '../../backup/target/copy-job.ts';
 import { systemClock } from '../../base/clock.ts';
 import { closeIdleFiles } from '../../base/descriptors.ts';
-import { GarbageLimit } from '../../base/garbage-limit.ts';
+import { type GarbageLimit, limitGarbage } from '../../base/garbage-limit.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { systemRandom } from '../../base/random.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
@@ -55,7 +55,7 @@ export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
   const name = nameOf(job.type === 'copy' ? job.to : job.objects, job.owner);
   if (job.owner !== undefined && !owners.has(name)) admit(name, job.owner);
   // Its timer does not run while the thread blocks or waits for a job.
-  (garbage ??= new GarbageLimit(job.garbageBytes ?? Infinity)).look();
+  (garbage ??= limitGarbage(job.garbageBytes ?? Infinity))?.look();
   try {
     // An idle worker cannot be asked for its descriptors, so it keeps none.
     const value = await runJob(job).finally(closeIdleFiles).catch(endUnlessLoaded);
