@@ -2,27 +2,25 @@
  * `npm test [-- filter... --option...]`: makes the checkout ready, then runs the tests with node:test: the
  * quick suite of `suites.mjs`, or those that are named, as with `--system`. Without arguments it prints only a summary.
  *
- * A filter is a part of a test file's path, such as `wal` or `test/ring/ring.test.ts`, and matches in every suite.
+ * A filter is a part of a test file's path, such as `wal` or `ring/producer`, and matches in every suite.
  * Files run as `shared-processes.mjs` decides. With `--isolate`, each has its own process and real threads.
- * `--changed` runs the part of the system suite that `gate-tests.mjs` chooses for the changes since the last gate.
+ * `--changed` runs the part of the system suite that `gate.mjs` chooses for the changes since the last gate.
  * Other options go to node as they are (`--test-name-pattern=recovery`).
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { changedPaths } from './changed-paths.mjs';
-import { GATE_ENTRIES, gateFiles } from './gate-tests.mjs';
-import { filesBelow, ROOT } from './paths.mjs';
+import { changedPaths, gateFiles } from './gate.mjs';
+import { ROOT } from './paths.mjs';
 import { prepare } from './prepare.mjs';
 import { runNode } from './run-command.mjs';
 import { withSharedProcesses } from './shared-processes.mjs';
-import { isListed, staleEntries, suiteOf, SUITES } from './suites.mjs';
-import { SLOW } from './test-needs.mjs';
+import { hasTag, suiteOf, SUITES, testFiles } from './suites.mjs';
 
 /** Processes at a time. Many wait for a disk or a server: two for each core fill the gaps. */
 const CONCURRENCY = 4;
 /** Twice what a process needs on two slow cores: only a hang meets it. Tests have no bounds of their own. */
 const TIMEOUT_MS = 300_000;
-/** For the long forms, and for a run that has one of the `SLOW` files. */
+/** For the long forms, and for a run that has a `slow` file of the system suite. */
 const SLOW_TIMEOUT_MS = 1_800_000;
 
 /** In each test process. */
@@ -36,7 +34,7 @@ const USAGE =
 
 const args = process.argv.slice(2);
 const isIsolated = args.includes('--isolate');
-const named = Object.keys(SUITES).filter((name) => args.includes(`--${name}`));
+const named = SUITES.filter((name) => args.includes(`--${name}`));
 const isChanged = args.includes('--changed');
 const options = args.filter((arg) => arg.startsWith('-') && ![...named, 'changed', 'isolate'].includes(arg.slice(2)));
 const filters = args.filter((arg) => !arg.startsWith('-')).map(pathPart);
@@ -47,12 +45,7 @@ if (options.includes('--help') || options.includes('-h')) {
 }
 await prepare();
 
-const files = filesBelow('test').filter((file) => file.endsWith('.test.ts'));
-const absent = staleEntries(files, GATE_ENTRIES);
-if (absent.length > 0) {
-  console.error(`millrace: a list of tests in scripts/ names missing files: ${absent.join(', ')}`);
-  process.exit(1);
-}
+const files = testFiles();
 const suites = named.length === 0 && filters.length === 0 && !isChanged ? ['quick'] : named;
 const gated = isChanged ? await filesOfGate() : [];
 const isAnySuite = suites.length === 0 && !isChanged;
@@ -80,7 +73,8 @@ async function filesOfGate() {
 }
 
 function runTests(entries, folder) {
-  const isSlow = isIsolated || process.env.MILLRACE_LONG === '1' || chosen.some((file) => isListed(file, SLOW));
+  const hasSlowFile = chosen.some((file) => suiteOf(file) === 'system' && hasTag(file, 'slow'));
+  const isSlow = isIsolated || process.env.MILLRACE_LONG === '1' || hasSlowFile;
   const flags = [
     ...PRELOADED.map((file) => `--import=${pathToFileURL(join(ROOT, file))}`),
     `--test-reporter=${new URL(args.length === 0 ? 'test-summary.mjs' : 'test-reporter.mjs', import.meta.url)}`,

@@ -22,7 +22,7 @@ suite('completion', () => {
     assert.deepEqual(complete('ingest', '--key'), ['--key-field']);
     assert.deepEqual([complete('bat'), complete('read', '--rev')], [['batch'], ['--reverse']]);
     assert.deepEqual(complete('backup', 'dir', '--k'), ['--keep']);
-    assert.ok(complete('dump', 'completion').includes('completion.test.ts'));
+    assert.ok(complete('dump', 'completion').includes('completion.system.test.ts'));
   });
 
   for (const [shell, mention] of [

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { testPath } from '../support/test-path.ts';
 import { ROOT } from './snippets.ts';
 
 /** `` `wal/recovery` "part of a test title" `` */
@@ -12,7 +13,7 @@ const CREDIT = /\]\(https:\/\/github\.com\/|\(source\)/;
 const text = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
 function pathOf(name: string): string {
-  return name.startsWith('contract/') ? `${name.replace('contract/', 'src/testing/')}.ts` : `test/${name}.test.ts`;
+  return name.startsWith('contract/') ? `${name.replace('contract/', 'src/testing/')}.ts` : testPath(name);
 }
 
 test('every upstream bug is credited and names existing tests', () => {

@@ -1,4 +1,4 @@
-/** Programs of `installs.test.ts`. Each runs in a project whose `node_modules` it then removes or replaces. */
+/** Programs of the test `installs`. Each runs in a project whose `node_modules` it then removes or replaces. */
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

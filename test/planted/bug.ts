@@ -3,7 +3,7 @@
  * are data; `campaign.ts` plants one after the other.
  */
 
-/** The tests of a file, `test/<file>.test.ts`, whose name has `only`. */
+/** The tests of a file whose name has `only`. `file` is its path below `test`, up to the first dot. */
 export interface Suite {
   readonly file: string;
   readonly only: string;

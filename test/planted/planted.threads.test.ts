@@ -1,8 +1,9 @@
 /** Keeps the mutation catalogue current: each entry matches the source and names an existing test file. */
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import { testPath } from '../support/test-path.ts';
 import { plant, type PlantedBug } from './bug.ts';
 import { PLANTED_BUGS, turnOf } from './catalogue.ts';
 import { ROOT } from './tree.ts';
@@ -26,10 +27,7 @@ describe('a planted bug', () => {
   });
 
   it('names a test file that is there', () => {
-    for (const { name, caughtBy } of PLANTED_BUGS) {
-      const file = join('test', `${caughtBy.file}.test.ts`);
-      assert.ok(existsSync(join(ROOT, file)), `${name}: ${file} is not there`);
-    }
+    for (const { name, caughtBy } of PLANTED_BUGS) assert.doesNotThrow(() => testPath(caughtBy.file), name);
   });
 
   it('has a unique name', () => {

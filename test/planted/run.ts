@@ -1,13 +1,13 @@
 /** Runs a suite in a scratch tree, and says what it noticed. */
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { testPath } from '../support/test-path.ts';
 import type { Suite } from './bug.ts';
 import type { ScratchTree } from './tree.ts';
 
-const { preloadsOf } = (await import(import.meta.resolve('../../scripts/shared-processes.mjs'))) as {
-  preloadsOf: (file: string, text: string) => string[];
+const { preloadsOf } = (await import(import.meta.resolve('../../scripts/suites.mjs'))) as {
+  preloadsOf: (file: string) => string[];
 };
 
 /** Far above what any of the suites needs, also on a machine that does much else. */
@@ -43,8 +43,8 @@ export async function runSuite(tree: ScratchTree, suite: Suite, patience: number
 
 function argumentsOf({ root }: ScratchTree, { file, only }: Suite): string[] {
   const pattern = only.replace(/[^\w ]/g, '\\$&');
-  const path = `test/${file}.test.ts`;
-  const preloads = ['test/support/property-settings.ts', ...preloadsOf(path, readFileSync(join(root, path), 'utf8'))];
+  const path = testPath(file);
+  const preloads = ['test/support/property-settings.ts', ...preloadsOf(path)];
   const imports = preloads.map((preload) => `--import=${pathToFileURL(join(root, preload)).href}`);
   return [...imports, '--test-reporter=tap', `--test-name-pattern=${pattern}`, join(root, path)];
 }

@@ -1,4 +1,4 @@
-/** Reads with `to`. That adjacent ranges fit together is a property in `reading-backwards.test.ts`. */
+/** Reads with `to`. That adjacent ranges fit together is a property in `reading-backwards.system.alone.test.ts`. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import type { ReadOptions, Store, Stream } from '../../src/index.ts';

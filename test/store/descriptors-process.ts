@@ -1,4 +1,4 @@
-/** Runs one scenario of descriptors.test.ts in a process with a low limit of open files. */
+/** Runs one scenario of descriptors.system.threads.test.ts in a process with a low limit of open files. */
 import '../support/published-workers.ts';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

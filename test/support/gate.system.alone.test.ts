@@ -5,34 +5,46 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { PLANTED_BUGS } from '../planted/catalogue.ts';
 import { temporaryDirectory } from './temporary-directory.ts';
+import { testPath } from './test-path.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const script = (name: string): Promise<unknown> => import(import.meta.resolve(`../../scripts/${name}.mjs`));
-const { changedPaths } = (await script('changed-paths')) as { changedPaths: (root: string) => string[] | undefined };
-const { suiteOf } = (await script('suites')) as { suiteOf: (file: string) => string };
-const { gateFiles, needsEverything } = (await script('gate-tests')) as {
+const { hasTag, suiteOf, testFiles } = (await script('suites')) as {
+  hasTag: (file: string, tag: string) => boolean;
+  suiteOf: (file: string) => string;
+  testFiles: () => string[];
+};
+const { changedPaths, gateFiles, needsEverything } = (await script('gate')) as {
+  changedPaths: (root: string) => string[] | undefined;
   needsEverything: (path: string) => boolean;
   gateFiles: (files: string[], changed: string[] | undefined, bugs: typeof PLANTED_BUGS) => string[];
 };
 
-const pathOf = (name: string): string => `test/${name}.test.ts`;
-const FILES = readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.test.ts'))
-  .map((file) => `test/${file}`);
+const FILES = testFiles();
 const SOURCE_FOLDERS = readdirSync(join(ROOT, 'src')).filter((name) => !name.endsWith('.ts'));
 const CORE = gateFiles(FILES, [], PLANTED_BUGS);
 const addedBy = (...changed: string[]): string[] =>
   gateFiles(FILES, changed, PLANTED_BUGS).filter((file) => !CORE.includes(file));
 
+test('a suffix or a folder is a tag, and the name itself is not', () => {
+  const files = ['a/b.quick.alone', 'a/system/b', 'a/b.threads.disks', 'a/system', 'a/quick-b.threads'];
+  const paths = files.map((file) => `test/${file}.test.ts`);
+  assert.deepEqual(paths.map(suiteOf), ['quick', 'system', 'disks', 'engine', 'engine']);
+  assert.deepEqual(
+    paths.map((path) => hasTag(path, 'threads')),
+    [false, false, true, false, true],
+  );
+});
+
 test('the gate always runs the test of every planted bug', () => {
   for (const { name, caughtBy } of PLANTED_BUGS) {
-    const file = pathOf(caughtBy.file);
+    const file = testPath(caughtBy.file);
     assert.ok(['quick', 'engine'].includes(suiteOf(file)) || CORE.includes(file), name);
   }
 });
 
 test('a quick test, a page outside docs and the record of a pass add nothing to the core', () => {
-  assert.deepEqual(addedBy('test/wal/writer.test.ts', 'CHANGELOG.md', '.ci/passed'), []);
+  assert.deepEqual(addedBy(testPath('wal/writer'), 'CHANGELOG.md', '.ci/passed'), []);
 });
 
 test('a folder of the engine selects its own tests', () => {
@@ -42,9 +54,9 @@ test('a folder of the engine selects its own tests', () => {
     const own = system.filter((file) => file.startsWith(`test/${folder}/`));
     assert.deepEqual(new Set(own.filter((file) => selected(`src/${folder}/a.ts`).includes(file))), new Set(own));
   }
-  assert.ok(addedBy('src/append/lane.ts').every((file) => file.startsWith('test/append/')));
+  assert.ok(addedBy('src/append/lane.ts').every((file) => /\/append\b/.test(file)));
   assert.deepEqual(addedBy('wasm/kernel/text/json.h'), addedBy('src/text/a.ts'));
-  assert.deepEqual(addedBy('src/store/consumer-moves.ts'), addedBy('src/store/a.ts', 'src/products/consume/a.ts'));
+  assert.ok(addedBy('src/store/consumer-moves.ts').includes(testPath('consume/system/kill')));
 });
 
 test('no system test of the engine or a product is beyond the reach of its source', () => {
@@ -65,23 +77,23 @@ test('a change adds the tests of its product, its backend or backups, and no oth
     'src/backends/s3/listing.ts': 'object/s3/outages',
     'src/backup/replica/replica.ts': 'replica/upkeep',
     'bench/main.ts': 'bench/check',
-    'test/kill/child.ts': 'kill/steps',
-    'test/wal/history.test.ts': 'wal/history',
+    'test/bits/campaign.ts': 'bits/whole-store',
+    [testPath('wal/history')]: 'wal/history',
   };
   for (const [path, own] of Object.entries(tests)) {
     const added = addedBy(path);
     assert.deepEqual(
-      Object.values(tests).filter((name) => added.includes(pathOf(name))),
+      Object.values(tests).filter((name) => added.includes(testPath(name))),
       [own],
     );
   }
-  assert.ok(addedBy('src/backends/postgres/tables.ts').includes(pathOf('transfers/transfers')));
+  assert.ok(addedBy('src/backends/postgres/tables.ts').includes(testPath('transfers/transfers')));
 });
 
-test('everything runs for a path without a row, and when the changes are unknown', () => {
+test('everything runs for a path outside the components, and when the changes are unknown', () => {
   const all = FILES.filter((file) => suiteOf(file) === 'system');
   assert.deepEqual(gateFiles(FILES, undefined, PLANTED_BUGS), all);
-  for (const path of ['package.json', '.ci/run', 'scripts/build.mjs', 'src/products/new/a.ts', 'test/support/seed.ts'])
+  for (const path of ['package.json', '.ci/run', 'scripts/build.mjs', 'test/support/seed.ts'])
     assert.deepEqual(gateFiles(FILES, [path], PLANTED_BUGS), all, path);
 });
 

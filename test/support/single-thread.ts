@@ -26,7 +26,7 @@ export const SINGLE_THREAD: StoreEnvironment = {
 /** For the stores of a file with real threads that only prepare or inspect, or whose threads other tests cover. */
 export const THREADS_IF_LONG: StoreEnvironment = shortOrLong(SINGLE_THREAD, systemEnvironment);
 
-/** Gives the stores of this test real threads. For the files that `NO_THREADS` lists in scripts/test-needs.mjs. */
+/** Gives the stores of this test real threads. For a file without the tag `threads`. */
 export function useThreads(t: TestContext): void {
   const before = { ...systemEnvironment };
   Object.assign(systemEnvironment, THREADS);
