@@ -9,7 +9,7 @@ import { ROOT } from './paths.mjs';
 import { hasTag, suiteOf } from './suites.mjs';
 
 const CLI = ['cli', 'package', 'restore', 'clients'];
-/** Words in the names of tests that exercise a component without having its name. With a slash, only a folder counts. */
+/** The tests that exercise a component without having its name, by a word of their name or by a folder. */
 const EXERCISED_BY = new Map(
   Object.entries({
     backup: ['replica', 'real-server'],

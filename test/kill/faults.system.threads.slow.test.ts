@@ -46,7 +46,7 @@ test('a process whose disk fails stops, keeps reading, and leaves all that it wa
   const kinds = shortOrLong(oneForEachOperation, all);
   let compressed = 0;
   for (const [index, kind] of kinds.entries()) {
-    // After the store's creation, each step of which `test/store/writer/fail-stop.system.threads.slow.test.ts` fails.
+    // After the store's creation, each step of which the test `store/writer/fail-stop` fails.
     const first = { write: 40, sync: 25, open: 20, rename: 8 }[kind.operation as string] ?? 4;
     const rule = ruleOf(kind, first + random.below(first), random.below(2) === 0);
     const workload = FAULT_WORKLOADS[index % FAULT_WORKLOADS.length]!;
