@@ -1,5 +1,6 @@
 /** Calls the handler for the first record of a queue, and notes what came of it. */
 import { isError } from '../../base/any-error.ts';
+import { assert } from '../../base/assert.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { Backlog } from './backlog.ts';
@@ -50,8 +51,11 @@ export class Attempts {
   async run(queue: Queue): Promise<boolean> {
     const { consumer, backlog, saver, caution } = this.#parts;
     const item = await backlog.first(queue);
-    const { record } = item;
-    if (record === undefined || isEcho(consumer, record)) return backlog.finish(item);
+    const { state } = item;
+    if (state.name === 'missing') return backlog.finish(item);
+    assert(state.name === 'read' || state.name === 'waiting', 'the first record of a queue is unfinished');
+    const { record } = state;
+    if (isEcho(consumer, record)) return backlog.finish(item);
     let view: unknown;
     try {
       view = consumer.source.view(record);

@@ -20,11 +20,13 @@ import { encodeSpans, extend, outside, type Span, within } from './finished.ts';
 import { bytesOf, DUE, placeOf, queueIdOf, type QueueState, type SourceRecord, type Summary } from './format.ts';
 import type { Journal } from './journal.ts';
 import { Loader } from './loading.ts';
-import { type Item, Queue } from './queue.ts';
+import { type Item, type ItemState, Queue, type StoredEntry } from './queue.ts';
 import { splitTree } from './trees.ts';
 
 /** How far a consumer reads ahead to find a free key. */
 const BYTES_IN_MEMORY: number = 32 * MIB;
+
+const FINISHED: ItemState = { name: 'finished' };
 
 type Progress = Pick<Summary, 'offset' | 'finished'>;
 
@@ -47,10 +49,10 @@ export class Backlog {
   readonly #copier: Copier;
   readonly #consumer: Consumer;
   readonly #journal: Journal;
-  /** The records after the stored offset. Each save drops those that are handled. */
+  /** The records after the stored offset: `read` and `givenUp` ones, and `finished` ones until the next save. */
   #recent: Item[] = [];
-  /** Those of them behind the last finished one. */
-  #notOvertaken: Item[] = [];
+  /** So many at their end lie behind the last finished record. */
+  #notOvertaken = 0;
   /** What earlier runs have finished, and this one has yet to read past. */
   #inherited: Span[] = [];
   #inheritedRecords = 0;
@@ -58,7 +60,7 @@ export class Backlog {
   /** The work time at which the first record that the last save has left in memory becomes slow. */
   #slowAt = Infinity;
   #holdsUpKey = false;
-  /** The unfinished records in memory, oldest first. */
+  /** The `read` and `waiting` records in memory, oldest first. Each is also among the items of its queue. */
   readonly #held = new Set<Item>();
   #bytes = 0;
 
@@ -120,16 +122,18 @@ export class Backlog {
 
   /** Returns the record's queue if nothing is ahead of it there. */
   add(record: SourceRecord, since: number): Queue | undefined {
-    const [place, index] = [placeOf(record), this.#read++];
+    const place = placeOf(record);
+    const index = this.#read++;
     this.next = place + 1;
     while ((this.#inherited[0]?.[1] ?? Infinity) <= place) this.#inherited.shift();
     if ((this.#inherited[0]?.[0] ?? Infinity) <= place) return void (this.#inheritedRecords -= 1);
     const id = queueIdOf(record);
     const known = this.queues.get(id);
     const queue = known ?? new Queue(id);
-    const overtakenAt = this.#inherited.length > 0 ? this.#consumer.workTime.now() : Infinity;
-    const item = { queue, place, index, bytes: bytesOf(record), since, overtakenAt, record, stored: undefined };
-    if (overtakenAt === Infinity) this.#notOvertaken.push(item);
+    const state: ItemState = { name: 'read', record };
+    const item = { queue, place, index, bytes: bytesOf(record), since, overtakenAt: Infinity, state };
+    if (this.#inherited.length > 0) item.overtakenAt = this.#consumer.workTime.now();
+    else this.#notOvertaken += 1;
     this.queues.set(id, queue);
     queue.items.push(item);
     this.#recent.push(item);
@@ -155,7 +159,8 @@ export class Backlog {
     const isAlone = queue.due !== DUE.now;
     const record =
       (isAlone ? undefined : this.#loader.keptRecord(entry)) ?? (await this.#loader.record(entry, isAlone));
-    return { queue, place: entry.place, index: 0, bytes: 0, since: 0, overtakenAt: Infinity, record, stored };
+    const state: ItemState = record === undefined ? { name: 'missing', stored } : { name: 'waiting', record, stored };
+    return { queue, place: entry.place, index: 0, bytes: 0, since: 0, overtakenAt: Infinity, state };
   }
 
   update(queue: Queue, change: Partial<QueueState>): void {
@@ -165,17 +170,17 @@ export class Backlog {
 
   /** Takes what `first` has returned out of its queue. Returns whether more records follow there. */
   finish(item: Item, letters?: readonly DeadLetter[]): boolean {
-    const { queue, stored } = item;
+    const { queue, state } = item;
     this.#overtake(item.place);
-    if (stored === undefined) item.letters = letters;
-    else {
+    if (state.name === 'waiting' || state.name === 'missing') {
+      const { stored } = state;
       this.#begin(queue, letters);
       assert(queue.trees.splice(0, 2)[0] === stored.offset, 'the first record of a queue finishes first');
       this.#journal.removeEntry(stored.offset, stored.entry);
     }
     if (queue.onDisk > 0) queue.onDisk -= 1;
     else this.#release(required(queue.items.shift(), 'a queue has a record'));
-    item.record = undefined;
+    item.state = state.name === 'read' && letters !== undefined ? { name: 'givenUp', letters } : FINISHED;
     queue.attempts = queue.crashes = 0;
     queue.due = DUE.now;
     queue.isRunning = false;
@@ -183,12 +188,14 @@ export class Backlog {
     return queue.onDisk + queue.items.length > 0 || !this.queues.delete(queue.id);
   }
 
+  /** The record at `place` has finished. */
   #overtake(place: number): void {
-    const items = this.#notOvertaken;
     let now: number | undefined;
-    while ((items[0]?.place ?? Infinity) < place)
-      (items.shift() as Item).overtakenAt = now ??= this.#consumer.workTime.now();
-    if (items[0]?.place === place) items.shift();
+    for (; this.#notOvertaken > 0; this.#notOvertaken -= 1) {
+      const item = this.#recent[this.#recent.length - this.#notOvertaken] as Item;
+      if (item.place > place) return;
+      if (item.place < place) item.overtakenAt = now ??= this.#consumer.workTime.now();
+    }
   }
 
   /** Drops the waiting records after `place`. Only before any record is added. */
@@ -208,13 +215,16 @@ export class Backlog {
 
   /** Makes all that has happened so far durable. One call at a time. */
   async save(): Promise<void> {
-    const [consumer, journal] = [this.#consumer, this.#journal];
-    this.#recent = this.#recent.filter(({ record, letters }) => record !== undefined || letters !== undefined);
+    const consumer = this.#consumer;
+    const journal = this.#journal;
+    this.#recent = this.#recent.filter(({ state }) => state.name !== 'finished');
     const plan = this.#plan();
-    const [passed, { failure }] = [this.#recent.splice(0, plan.passed), this];
-    this.#notOvertaken = this.#notOvertaken.filter(({ place }) => place > plan.progress.offset);
-    [this.#holdsUpKey, this.failure] = [false, undefined];
-    const copied = await this.#copier.streamsToCopy(failure === undefined ? passed : [...passed, failure]);
+    const passed = this.#recent.splice(0, plan.passed);
+    const { failure } = this;
+    this.#notOvertaken = Math.min(this.#notOvertaken, this.#recent.length);
+    this.#holdsUpKey = false;
+    this.failure = undefined;
+    const copied = await this.#copier.streamsToCopy(passed, failure);
     if (failure !== undefined) this.#copier.storeFailure(failure, copied);
     // The batches before the last keep the old spans, whose count does not fit their offsets.
     journal.summary.finished &&= { ...journal.summary.finished, records: 0 };
@@ -222,7 +232,7 @@ export class Backlog {
     Object.assign(journal.summary, plan.progress);
     await journal.flushAndTrim();
     for (const queue of plan.stalled) {
-      const leaving = queue.items.filter(({ stored }) => stored !== undefined);
+      const leaving = queue.items.filter(({ state }) => state.name === 'waiting');
       for (const item of leaving) this.#release(item);
       queue.onDisk += leaving.length;
       queue.items = queue.items.slice(leaving.length);
@@ -238,7 +248,7 @@ export class Backlog {
     const withoutCopies = this.#progressAfter(0);
     const situation = this.#situation(this.#journal.spareBytes(withoutCopies.finished));
     const stalled = new Set<Queue>();
-    let reached = this.#recent.findLast(({ letters }) => letters !== undefined)?.place ?? -1;
+    let reached = this.#recent.findLast(({ state }) => state.name === 'givenUp')?.place ?? -1;
     this.#slowAt = Infinity;
     for (const item of [...this.#held].reverse()) {
       const facts = factsOf(item, item.place < reached);
@@ -281,7 +291,7 @@ export class Backlog {
   }
 
   /** Splits the first or the last tree until it is a single entry. */
-  async #isolate(queue: Queue, indexOf: () => number): Promise<NonNullable<Item['stored']>> {
+  async #isolate(queue: Queue, indexOf: () => number): Promise<StoredEntry> {
     for (;;) {
       const [offset, size] = queue.trees.slice(indexOf()) as [number, number];
       const entry =
@@ -300,10 +310,10 @@ export class Backlog {
   }
 
   #release(item: Item): void {
-    const { bytes, stored } = item;
+    const { bytes, state } = item;
     this.#held.delete(item);
     this.#bytes -= bytes;
-    if (stored !== undefined) this.#copier.entries.delete(stored.offset);
+    if (state.name === 'waiting') this.#copier.entries.delete(state.stored.offset);
   }
 }
 

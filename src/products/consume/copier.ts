@@ -20,7 +20,7 @@ type StreamIds = ReadonlyMap<string | undefined, number>;
 
 interface Encoded {
   readonly item: Item;
-  readonly bytes: Buffer;
+  readonly bytes: Buffer<ArrayBuffer>;
   readonly streamId: number | undefined;
 }
 
@@ -39,9 +39,11 @@ export class Copier {
     this.#journal = journal;
   }
 
-  async streamsToCopy(items: readonly Pick<Item, 'record'>[]): Promise<StreamIds> {
+  async streamsToCopy(items: readonly Item[], failure: FailedAttempt | undefined): Promise<StreamIds> {
     const { store, name: sourceName } = this.#consumer.source;
-    const names = new Set(items.filter(({ record }) => record !== undefined).map(({ record }) => record?.stream));
+    const names = new Set<string | undefined>();
+    for (const { state } of items) if (state.name === 'read') names.add(state.record.stream);
+    if (failure !== undefined) names.add(failure.record.stream);
     const ids = new Map<string | undefined, number>();
     const lookUp = async (name: string | undefined): Promise<void> => {
       const found = await this.#consumer.patiently(() => store.catalogue.describe(name ?? sourceName));
@@ -60,10 +62,11 @@ export class Copier {
   /** `items` ascend, and all records between them are handled. */
   pass(items: readonly Item[], ids: StreamIds): void {
     for (const item of items) {
-      if (item.record !== undefined) this.#gather(item, item.record, ids.get(item.record.stream));
-      else if (item.letters !== undefined) {
+      const { state } = item;
+      if (state.name === 'read') this.#gather(item, state.record, ids.get(state.record.stream));
+      else if (state.name === 'givenUp') {
         this.#writeGroup();
-        this.#journal.begin(item.letters);
+        this.#journal.begin(state.letters);
         this.#journal.summary.offset = item.place;
       }
     }
@@ -71,16 +74,14 @@ export class Copier {
   }
 
   #gather(item: Item, record: SourceRecord, streamId: number | undefined): void {
-    const [{ queue }, group] = [item, this.#group];
+    const { queue } = item;
+    const group = this.#group;
     const bytes = encodeCopy({ streamId: streamId ?? 0, record });
-    // The record that was read keeps its whole batch in memory.
-    item.record = decodeCopy(bytes).record;
     const cost = (): number => this.#journal.waitingBytes(bytes.length, queue, group.has(queue));
     if (this.#groupBytes + cost() > this.#journal.stepBytes) this.#writeGroup();
     this.#groupBytes += cost();
     this.#groupEnd = item.place;
-    if (!group.has(queue)) group.set(queue, []);
-    group.get(queue)?.push({ item, bytes, streamId });
+    group.getOrInsert(queue, []).push({ item, bytes, streamId });
   }
 
   /** Only a group of one record can exceed a batch. */
@@ -97,7 +98,8 @@ export class Copier {
         const entry = { place: item.place, pieces, subtrees: pushEntry(queue.trees, offset) };
         journal.addEntry(entry);
         this.entries.set(offset, entry);
-        item.stored = { offset, entry };
+        // The record that was read would keep its whole batch in memory.
+        item.state = { name: 'waiting', record: decodeCopy(bytes).record, stored: { offset, entry } };
       }
     }
     journal.summary.offset = this.#groupEnd;

@@ -5,6 +5,7 @@ import type { Consumer, Records } from './consumer.ts';
 import { decodeSpans, encodeSpans, outside, type Span, within } from './finished.ts';
 import type { Summary } from './format.ts';
 import type { Journal } from './journal.ts';
+import { startAtFirst } from './start-rule.ts';
 
 interface Finished {
   readonly spans: Span[];
@@ -26,7 +27,7 @@ export async function followOffset(start: Start): Promise<Span[]> {
   const { summary } = journal;
   const stored = await storedOffset(consumer);
   const { spans, end } = await finishedOf(consumer, summary);
-  if (stored === undefined) return startAtFirst(start, spans);
+  if (stored === undefined) return followNoOffset(start, spans);
   if (wasMoved) await dropTruncated(start);
   if (stored === summary.offset && !wasMoved) return spans;
   journal.touch();
@@ -39,7 +40,7 @@ export async function followOffset(start: Start): Promise<Span[]> {
     summary.finished &&= { ...summary.finished, spans: encodeSpans(kept) };
     await journal.flush();
     await consumer.source.removeOffset(consumer.settings.reference);
-    return startAtFirst({ ...start, wasMoved: false }, kept);
+    return followNoOffset({ ...start, wasMoved: false }, kept);
   } else {
     const overtaken = outside(spans, summary.offset + 1, spans.at(-1)?.[1] ?? 0);
     const dropped = overtaken.reduce((sum, [from, to]) => sum + to - from, summary.waiting);
@@ -70,22 +71,15 @@ async function dropTruncated({ consumer, journal: { summary }, backlog }: Start)
   await backlog.dropAfter(-1);
 }
 
-/** No offset is stored: it is -1, or it was overtaken and forgotten, deleted, or truncated with all records. */
-async function startAtFirst({ consumer, journal, backlog, wasMoved }: Start, spans: Span[]): Promise<Span[]> {
-  const { summary } = journal;
+async function followNoOffset({ consumer, journal, backlog, wasMoved }: Start, finished: Span[]): Promise<Span[]> {
   const first = await firstPlace(consumer);
-  if (summary.offset < 0 && first === 0) return spans;
+  const restart = startAtFirst({ first, epoch: consumer.epoch, saved: journal.summary, finished, wasMoved });
+  if (restart === undefined) return finished;
   journal.touch();
-  const isOvertaken = first > summary.offset + 1;
-  const isTruncated = consumer.epoch > (summary.epoch ?? 0);
-  const kept = isOvertaken && !wasMoved ? spans : [];
-  // Nothing tells any more how far back a move or a truncation has taken the offset.
-  for (const gap of outside(kept, isTruncated || wasMoved ? 0 : summary.offset + 1, first)) consumer.missed(...gap);
-  // Only an offset that was forgotten leaves waiting records: those that the source no longer has.
-  const isForgotten = (isOvertaken || wasMoved) && !(isTruncated && summary.epoch !== undefined);
-  await backlog.dropAfter(isForgotten ? first - 1 : -1);
-  summary.offset = first - 1;
-  return kept;
+  for (const gap of restart.missed) consumer.missed(...gap);
+  await backlog.dropAfter(restart.lastWaiting);
+  journal.summary.offset = restart.offset;
+  return restart.finished;
 }
 
 /** A truncation gives the places of finished records to new ones, which have a later epoch. */

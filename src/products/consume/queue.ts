@@ -33,10 +33,29 @@ export interface Item {
   readonly since: number;
   /** The work time since which a later record has been finished, or `Infinity`. */
   overtakenAt: number;
-  /** Absent once it is finished, or if it was removed from the source. */
-  record: SourceRecord | undefined;
-  /** Once it is a waiting record. */
-  stored: { readonly offset: number; readonly entry: Entry } | undefined;
-  /** If it failed before that. */
-  letters?: readonly DeadLetter[] | undefined;
+  state: ItemState;
 }
+
+/** An entry of the journal, which holds a waiting record's place in its queue. */
+export interface StoredEntry {
+  readonly offset: number;
+  readonly entry: Entry;
+}
+
+/**
+ * A record begins as `read`, or as `waiting` or `missing` if it is loaded from the journal.
+ *
+ * | From | To | When |
+ * |---|---|---|
+ * | `read` | `waiting` | A save takes the stored offset past it. |
+ * | `read` | `givenUp` | Its last attempt has failed. The next save writes its dead letters. |
+ * | `read` | `finished` | It is handled. |
+ * | `waiting`, `missing` | `finished` | Its entry is removed, in one batch with any dead letters. |
+ */
+export type ItemState =
+  | { readonly name: 'read'; readonly record: SourceRecord }
+  | { readonly name: 'waiting'; readonly record: SourceRecord; readonly stored: StoredEntry }
+  /** A waiting record without a copy, which the source no longer has. */
+  | { readonly name: 'missing'; readonly stored: StoredEntry }
+  | { readonly name: 'givenUp'; readonly letters: readonly DeadLetter[] }
+  | { readonly name: 'finished' };
