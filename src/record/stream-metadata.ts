@@ -1,5 +1,5 @@
 /** The JSON object that a user keeps with a stream. It is stored as its text. */
-import { invalid, shown } from '../errors/argument-checks.ts';
+import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { METADATA_BYTES_MAX, METADATA_DEPTH_MAX } from '../limits/limits.ts';
 
 /**
@@ -85,13 +85,6 @@ class JsonWriter {
 
 function isScalar(value: unknown): boolean {
   return value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
-}
-
-/** Of another realm, too. */
-function isPlainObject(value: unknown): value is StreamMetadata {
-  if (typeof value !== 'object' || value === null) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 function kindOf(value: unknown): string {

@@ -4,7 +4,7 @@
  */
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
 import { isTransientPublisher } from './tracking-eviction.ts';
-import { TRACKING_ENTRY, trackingBytes, type TrackingEntry } from './tracking-format.ts';
+import { TRACKING_ENTRY, type TrackingEntry } from './tracking-format.ts';
 
 export interface PublisherMark {
   readonly publishingId: number;
@@ -121,10 +121,6 @@ export class TrackingState {
       entries.push({ type: TRACKING_ENTRY.publisher, reference, ...mark });
     }
     return entries;
-  }
-
-  get snapshotBytes(): number {
-    return trackingBytes(this.snapshot());
   }
 }
 

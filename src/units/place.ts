@@ -23,10 +23,10 @@ const WHOLE = /^\d+$/;
 const SECONDS_BELOW = 1e11;
 const DATE_IN_DIGITS = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/;
 
-/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. `mended`: see `readDate`. */
-export function readPlace(text: string, mended: string = text): Place {
+/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
+export function readPlace(text: string): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
-  return { from: text.startsWith('@') ? readTime(text, mended) : wholeNumber(text, HELP) };
+  return { from: text.startsWith('@') ? readTime(text) : wholeNumber(text, HELP) };
 }
 
 /** An offset. */
@@ -34,7 +34,7 @@ export function readEnd(text: string): End {
   return { to: wholeNumber(text, END_HELP) };
 }
 
-/** Milliseconds since the epoch or a date, with or without `@`. */
+/** Milliseconds since the epoch or a date, with or without `@`. `mended`: see `readDate`. */
 export function readTime(text: string, mended: string = text): Time {
   const time = text.replace(/^@/, '');
   if (!WHOLE.test(time)) return { timestamp: readDate(time, mended.replace(/^@/, '')) };

@@ -66,7 +66,6 @@ test('a snapshot holds the whole state and replaces whatever was there', async (
       const loaded = stateOf(other);
       loaded.replace(state.snapshot());
       assert.deepEqual(contentOf(loaded), contentOf(state));
-      assert.equal(state.snapshotBytes, trackingBytes(state.snapshot()));
       assert.equal(state.isEmpty, state.snapshot().length === 0);
     }),
   );

@@ -15,7 +15,7 @@ async function behindFullRing(t: TestContext) {
   const filling = (await store.stream('other')).appendMany(new Array<string>(20).fill('x'.repeat(40_000)));
   const send = (id: number) => {
     const caller = new AbortController();
-    const answer = publisher.appendManyUntil(caller.signal, [{ publishingId: id, value: String(id) }]);
+    const answer = publisher.appendEach([{ publishingId: id, value: String(id) }], ({ value }) => value, caller.signal);
     return { answer, giveUp: () => caller.abort() };
   };
   const stored = async () => {
