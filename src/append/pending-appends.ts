@@ -78,8 +78,7 @@ export class PendingAppends {
   }
 
   #openGroup(stream: StreamKey): Group {
-    const groups = this.#groups.get(stream) ?? [];
-    this.#groups.set(stream, groups);
+    const groups = this.#groups.getOrInsert(stream, []);
     if (groups.length === 0 || groups.at(-1)?.trim !== undefined) groups.push({ appends: 0, trim: undefined });
     return groups.at(-1) as Group;
   }

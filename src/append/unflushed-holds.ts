@@ -47,11 +47,6 @@ export class UnflushedHolds {
     const { slotSequence, slotsInUse, slotUsedBytes } = this.#ring;
     if (slotsInUse === 0) return undefined;
     const sequence = slotUsedBytes > 0 ? slotSequence : slotSequence - 1;
-    let holds = this.#fillings.get(sequence);
-    if (holds === undefined) {
-      holds = { objects: new Set(), callbacks: [] };
-      this.#fillings.set(sequence, holds);
-    }
-    return holds;
+    return this.#fillings.getOrInsertComputed(sequence, () => ({ objects: new Set(), callbacks: [] }));
   }
 }

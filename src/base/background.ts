@@ -52,9 +52,7 @@ export class Background {
 
   /** The task of that name. The first call creates it. */
   task(name: TaskName, where: ErrorMessage['where'] = 'background'): Task {
-    const task = this.#tasks.get(name) ?? new Task(this, { where, task: name });
-    this.#tasks.set(name, task);
-    return task;
+    return this.#tasks.getOrInsertComputed(name, () => new Task(this, { where, task: name }));
   }
 
   stats(): Record<string, TaskStats> {

@@ -29,8 +29,7 @@ export function* cutsOf(batches: readonly LocalBatch[]): Sliced<Map<number, numb
   const cuts = new Map<number, number[]>();
   for (const { parts } of batches) {
     for (const { streamId, localOffset, records } of parts) {
-      const ofStream = cuts.get(streamId) ?? [];
-      cuts.set(streamId, ofStream);
+      const ofStream = cuts.getOrInsert(streamId, []);
       for (const cut of [localOffset, localOffset + records]) if (cut !== ofStream.at(-1)) ofStream.push(cut);
       yield 1;
     }

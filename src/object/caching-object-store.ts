@@ -265,12 +265,7 @@ export class CachingObjectStore implements ObjectStore {
   }
 
   #fetchesOf(object: CachedObject): ObjectFetches {
-    let fetches = this.#fetches.get(object);
-    if (fetches === undefined) {
-      fetches = { object, pending: new Map(), queue: [] };
-      this.#fetches.set(object, fetches);
-    }
-    return fetches;
+    return this.#fetches.getOrInsertComputed(object, () => ({ object, pending: new Map(), queue: [] }));
   }
 
   #send(fetches: ObjectFetches): void {

@@ -153,10 +153,7 @@ export class DirectoryObjectStore implements ObjectStore {
     const removed = new Map<string, string[]>();
     for (const key of keys) {
       const directory = await this.#remove(key, failed);
-      if (directory === undefined) continue;
-      const siblings = removed.get(directory);
-      if (siblings === undefined) removed.set(directory, [key]);
-      else siblings.push(key);
+      if (directory !== undefined) removed.getOrInsert(directory, []).push(key);
     }
     const gone: string[] = [];
     for (const [directory, siblings] of removed) {

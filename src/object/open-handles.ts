@@ -109,10 +109,7 @@ export class OpenHandles {
 
   #start(path: string): Entry {
     const opening = this.#open(path);
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const entry: Entry = { opening, readers: 0, retired: false, ended, end };
     this.#unclosed.add(entry);
     this.#entries.set(path, entry);

@@ -7,9 +7,10 @@ import { type RewriteEnvironment, runRewriteJob } from '../compaction/rewrite/re
 import type { RewriteJob, RewriteResult } from '../compaction/rewrite/rewrite-job.ts';
 import { packError, unpackError } from '../errors/millrace-error.ts';
 import { type FlushedSegment, type FlushJob, runFlushJob } from '../flush/flush-job.ts';
-import { describeDirectoryStore, DirectoryObjectStore } from '../object/directory-object-store.ts';
+import { DirectoryObjectStore } from '../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
 import { openDescriptor } from '../object/open-descriptor.ts';
+import { DIRECTORY_MODULE } from '../object/own-modules.ts';
 import type { JobPool } from '../store/config/environment.ts';
 
 export type OpenObjects = (descriptor: ObjectStoreDescriptor) => Promise<ObjectStore>;
@@ -22,8 +23,6 @@ export interface InProcessPoolOptions {
   /** Opens object stores that are no directories. Default by their descriptor's module. */
   readonly openObjects?: OpenObjects | undefined;
 }
-
-const DIRECTORY_MODULE = describeDirectoryStore({ root: '/' }).module;
 
 export class InProcessPool implements JobPool {
   /** Not counted: the thread that asks sends them itself. */
@@ -66,10 +65,7 @@ export class InProcessPool implements JobPool {
   }
 
   #storeOf(descriptor: ObjectStoreDescriptor): Promise<ObjectStore> {
-    const name = JSON.stringify(descriptor);
-    const store = this.#stores.get(name) ?? this.#open(descriptor);
-    this.#stores.set(name, store);
-    return store;
+    return this.#stores.getOrInsertComputed(JSON.stringify(descriptor), () => this.#open(descriptor));
   }
 
   #open({ module, options }: ObjectStoreDescriptor): Promise<ObjectStore> {

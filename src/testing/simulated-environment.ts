@@ -87,8 +87,7 @@ export class SimulatedEnvironment implements StoreEnvironment {
   }
 
   lock(directory: string): Promise<StoreLock> {
-    const held = locked.get(this.fileSystem) ?? new Set();
-    locked.set(this.fileSystem, held);
+    const held = locked.getOrInsertComputed(this.fileSystem, () => new Set());
     if (held.has(directory)) {
       return Promise.reject(new MillraceError('ERR_MILLRACE_LOCKED', `${directory} is open for writing elsewhere`));
     }

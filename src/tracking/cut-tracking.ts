@@ -48,8 +48,7 @@ export async function snapshotsOfCuts(
       const tracking = loaded[index];
       if (tracking === undefined) continue;
       for (const [slotSequence, snapshot] of replay(tracking, new DataView(ring), held)) {
-        const filling = byFilling.get(slotSequence) ?? new Map<number, TrackingSnapshot>();
-        byFilling.set(slotSequence, filling.set(streamId, snapshot));
+        byFilling.getOrInsertComputed(slotSequence, () => new Map()).set(streamId, snapshot);
       }
     }
   }

@@ -49,9 +49,8 @@ export class MarkLookups {
     if (doubted.length === 0) return;
     for (const record of doubted) record.isRefuted ||= covers(missingIds, record.publishingId);
     await earlier;
-    const waiting = this.#doubted.get(reference) ?? [];
+    const waiting = this.#doubted.getOrInsert(reference, []);
     for (const record of doubted) waiting.push(record);
-    this.#doubted.set(reference, waiting);
     await this.#host.lookups.share(`originals ${this.#streamId} ${reference}`, () => this.#search(reference));
     const refuted = doubted.find(({ isRefuted }) => isRefuted);
     if (refuted !== undefined) throw notStored(reference, refuted.publishingId);

@@ -64,11 +64,8 @@ export class SharedFilling implements BatchFilling {
     // A record that waited for room may be known as a duplicate by now. Its claim must then be refused.
     const before = (previousId ?? -1) < firstId ? previousId : undefined;
     const claim = { reference, previousId: before, firstId, publishingId, offset, spans: [span] };
-    const open = this.#openClaims.get(streamId) ?? new Map<string, FillingClaim>();
-    this.#openClaims.set(streamId, open.set(reference, claim));
-    const claims = this.#claims.get(streamId);
-    if (claims === undefined) this.#claims.set(streamId, [claim]);
-    else claims.push(claim);
+    this.#openClaims.getOrInsertComputed(streamId, () => new Map()).set(reference, claim);
+    this.#claims.getOrInsert(streamId, []).push(claim);
   }
 
   makeRoom(entries: number): void {

@@ -38,7 +38,7 @@ export interface Survey {
 }
 
 export function randomId(random: Random): string {
-  return Buffer.from(random.bytes(8)).toString('hex');
+  return random.bytes(8).toHex();
 }
 
 export class Tenure {
@@ -126,7 +126,7 @@ export class Tenure {
   /** Fences every other writer. The result has all that they were ever told is replicated. */
   async #claim(place: Target, storeId: Uint8Array, before: Survey): Promise<Survey> {
     const number = freeNumber(before);
-    const term = termKey(number, this.#nonce, hex(storeId), this.#settings);
+    const term = termKey(number, this.#nonce, storeId.toHex(), this.#settings);
     this.#sent.add(term);
     await place.writeNote(term);
     this.#isClaimed = true;
@@ -264,7 +264,7 @@ function questionEmpty(place: BackupPlace, { terms }: Survey, storeId: Uint8Arra
   const begins = (why: string): void =>
     warn('MILLRACE_REPLICA_EMPTY', `a new replica begins in ${nameOf(place.descriptor)}, ${why}`);
   if (terms.length > 0) {
-    if (!terms.some((key) => key.includes(hex(storeId))))
+    if (!terms.some((key) => key.includes(storeId.toHex())))
       begins('where the first upload of another store never finished: nothing of that store can be restored');
   } else if (lineage.isOfTarget && place.descriptor.module === DIRECTORY_MODULE)
     throw gone(place, `delete ${lineage.path}`);
@@ -285,7 +285,10 @@ function foreign({ descriptor }: BackupPlace, what: string): MillraceError {
 }
 
 export function ofOtherStore(place: BackupPlace, { storeId }: Pick<BackupHead, 'storeId'>): MillraceError {
-  return foreign(place, `the replica of another store, ${hex(storeId)}, which a start on an empty directory restores`);
+  return foreign(
+    place,
+    `the replica of another store, ${storeId.toHex()}, which a start on an empty directory restores`,
+  );
 }
 
 function notOwner({ descriptor }: BackupPlace, what: string): MillraceError {
@@ -294,8 +297,4 @@ function notOwner({ descriptor }: BackupPlace, what: string): MillraceError {
     `this store is not replicated, because ${nameOf(descriptor)} ${what}: if its directory has records ` +
       'that the target lacks, keep it, and copy them out with "millrace read"',
   );
-}
-
-function hex(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('hex');
 }

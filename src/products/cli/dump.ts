@@ -94,7 +94,7 @@ async function recognize(input: InputFile): Promise<Omit<Dumper, 'magic'>> {
   const view = viewOf(start);
   const found = DUMPERS.find(({ magic }) => view.getUint32(magic.position, true) === magic.value);
   if (found !== undefined) return found;
-  throw notDumpable(input, `not a store file, or its header is corrupt: it starts with ${hexadecimal(start)}`);
+  throw notDumpable(input, `not a store file, or its header is corrupt: it starts with ${start.toHex()}`);
 }
 
 function notDumpable({ name }: InputFile, reason: string): MillraceError {
@@ -109,8 +109,4 @@ async function printText(path: string, kind: string, found: FileDump): Promise<v
     if (rows.length > 0) await print(`\n${table(heading, rows)}`);
   }
   for (const problem of found.problems) await print(`damaged: ${problem}\n`);
-}
-
-function hexadecimal(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('hex');
 }

@@ -86,8 +86,7 @@ export class Ranges<Item> {
       this.#bytes = 0;
     }
     this.#bytes += bytes;
-    if (!this.#kept.has(page)) this.#kept.set(page, []);
-    this.#kept.get(page)?.push(range);
+    this.#kept.getOrInsert(page, []).push(range);
     return foundIn(range, place, this.#options.take);
   }
 }

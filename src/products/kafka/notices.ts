@@ -13,10 +13,9 @@ const SUBJECTS_MAX = 10_000;
 const told = new WeakMap<KafkaSettings, ReturnType<typeof lru<string, true>>>();
 
 function isNews(settings: KafkaSettings, subject: string): boolean {
-  const subjects = told.get(settings) ?? lru<string, true>(SUBJECTS_MAX);
+  const subjects = told.getOrInsertComputed(settings, () => lru(SUBJECTS_MAX));
   if (subjects.get(subject)) return false;
   subjects.set(subject, true);
-  told.set(settings, subjects);
   return true;
 }
 

@@ -17,13 +17,10 @@ const assets = new Map<string, Asset>();
 
 /** A file beside this module. */
 function assetOf(name: string, mediaType: string): Asset {
-  let asset = assets.get(name);
-  if (asset === undefined) {
+  return assets.getOrInsertComputed(name, () => {
     const body = contentOf(join(import.meta.dirname, name));
-    asset = { mediaType, body, entityTag: `"${createHash('sha256').update(body).digest('base64url')}"` };
-    assets.set(name, asset);
-  }
-  return asset;
+    return { mediaType, body, entityTag: `"${createHash('sha256').update(body).digest('base64url')}"` };
+  });
 }
 
 /** What is missing was left behind by a bundler. */

@@ -37,11 +37,10 @@ export class Layout {
   async #look(): Promise<readonly Generation[]> {
     const generations = new Map<number, Generation>();
     for (const { generation, bytes, liveBytes } of await this.#store.objects()) {
-      const known = generations.get(generation) ?? newGeneration(generation);
+      const known = generations.getOrInsertComputed(generation, newGeneration);
       known.objects += 1;
       known.bytes += bytes;
       known.liveBytes += liveBytes;
-      generations.set(generation, known);
     }
     return [...generations.values()].sort((left, right) => left.generation - right.generation);
   }

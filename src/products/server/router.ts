@@ -32,15 +32,11 @@ interface Pattern {
 }
 
 export class Router {
-  readonly #byLength = new Map<number, Pattern[]>();
+  readonly #byLength: Map<number, Pattern[]>;
 
   constructor(routes: readonly Route[]) {
-    for (const route of routes) {
-      const segments = route.path.split('/');
-      const patterns = this.#byLength.get(segments.length) ?? [];
-      patterns.push({ route, segments });
-      this.#byLength.set(segments.length, patterns);
-    }
+    const patterns = routes.map((route) => ({ route, segments: route.path.split('/') }));
+    this.#byLength = Map.groupBy(patterns, ({ segments }) => segments.length);
   }
 
   /** Throws 404, 405, or 400 for a path that is no percent-encoded UTF-8. */

@@ -35,9 +35,7 @@ export class HeldPublishers implements PublisherReferences {
   published(reference: string, publishingId: number, offset: number): void {
     const next = (this.publisher(reference)?.publishingId ?? -1) + 1;
     if (publishingId > next) {
-      const gaps = this.gaps.get(reference) ?? [];
-      this.gaps.set(reference, gaps);
-      addGap(gaps, [next, publishingId - 1]);
+      addGap(this.gaps.getOrInsert(reference, []), [next, publishingId - 1]);
     }
     this.#remember(reference, publishingId, offset);
   }

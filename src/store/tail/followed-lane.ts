@@ -101,8 +101,7 @@ export class FollowedLane {
     const end = from + payloadBytes;
     const corrupt = (problem: string, at: number): MillraceError =>
       new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${this.blocks.pathOf(slotSequence)}: ${problem} at ${at}`);
-    const streams = this.#fillings.get(slotSequence) ?? new Map<number, Tracked | undefined>();
-    this.#fillings.set(slotSequence, streams);
+    const streams = this.#fillings.getOrInsertComputed(slotSequence, () => new Map());
     this.#indexedEnd = Math.max(this.#indexedEnd, from + toLog);
     while (this.#indexedEnd < end + toLog) {
       let walked = 0;

@@ -19,8 +19,7 @@ export async function inMergeRoom<T>(
   timers: Timers = systemTimers,
 ): Promise<T> {
   if (roomBytes === Infinity) return run();
-  const room = rooms.get(roomBytes) ?? new Semaphore(roomBytes);
-  rooms.set(roomBytes, room);
+  const room = rooms.getOrInsertComputed(roomBytes, () => new Semaphore(roomBytes));
   const impatience = new AbortController();
   if (job.mayWait !== true) impatience.abort();
   const ends = [

@@ -74,7 +74,7 @@ export class FillingCommit implements LocalFilling {
     if (lastIds !== undefined && (await inSlices(this.#keep(refused, lastIds)))) return false;
     for (const { streamId, ranges, refused: error } of this.#dropped.values()) {
       const fate = error === undefined ? { shift: DUPLICATE } : { refused: error };
-      for (const { from } of ranges) add(this.#outcomes, streamId, { localOffset: from, ...fate });
+      for (const { from } of ranges) this.#outcomes.getOrInsert(streamId, []).push({ localOffset: from, ...fate });
     }
     if (this.kept !== undefined)
       for (const [streamId, all] of this.#outcomes) this.#outcomes.set(streamId, joined(all));
@@ -88,8 +88,7 @@ export class FillingCommit implements LocalFilling {
       const { streamId } = run;
       for (const claim of this.#contentOf(run).claims) {
         const { reference } = claim;
-        const publisher = publishers.get(keyOf(streamId, reference)) ?? { streamId, reference, claims: [] };
-        publishers.set(keyOf(streamId, reference), publisher);
+        const publisher = publishers.getOrInsert(keyOf(streamId, reference), { streamId, reference, claims: [] });
         publisher.claims.push(claim);
       }
     }
@@ -103,15 +102,18 @@ export class FillingCommit implements LocalFilling {
       const { firstOffset, refused } = answer?.runs[index] ?? {};
       if (refused === true) return;
       if (this.kept === undefined) {
-        if (firstOffset !== undefined) add(this.#outcomes, streamId, { localOffset, shift: firstOffset - localOffset });
+        if (firstOffset !== undefined)
+          this.#outcomes.getOrInsert(streamId, []).push({ localOffset, shift: firstOffset - localOffset });
       } else if (firstOffset !== undefined) {
         for (const { from, at } of this.#contentOf(run).ranges) {
-          add(this.#outcomes, streamId, { localOffset: from, shift: firstOffset - localOffset + at - from });
+          this.#outcomes
+            .getOrInsert(streamId, [])
+            .push({ localOffset: from, shift: firstOffset - localOffset + at - from });
         }
       } else if (!this.#isOfBatch(run)) {
         const error = deletedBeforeCommit(streamId);
         for (const { from } of this.#contentOf(run).ranges) {
-          add(this.#outcomes, streamId, { localOffset: from, refused: error });
+          this.#outcomes.getOrInsert(streamId, []).push({ localOffset: from, refused: error });
         }
       }
     });
@@ -142,10 +144,10 @@ export class FillingCommit implements LocalFilling {
       }
       const ranges = rangesWithout(content.ranges, holes, localOffset);
       this.#contents.set(keyOf(streamId, localOffset), { ranges, claims });
-      if (ranges.length > 0) add(kept, streamId, ranges);
+      if (ranges.length > 0) kept.getOrInsert(streamId, []).push(ranges);
       for (const claim of claims) {
         const { from, at } = ranges[partitionPoint(ranges, ({ to }) => to <= claim.offset)] as KeptRange;
-        add(claimed, streamId, { ...claim, offset: claim.offset - from + at });
+        claimed.getOrInsert(streamId, []).push({ ...claim, offset: claim.offset - from + at });
       }
     }
     this.kept = kept;
@@ -207,10 +209,4 @@ function joined(outcomes: RunOutcome[]): RunOutcome[] {
 
 function keyOf(streamId: number, part: number | string): string {
   return `${streamId} ${part}`;
-}
-
-function add<Item>(lists: Map<number, Item[]>, streamId: number, item: NoInfer<Item>): void {
-  const list = lists.get(streamId);
-  if (list === undefined) lists.set(streamId, [item]);
-  else list.push(item);
 }

@@ -216,9 +216,7 @@ function giveUp(slabs: readonly Slab[]): void {
   for (const slab of slabs) {
     const size = slab.bytes.length;
     if (size < SLAB_BYTES) continue;
-    const free = spares.get(size) ?? [];
-    free.push(new WeakRef(slab));
-    spares.set(size, free);
+    spares.getOrInsert(size, []).push(new WeakRef(slab));
   }
 }
 

@@ -63,10 +63,5 @@ export function digestOfPages(file: FileNode, from: number, to: number): bigint 
 
 function digestOfPage(page: Page): bigint {
   const bytes = page ?? ZEROS;
-  let digest = pages.get(bytes);
-  if (digest === undefined) {
-    digest = xxh64(bytes, 3n);
-    pages.set(bytes, digest);
-  }
-  return digest;
+  return pages.getOrInsertComputed(bytes, () => xxh64(bytes, 3n));
 }

@@ -110,12 +110,8 @@ export class Losses {
   #tornPage(images: readonly Page[], choice: readonly number[]): Page {
     const [first = 0] = choice;
     if (choice.every((image) => image === first)) return images[first];
-    const torn = this.#torn.get(images) ?? new Map<string, Page>();
-    this.#torn.set(images, torn);
-    const key = choice.join();
-    const page = torn.get(key) ?? tornPage(images, choice);
-    torn.set(key, page);
-    return page;
+    const torn = this.#torn.getOrInsertComputed(images, () => new Map());
+    return torn.getOrInsertComputed(choice.join(), () => tornPage(images, choice));
   }
 }
 

@@ -1,4 +1,5 @@
 /** The file to dump, read by position. */
+import { messageOf } from '../../../base/any-error.ts';
 import type { FileHandle, FileSystem } from '../../../base/file-system.ts';
 import { MillraceError } from '../../../errors/millrace-error.ts';
 
@@ -36,8 +37,7 @@ function openFile(fileSystem: FileSystem, path: string, name: string): FileHandl
     handle.readSync(new Uint8Array(1), 0, 1, 0);
     return handle;
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw unreadable(name, reason, cause);
+    throw unreadable(name, messageOf(cause), cause);
   }
 }
 
@@ -46,7 +46,7 @@ function kindOf(fileSystem: FileSystem, path: string): string | undefined {
   try {
     return fileSystem.statSync(path)?.kind;
   } catch (cause) {
-    throw unreadable(path, cause instanceof Error ? cause.message : String(cause), cause);
+    throw unreadable(path, messageOf(cause), cause);
   }
 }
 

@@ -9,7 +9,7 @@ import type { KafkaSettings } from '../options.ts';
 import { BATCH_HEADER_BYTES } from '../records/batch-format.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { totalBytes } from '../wire/writer.ts';
-import { type Interest, listOf } from './interests.ts';
+import type { Interest } from './interests.ts';
 import { LongPoll } from './long-poll.ts';
 import { FetchMemory } from './memory.ts';
 import { type FetchRequest, type FetchResponse, NO_RECORDS, TOPIC_IDS_FROM } from './messages.ts';
@@ -81,7 +81,7 @@ export class Fetcher {
       for (const [interest, partition] of poll.partitions) {
         if (partition.isUnserved) session.unserved ??= interest.watched.key;
         const isNews = this.#answer(interest, partition.outcome(), version);
-        if (isNews && all === undefined) listOf(topics, interest.topic).push(interest);
+        if (isNews && all === undefined) topics.getOrInsert(interest.topic, []).push(interest);
       }
     } finally {
       for (const partition of poll.partitions.values()) partition.close();
@@ -130,11 +130,7 @@ export class Fetcher {
   }
 
   #sessionOf(peer: Peer): Session {
-    let session = this.#sessions.get(peer);
-    if (session === undefined) {
-      session = new Session(this.#context, this.memory, this.#partitions, peer.ending);
-      this.#sessions.set(peer, session);
-    }
-    return session;
+    const begin = (): Session => new Session(this.#context, this.memory, this.#partitions, peer.ending);
+    return this.#sessions.getOrInsertComputed(peer, begin);
   }
 }

@@ -130,9 +130,8 @@ export class Interests {
     for (const { topic, topicId, partitions } of topics) {
       if (partitions.length === 0) continue;
       const name = this.byId ? topicId : topic;
-      let kept = this.#topics.get(name);
-      if (kept === undefined) this.#topics.set(name, (kept = new Map<number, Interest>()));
-      const named = listOf(listed, name);
+      const kept = this.#topics.getOrInsertComputed(name, () => new Map());
+      const named = listed.getOrInsert(name, []);
       for (const wanted of partitions) {
         const interest = kept.get(wanted.partition) ?? this.#create(kept, name, wanted.partition);
         if (interest.namedIn !== this.#requests) named.push(interest);
@@ -185,10 +184,4 @@ export class Interests {
     this.active.delete(interest);
     this.#partitions.unsubscribe(interest.watched, interest);
   }
-}
-
-export function listOf<T>(listed: Map<string, T[]>, topic: string): T[] {
-  let interests = listed.get(topic);
-  if (interests === undefined) listed.set(topic, (interests = []));
-  return interests;
 }

@@ -90,8 +90,7 @@ export const LIST_OFFSETS: Api<{
 function askedOf({ topics }: ValueOf<typeof REQUEST>): Map<string, Map<number, Asked>> {
   const all = new Map<string, Map<number, Asked>>();
   for (const { name, partitions } of topics) {
-    const ofTopic = all.get(name) ?? new Map<number, Asked>();
-    all.set(name, ofTopic);
+    const ofTopic = all.getOrInsertComputed(name, () => new Map());
     for (const asked of partitions)
       ofTopic.set(asked.partitionIndex, ofTopic.has(asked.partitionIndex) ? undefined : asked);
   }

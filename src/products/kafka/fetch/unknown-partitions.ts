@@ -3,7 +3,7 @@ import { unlessAborted } from '../../../errors/aborted.ts';
 import { CODES } from '../errors.ts';
 import { answerAll } from '../lists.ts';
 import type { TopicLookup } from '../topics/topic.ts';
-import { type Interests, listOf } from './interests.ts';
+import type { Interests } from './interests.ts';
 import { type FetchedPartition, type FetchRequest, NO_RECORDS, type WantedPartition } from './messages.ts';
 
 /** By the name or id of their topic. */
@@ -39,7 +39,7 @@ export async function withoutUnknown(request: FetchRequest, sifting: Sifting, re
       if ((partitionIndex >= 0 && partitionIndex < count) || interests.has(name, partitionIndex))
         partitions.push(wanted);
       else
-        listOf(refused, name).push({
+        refused.getOrInsert(name, []).push({
           partitionIndex,
           errorCode,
           highWatermark: -1,

@@ -205,8 +205,6 @@ export class WatchedPartitions {
 
   #opener(topicKey: string, nameOrId: string, isId: boolean): OpenPartition {
     if (this.#opening.size === 0) void Promise.resolve().then(() => this.#opening.clear());
-    const open = this.#opening.get(topicKey) ?? partitionsOf(this.#topics, nameOrId, isId);
-    this.#opening.set(topicKey, open);
-    return open;
+    return this.#opening.getOrInsertComputed(topicKey, () => partitionsOf(this.#topics, nameOrId, isId));
   }
 }

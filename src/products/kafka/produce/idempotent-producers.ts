@@ -68,14 +68,8 @@ export class IdempotentProducers {
   }
 
   byStream(): Map<number, ProducerState[]> {
-    const byStream = new Map<number, ProducerState[]>();
-    for (const { state } of this.#histories.values()) {
-      if (state === undefined) continue;
-      const states = byStream.get(state.streamId) ?? [];
-      states.push(state);
-      byStream.set(state.streamId, states);
-    }
-    return byStream;
+    const states = this.#histories.values().flatMap(({ state }) => (state === undefined ? [] : [state]));
+    return Map.groupBy(states, ({ streamId }) => streamId);
   }
 
   #historyOf(partition: string, { id }: ProducerStamp): History {

@@ -31,9 +31,8 @@ export const DELETE_RECORDS: Api<TopicParts> = defineApi({
     // As in Kafka, the last offset counts for a partition that is named twice.
     const asked = new Map<string, Map<number, number>>();
     for (const { name, partitions } of request.topics) {
-      const offsets = asked.get(name) ?? new Map<number, number>();
+      const offsets = asked.getOrInsertComputed(name, () => new Map());
       for (const { partitionIndex, offset } of partitions) offsets.set(partitionIndex, offset);
-      asked.set(name, offsets);
     }
     const answers = await answerEach(
       context,

@@ -54,9 +54,8 @@ export function distinctPartitions(
 ): Map<string, Set<number>> {
   const distinct = new Map<string, Set<number>>();
   for (const { name, partitionIndexes } of topics) {
-    const indexes = distinct.get(name) ?? new Set<number>();
+    const indexes = distinct.getOrInsertComputed(name, () => new Set());
     for (const index of partitionIndexes) indexes.add(index);
-    distinct.set(name, indexes);
   }
   return distinct;
 }
