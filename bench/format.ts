@@ -37,6 +37,8 @@ export function formatValue(value: number, unit: Unit): string {
       return value.toLocaleString('en-US');
     case 'share':
       return significant(value);
+    case 'times':
+      return `${value.toFixed(2)}x`;
     case 'seconds':
       return `${significant(value)} s`;
     case 'B':

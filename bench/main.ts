@@ -1,106 +1,58 @@
-/** `npm run bench`: every workload in a process of its own, one after the other. */
-import { existsSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
-import { Ballast } from './ballast.ts';
-import { compare, comparisonText } from './check.ts';
-import { machineFacts, requireDisk } from '../src/products/command/machine.ts';
-import { type BenchOptions, HELP, makeDirectory, parseBenchOptions, SAVED_RESULTS } from './options.ts';
-import { resultsText } from './output.ts';
-import { runChild } from './processes.ts';
-import { commandOf, millraceVersion } from './provenance.ts';
-import { readResults, type Results, RESULTS_VERSION, type WorkloadResult, writeResults } from './results.ts';
-import { makeScratch } from './scratch.ts';
-import { summariseSteal } from './steal.ts';
-import type { WorkloadJob } from './workload-child.ts';
-import type { Workload } from './workload.ts';
-import { WORKLOADS } from './workloads.ts';
+/** `npm run bench -- NAME`: lists the benchmarks, or runs one. Exits with 1 if it fails, and 2 on wrong usage. */
+import { messageOf } from '../src/base/any-error.ts';
+import { pairs } from '../src/products/command/text.ts';
+import type { Command } from './benchmark.ts';
+import { helpOf, parseFlags, UsageError } from './options.ts';
+import { commandOf } from './provenance.ts';
 
-const ENTRY = 'workload-child.js';
-const TIMEOUT = 30 * 60_000;
-const TIMEOUT_QUICK = 120_000;
-const EXIT_FAILED = 1;
-const EXIT_USAGE = 2;
+type Entry = readonly [summary: string, load: () => Promise<{ command: Command }>];
 
-try {
-  const options = parseBenchOptions(process.argv.slice(2));
-  if (options.help) process.stdout.write(HELP);
-  else if (options.list) process.stdout.write(WORKLOADS.map(({ name, what }) => `${name}: ${what}\n`).join(''));
-  else process.exitCode = await bench(options);
-} catch (error) {
-  process.stderr.write(`npm run bench: ${messageOf(error)}\n`);
-  process.exitCode = EXIT_USAGE;
+const COMMANDS = new Map<string, Entry>([
+  ['engine', ['appends, scans and recovery, beside a copy and a synced write', () => import('./engine/main.ts')]],
+  ['peers', ['the same work in millrace and in other storage engines', () => import('./peers/main.ts')]],
+  ['report', ['a page of the last run of peers', () => import('./report/main.ts')]],
+  ['footprint', ['disk, memory and start-up time', () => import('./peers/footprint/main.ts')]],
+  ['ageing', ['many small streams as they grow old, beside SQLite', () => import('./ageing/main.ts')]],
+  ['objects', ['merges, key compaction, coordinators and time filters', () => import('./objects/main.ts')]],
+  ['feeds', ['what a feed costs its writers and its readers', () => import('./feeds/main.ts')]],
+  ['consume', ['jobs, beside BullMQ and plainjob', () => import('./consume/main.ts')]],
+  ['replica', ['the CPU time that a replica adds', () => import('./replica/main.ts')]],
+  ['shared', ['a shared store, beside a plain INSERT', () => import('./shared/main.ts')]],
+  ['http', ['the HTTP server under wrk', () => import('./http/main.ts')]],
+  ['kafka', ['the Kafka listener', () => import('./kafka/main.ts')]],
+  ['text', ['CSV, JSON and Parquet in and out, beside sqlite3 and DuckDB', () => import('./text/main.ts')]],
+  ['load', ['latency at set rates, with plots', () => import('./load/main.ts')]],
+  ['heat-death', ['a simulated week of offset commits', () => import('./heat-death/main.ts')]],
+  ['sim', ['the simulated cost of compaction on S3', () => import('./sim/main.ts')]],
+  ['start', ['the demo of npm start: ingest, kill, recover and verify', () => import('./start/main.ts')]],
+]);
+const USAGE = `usage: npm run bench -- NAME [options]
+
+${pairs([...COMMANDS].map(([name, [summary]]) => [`  ${name}`, summary]))}
+npm run bench -- NAME --help lists the options.
+`;
+
+const [name = '--help', ...args] = process.argv.slice(2);
+const entry = COMMANDS.get(name);
+if (entry !== undefined) await run(entry);
+else if (name === '--help' || name === '-h') process.stdout.write(USAGE);
+else {
+  const problem = name.startsWith('-') ? 'the name of a benchmark must come before' : 'there is no benchmark';
+  process.stderr.write(`npm run bench: ${problem} ${JSON.stringify(name)}\n${USAGE}`);
+  process.exitCode = 2;
 }
 
-async function bench(options: BenchOptions): Promise<number> {
-  const chosen = chosenWorkloads(options.only);
-  // Before hours of measuring, not after them.
-  const before = options.check ? earlierResults() : undefined;
-  const dir = makeScratch(options.dir, 'millrace-bench-');
-  requireDisk(dir);
-  const results = await run(options, chosen, dir, new Ballast(dir, options.ballastBytes));
-  process.stdout.write(resultsText(results));
-  if (options.json !== undefined) writeResults(options.json, results);
-  const changes = before === undefined ? [] : compare(before, results);
-  if (before !== undefined) process.stdout.write(comparisonText(changes, before, results));
-  const failed = results.workloads.some(({ failure }) => failure !== undefined);
-  return failed || changes.some(({ worse }) => worse) ? EXIT_FAILED : 0;
-}
-
-function earlierResults(): Results {
-  if (existsSync(SAVED_RESULTS)) return readResults(SAVED_RESULTS);
-  throw new Error('--check needs an earlier run: save one with npm run bench -- --json bench/results.json');
-}
-
-function chosenWorkloads(only: readonly string[]): Workload[] {
-  const chosen = WORKLOADS.filter(({ name }) => only.length === 0 || only.some((part) => name.includes(part)));
-  if (chosen.length === 0) throw new Error(`no workload has ${only.join(' or ')} in its name: see --list`);
-  return chosen;
-}
-
-async function run(
-  options: BenchOptions,
-  chosen: readonly Workload[],
-  dir: string,
-  ballast: Ballast,
-): Promise<Results> {
-  const startedAt = new Date().toISOString();
-  const engine = millraceVersion();
-  const workloads: WorkloadResult[] = [];
-  for (const [index, workload] of chosen.entries()) {
-    process.stderr.write(`${index + 1}/${chosen.length} ${workload.name}: ${workload.what}\n`);
-    await ballast.fill();
-    workloads.push(await runWorkload(workload, options, makeDirectory(join(dir, workload.name))));
-    rmSync(join(dir, workload.name), { recursive: true, force: true });
-  }
-  const command = commandOf('bench', process.argv.slice(2));
-  const { quick } = options;
-  return {
-    version: RESULTS_VERSION,
-    kind: 'bench',
-    startedAt,
-    command,
-    quick,
-    machine: machineFacts(dir),
-    engine,
-    steal: summariseSteal(workloads),
-    workloads,
-  };
-}
-
-/** A workload that fails says so and costs the others nothing. */
-async function runWorkload(workload: Workload, options: BenchOptions, dir: string): Promise<WorkloadResult> {
-  const { name, what, floor } = workload;
-  const { quick, rounds, repeats, sustainedBytes } = options;
-  const job: WorkloadJob = { name, dir, quick, rounds, repeats, sustainedBytes };
-  const begun = performance.now();
+async function run([, load]: Entry): Promise<void> {
+  const label = name === 'start' ? 'npm start' : `npm run bench -- ${name}`;
+  const usage = `usage: ${label}${name === 'start' ? ' --' : ''} [options]`;
+  const { command } = await load();
   try {
-    return (await runChild(ENTRY, job, { timeout: quick ? TIMEOUT_QUICK : TIMEOUT })) as WorkloadResult;
+    if (args.includes('--help') || args.includes('-h'))
+      process.stdout.write(`${usage}\n\n${command.about}\n\n${helpOf(command.flags)}`);
+    else await command.run(parseFlags(command.flags, args), commandOf([name, ...args]));
   } catch (error) {
-    const seconds = (performance.now() - begun) / 1_000;
-    return { name, what, floor, figures: [], failure: messageOf(error), seconds };
+    const isUsage = error instanceof UsageError;
+    process.stderr.write(`${label}: ${messageOf(error)}\n${isUsage ? `${usage}, which --help lists\n` : ''}`);
+    process.exitCode = isUsage ? 2 : 1;
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

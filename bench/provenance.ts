@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { CHECKOUT } from './paths.ts';
 
 /** Quoted for a POSIX shell. */
-export function commandOf(script: string, args: readonly string[]): string {
+export function commandOf(args: readonly string[]): string {
   const quoted = args.map((word) => (/^[\w./,=:@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`));
-  return ['npm run', script, '--', ...quoted].join(' ');
+  return ['npm run bench --', ...quoted].join(' ');
 }
 
 /** With the commit where the checkout has one, and `-dirty` where it differs from it. */

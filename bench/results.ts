@@ -1,5 +1,5 @@
 /** The JSON file of a run, and what follows from its samples. Samples are kept: every summary can be made again. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import type { Machine } from '../src/products/command/machine.ts';
 import { type Spread, spreadOf } from './statistics.ts';
 import type { Steal, StealSummary } from './steal.ts';
@@ -76,16 +76,12 @@ export function targetText(target: Target, format: (value: number, subject: Subj
   return `${sign} ${format(limit, subject)}${hoped}`;
 }
 
-export function writeResults(path: string, results: object): void {
-  writeFileSync(path, `${JSON.stringify(results, null, 2)}\n`);
-}
-
 /** Reads results of this version; throws an error that says what to do otherwise. */
 export function readResults(path: string): Results {
   const results = JSON.parse(readFileSync(path, 'utf8')) as Partial<Results>;
   if (results.kind !== 'bench' || results.version !== RESULTS_VERSION) {
     throw new Error(
-      `${path} is not a results file of this version: regenerate it with npm run bench -- --json ${path}`,
+      `${path} is not a results file of this version: regenerate it with npm run bench -- engine --json ${path}`,
     );
   }
   return results as Results;

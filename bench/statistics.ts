@@ -32,9 +32,3 @@ export function percentile(samples: Float64Array, share: number): number {
   samples.sort();
   return samples[Math.max(0, Math.ceil(samples.length * share) - 1)]!;
 }
-
-/** The order of a round, from 1. A run inherits caches and the disk's backlog, so each goes first in turn. */
-export function rotated<Item>(items: readonly Item[], round: number): Item[] {
-  const first = (round - 1) % items.length;
-  return [...items.slice(first), ...items.slice(0, first)];
-}

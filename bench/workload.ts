@@ -13,7 +13,8 @@ export type Unit =
   | 'bytes'
   | 'B'
   | 'records'
-  | 'share';
+  | 'share'
+  | 'times';
 
 /** What of a figure a target or a check is about. */
 export type Subject =

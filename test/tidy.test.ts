@@ -53,6 +53,9 @@ suite('structure', () => {
     assert.deepEqual({ names: names.length, members: members?.length }, { names: 70, members: 36 });
   });
   test('imports form no cycle', () => expectNone(importCycles(engine)));
+  test('imports of the benchmarks form no cycle', () => {
+    expectNone(importCycles(sources.filter(({ path }) => path.startsWith('bench/'))));
+  });
   test('what installs the packages needs none', () => {
     assert.ok(paths.includes('scripts/prepare.mjs'));
     expectNone(packagesBeforeInstall(texts, 'scripts/prepare.mjs'));

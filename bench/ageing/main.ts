@@ -1,46 +1,47 @@
-/** `npm run bench:ageing`: whether a store of many small streams slows as it grows old, beside SQLite. */
-import { rmSync, writeFileSync } from 'node:fs';
-import { machineFacts, machineText, requireDisk } from '../../src/products/command/machine.ts';
-import { makeDirectory } from '../options.ts';
+/** Whether a store of many small streams slows as it grows old, beside SQLite. */
+import { benchmark, type Command } from '../benchmark.ts';
+import { checkout, count, listOf, oneOf, someOf } from '../options.ts';
+import { print, say } from '../output.ts';
+import { CHECKOUT } from '../paths.ts';
 import { ensurePackages } from '../peers/packages.ts';
-import { makeScratch } from '../scratch.ts';
-import { rotated } from '../statistics.ts';
+import { inRounds } from '../rounds.ts';
+import { inScratch } from '../scratch.ts';
 import { measure } from './measure.ts';
-import { type AgeingOptions, HELP, parseAgeingOptions } from './options.ts';
 import { ageingText, medianOf } from './output.ts';
-import type { Result } from './scenario.ts';
+import { ENGINES, SHAPES } from './scenario.ts';
 
-async function run(options: AgeingOptions): Promise<void> {
-  const { engines, shape, streams, perRound, json } = options;
-  requireDisk(makeDirectory(options.dir));
-  if (engines.includes('sqlite')) ensurePackages();
-  const machine = machineFacts(options.dir);
-  const stores = engines.flatMap((engine) =>
-    (engine === 'sqlite' ? options.readings.slice(-1) : options.readings).map((readings) => {
-      return { engine, readings, taken: [] as Result[] };
-    }),
-  );
-  for (let sample = 1; sample <= options.samples; sample += 1) {
-    for (const { engine, readings, taken } of rotated(stores, sample)) {
-      process.stderr.write(`sample ${sample}: ${engine}, ${readings} rounds\n`);
-      const dir = makeScratch(options.dir, 'millrace-ageing-');
-      taken.push(await measure({ ...options, engine, readings, dir }));
-      rmSync(dir, { recursive: true });
-    }
-  }
-  const samples = stores.map(({ taken }) => taken);
-  const results = samples.map(medianOf);
-  const title = `${streams} streams (${shape}), ${perRound} readings per round`;
-  process.stdout.write(`${machineText(machine)}\n${title}\n${ageingText(samples)}\n`);
-  if (json !== undefined)
-    writeFileSync(json, `${JSON.stringify({ machine, shape, streams, perRound, results, samples }, null, 2)}\n`);
-}
+const DEVICES = 20_000;
 
-try {
-  const options = parseAgeingOptions(process.argv.slice(2));
-  if (options.help) process.stdout.write(HELP);
-  else await run(options);
-} catch (error) {
-  process.stderr.write(`npm run bench:ageing: ${error instanceof Error ? error.message : String(error)}\n`);
-  process.exitCode = 1;
-}
+export const command: Command = benchmark({
+  about: `Devices send a 120-byte reading every ten seconds of faked time. The store's timers flush and compact.
+After three hours at rest, a fresh process reads the store. Its streams are written in one of three shapes:
+
+  even    in turn
+  random  each reading goes to a stream chosen at random
+  keyed   as even, with four keys per stream and key compaction; SQLite keeps every reading`,
+  flags: {
+    streams: count('streams', DEVICES, 20),
+    readings: listOf(count('rounds of readings, with a new store for each number', '30,300', '2,3')),
+    engines: someOf(ENGINES, 'engines; SQLite runs only the largest number of readings'),
+    shape: oneOf(SHAPES)(SHAPES.join(', '), 'even'),
+    perRound: count(`readings in a round (default one per stream; at most ${DEVICES} with --shape random)`),
+    rounds: count('samples of each store, in rotating order; bounds are judged by the worst', 3, 1),
+    checkout: checkout('measure the build in another checkout'),
+  },
+  async run(options, { dir }) {
+    const { engines, shape, streams } = options;
+    const perRound = options.perRound ?? (shape === 'random' ? Math.min(streams, DEVICES) : streams);
+    const scenario = { shape, streams, perRound, checkout: options.checkout ?? CHECKOUT };
+    if (engines.includes('sqlite')) ensurePackages();
+    const ages = options.readings.toSorted((left, right) => left - right);
+    const stores = engines.flatMap((engine) =>
+      (engine === 'sqlite' ? ages.slice(-1) : ages).map((readings) => ({ engine, readings })),
+    );
+    const samples = await inRounds(stores, options.rounds, (store, round) => {
+      say(`sample ${round}: ${store.engine}, ${store.readings} rounds`);
+      return inScratch(dir, (own) => measure({ ...scenario, ...store, dir: own }));
+    });
+    print(`${streams} streams (${shape}), ${perRound} readings per round\n${ageingText(samples)}`);
+    return { shape, streams, perRound, results: samples.map(medianOf), samples };
+  },
+});

@@ -5,7 +5,7 @@ import type { ReaderFigures, Result, Scenario, WriterFigures } from './scenario.
 const CHILD = { timeout: 6 * 3_600_000, sourceMaps: false };
 
 export async function measure(scenario: Scenario): Promise<Result> {
-  const written = (await runChild('ageing/child.js', { ...scenario, role: 'writer' }, CHILD)) as WriterFigures;
-  const read = (await runChild('ageing/child.js', { ...scenario, role: 'reader' }, CHILD)) as ReaderFigures;
+  const written = await runChild<WriterFigures>('ageing/child.js', { ...scenario, role: 'writer' }, CHILD);
+  const read = await runChild<ReaderFigures>('ageing/child.js', { ...scenario, role: 'reader' }, CHILD);
   return { engine: scenario.engine, readings: scenario.readings, ...written, ...read };
 }

@@ -2,7 +2,7 @@
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { entryIn } from '../peers/adapters/millrace.ts';
+import { entryIn } from '../paths.ts';
 import { type Engine, KEYS, type Reader, type Reading, type Scenario, type Writer } from './scenario.ts';
 
 const APPENDS_AT_ONCE = 1_000;

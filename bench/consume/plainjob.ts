@@ -1,6 +1,7 @@
 import { join } from 'node:path';
-import type { Database, Sqlite } from '../peers/adapters/better-sqlite3.ts';
+import type { Sqlite } from '../peers/adapters/better-sqlite3.ts';
 import { importPackage, loadPackage } from '../peers/packages.ts';
+import type { Database } from '../peers/services/sqlite.ts';
 import type { JobQueue, QueueOptions } from './queue.ts';
 
 /** What is used of the package. */

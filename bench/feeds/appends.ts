@@ -1,6 +1,7 @@
 /** Appends to the same streams without a feed, in one, and beside one. */
 import type { Store, Stream } from '../../src/index.ts';
-import { type Comparison, type Job, openStore, openStreams, PREFIX, type Sample, sample, valueOf } from './scenario.ts';
+import { inRounds } from '../rounds.ts';
+import { type Comparison, type Job, openStore, openStreams, PREFIX, sample, valueOf } from './scenario.ts';
 
 const DURATION = 700;
 const RECORDS_IN_FLIGHT = 4_000;
@@ -45,16 +46,11 @@ export async function appends(job: Job): Promise<Comparison[]> {
   store.pauseCompaction();
   const comparisons: Comparison[] = [];
   for (const call of callsOf(store, await openStreams(store, job.streams))) {
-    const samples: [Sample[], Sample[], Sample[]] = [[], [], []];
     await drive(store, call);
-    for (let turn = 0; turn < 3 * job.rounds; turn += 1) {
-      const side = (turn + Math.floor(turn / 3)) % 3;
-      const prefix = PREFIXES[side];
+    const [baseline, inside, outside] = await inRounds(PREFIXES, job.rounds, async (prefix) => {
       if (prefix !== undefined) await store.feed('orders', { prefix });
-      samples[side]!.push(await sample(() => drive(store, call)));
-      await store.deleteFeed('orders');
-    }
-    const [baseline, inside, outside] = samples;
+      return sample(() => drive(store, call)).finally(() => store.deleteFeed('orders'));
+    });
     comparisons.push({ label: `${call.name}, in a feed`, measured: inside, baseline });
     comparisons.push({ label: `${call.name}, outside it`, measured: outside, baseline });
   }

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { Feed, WalOptions } from '../../src/index.ts';
-import { rotated } from '../statistics.ts';
 import { openDatabase } from '../peers/adapters/better-sqlite3.ts';
+import { inRounds } from '../rounds.ts';
 import { type Comparison, type Job, openStore, openStreams, PREFIX, sample, valueOf } from './scenario.ts';
 
 const TABLE = 'CREATE TABLE events (id INTEGER PRIMARY KEY, stream TEXT, sequence INTEGER, time INTEGER, value BLOB)';
@@ -48,12 +48,8 @@ export async function catchUp(job: Job): Promise<Comparison[]> {
   const readSqlite = fillSqlite(job, targets);
   const comparisons: Comparison[] = [];
   const compare = async (label: string, feed: Feed): Promise<void> => {
-    const comparison: Comparison = { label, measured: [], baseline: [] };
-    for (let round = 0; round < job.rounds; round += 1) {
-      for (const side of rotated(['measured', 'baseline'] as const, round + 1))
-        comparison[side].push(await sample(side === 'measured' ? () => readAll(feed, job.events) : readSqlite));
-    }
-    comparisons.push(comparison);
+    const [measured, baseline] = await inRounds([() => readAll(feed, job.events), readSqlite], job.rounds, sample);
+    comparisons.push({ label, measured, baseline });
   };
   for (const state of ['unflushed', 'flushed']) {
     const store = await openStore({ ...job, dir: join(job.dir, state) }, state === 'unflushed' ? LARGE_WAL : {});

@@ -1,4 +1,4 @@
-/** What the cases of `npm run bench:feeds` have in common. */
+/** What the cases of the benchmark of feeds have in common. */
 import { SeededRandom } from '../../src/base/random.ts';
 import type * as Engine from '../../src/index.ts';
 import type * as Postgres from '../../src/postgres.ts';

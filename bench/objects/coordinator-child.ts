@@ -1,4 +1,4 @@
-/** Started by `coordinator.ts`: commits objects to an embedded coordinator on disk, then finds runs, or opens it. */
+/** Started by `coordinators.ts`: commits objects to an embedded coordinator on disk, then finds runs, or opens it. */
 import { join } from 'node:path';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
@@ -6,7 +6,7 @@ import type { Coordinator, ObjectCommit } from '../../src/coordinator/coordinato
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 import { answer, jobOf } from '../processes.ts';
 import { SAMPLE_RECORDS, SAMPLE_RUN_BYTES, sampleRunOf } from '../sample-run.ts';
-import { rotated } from '../statistics.ts';
+import { rotated } from '../rounds.ts';
 import { appendSeconds, replaySeconds } from './json-log.ts';
 
 export interface CoordinatorJob {

@@ -1,54 +1,41 @@
 /** Followers of a shared store: the queries of their process, and how late 1,000 get a record compared with one. */
-import { join } from 'node:path';
-import { findPostgres, PostgresServer } from '../../test/support/postgres-server.ts';
-import { makeDirectory } from '../options.ts';
+import { atMost, type Row } from '../output.ts';
+import { withPostgres } from '../postgres.ts';
 import { runChild } from '../processes.ts';
-import { rotated } from '../statistics.ts';
+import { column, inRounds } from '../rounds.ts';
+import { inScratch } from '../scratch.ts';
 import type { FollowersAnswer, FollowersJob } from './followers-child.ts';
-import type { Row } from './row.ts';
 
 const TIMEOUT = 5 * 60_000;
 /** The idle time holds one round of every background timer. */
 const FULL = { followers: 1_000, records: 60, idleTime: 10_000 };
 const QUICK = { followers: 20, records: 4, idleTime: 300 };
-const QUERIES = { bound: 'at most', limit: 20 } as const;
-const LATENCY = { bound: 'at most', limit: 1.5 } as const;
+const QUERIES = atMost(20);
+const LATENCY = atMost(1.5);
 
-export async function followerRows(dir: string, quick: boolean, round: number): Promise<Row[]> {
-  const programs = findPostgres();
-  if ('missing' in programs) {
-    process.stderr.write(`npm run bench:objects: skipping followers: ${programs.missing}\n`);
-    return [];
-  }
+export async function followerRows(dir: string, rounds: number, quick: boolean): Promise<Row[]> {
   const sizes = quick ? QUICK : FULL;
-  makeDirectory(dir);
-  const server = await PostgresServer.start(programs.bin);
-  const run = async (schema: string, shape: Partial<FollowersJob>): Promise<FollowersAnswer> => {
-    const database = { ...server.options, schema };
-    const job: FollowersJob = { database, objects: join(dir, schema), streams: 1, ...sizes, ...shape };
-    return (await runChild('objects/followers-child.js', job, { timeout: TIMEOUT })) as FollowersAnswer;
-  };
-  try {
-    const shapes = { one: { followers: 1, idleTime: 0 }, together: {}, apart: { streams: sizes.followers } };
-    const found = new Map<string, FollowersAnswer>();
-    for (const [name, shape] of rotated(Object.entries(shapes), round)) found.set(name, await run(name, shape));
-    const one = found.get('one')!;
-    const many = sizes.followers.toLocaleString('en-US');
-    return [
-      { what: '1 follower: mean latency', value: one.latency, unit: 'ms' },
-      ...rowsOf(`${many} followers of 1 stream`, found.get('together')!, one),
-      ...rowsOf(`${many} followers of ${many} streams`, found.get('apart')!, one),
-    ];
-  } finally {
-    await server.stop();
-  }
-}
-
-function rowsOf(name: string, { idleRate, busyRate, latency }: FollowersAnswer, one: FollowersAnswer): Row[] {
+  const shapes = [{ followers: 1, idleTime: 0 }, {}, { streams: sizes.followers }] as const;
+  const found = await withPostgres({}, (server) =>
+    inRounds(shapes, rounds, (shape, round) =>
+      inScratch(dir, (objects) => {
+        const database = { ...server.options, schema: `followers_${round}_${shapes.indexOf(shape)}` };
+        const job: FollowersJob = { database, objects, streams: 1, ...sizes, ...shape };
+        return runChild<FollowersAnswer>('objects/followers-child.js', job, { timeout: TIMEOUT });
+      }),
+    ),
+  );
+  if (found === undefined) return [];
+  const [one, together, apart] = found;
+  const many = sizes.followers.toLocaleString('en-US');
+  const baseline = column(one, 'latency');
+  const rowsOf = (name: string, all: readonly FollowersAnswer[]): Row[] => [
+    { what: `${name}: queries, idle`, value: column(all, 'idleRate'), unit: 'operations/s', target: QUERIES },
+    { what: `${name}: queries, receiving`, value: column(all, 'busyRate'), unit: 'operations/s', target: QUERIES },
+    { what: `${name}: mean latency, against 1`, value: column(all, 'latency'), baseline, unit: 'ms', target: LATENCY },
+  ];
   return [
-    { what: `${name}: queries, idle`, value: idleRate, unit: 'operations/s', target: QUERIES },
-    { what: `${name}: queries, receiving`, value: busyRate, unit: 'operations/s', target: QUERIES },
-    { what: `${name}: mean latency`, value: latency, unit: 'ms' },
-    { what: `${name}: ratio to 1 follower`, value: latency / one.latency, unit: 'times', target: LATENCY },
+    ...rowsOf(`${many} followers of 1 stream`, together),
+    ...rowsOf(`${many} followers of ${many} streams`, apart),
   ];
 }

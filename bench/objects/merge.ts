@@ -4,16 +4,16 @@ import { join } from 'node:path';
 import { isInMemory } from '../../src/products/command/machine.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { whyNoCeph, startCeph } from '../../test/support/ceph-server.ts';
-import { makeDirectory } from '../options.ts';
+import { atLeast, atMost, type Row, say } from '../output.ts';
 import { runChild } from '../processes.ts';
-import { spreadOf } from '../statistics.ts';
+import { column, inRounds } from '../rounds.ts';
+import { inScratch } from '../scratch.ts';
 import type { MergeAnswer, MergeJob } from './merge-child.ts';
-import type { Row } from './row.ts';
 
 /** What the test server, which keeps all in memory, has room for together with the outputs. */
 const BUCKET_BYTES_MAX = 256 * MIB;
 const BUCKET = 'millrace-bench';
-const MEMORY_MAX: number = 64 * MIB;
+const MEMORY = atMost(64 * MIB);
 const TIMEOUT = 15 * 60_000;
 /** Records of a chunk that is as large as writers make them, and of one of an append or two. */
 const FULL_CHUNK_RECORDS = 60;
@@ -49,23 +49,17 @@ export async function directoryRows(dir: string, bytes: number, rounds: number, 
       job: { data: 'noise', compression: 'none', ...full },
     },
   ];
-  const found: MergeAnswer[][] = cases.map(() => []);
-  // They take turns, so that a minute in which the disk is slow is shared.
-  for (let round = 0; round < rounds; round += 1) {
-    for (const [index, { job }] of cases.entries()) {
-      found[index]?.push(
-        await mergeIn(join(dir, String(index)), { bytes, classes: 1, copiesFirst: round % 2 === 1, ...job }),
-      );
-    }
-  }
-  return cases.flatMap((of, index) => mergeRows(of, found[index] ?? []));
+  const found = await inRounds(cases, rounds, ({ job }, round) =>
+    mergeIn(dir, { bytes, classes: 1, copiesFirst: round % 2 === 0, ...job }),
+  );
+  return cases.flatMap((of, index) => mergeRows(of, found[index]!));
 }
 
 /** What counts on S3 is memory: parts are held until they have arrived. */
 export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
   const obstacle = whyNoCeph();
   if (obstacle !== undefined) {
-    process.stderr.write(`npm run bench:objects: skipping merges on S3: ${obstacle}\n`);
+    say(`skipping merges on S3: ${obstacle}`);
     return [];
   }
   const server = await startCeph();
@@ -77,12 +71,11 @@ export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
       const bucket = { bucket: BUCKET, prefix, endpoint: server.endpoint, credentials: server.owner };
       const size = { bytes: Math.min(bytes, BUCKET_BYTES_MAX), streams: STREAMS, chunkRecords: FULL_CHUNK_RECORDS };
       const job = { ...size, data: 'noise', compression: 'lz4', classes, bucket } as const;
-      const { rewriteMemoryBytes, userBytes, seconds } = await mergeIn(join(dir, String(classes)), job);
+      const { rewriteMemoryBytes, userBytes, seconds } = await mergeIn(dir, job);
       const name = `merge on S3, ${classes === 1 ? 'one output' : `${classes} outputs`} at once`;
-      const target = { bound: 'at most', limit: MEMORY_MAX } as const;
       rows.push(
         { what: `${name}: user throughput`, value: userBytes / seconds, unit: 'bytes/s' },
-        { what: `${name}: memory growth`, value: rewriteMemoryBytes, unit: 'bytes', target },
+        { what: `${name}: memory growth`, value: rewriteMemoryBytes, unit: 'bytes', target: MEMORY },
       );
     }
     return rows;
@@ -91,14 +84,14 @@ export async function bucketRows(dir: string, bytes: number): Promise<Row[]> {
   }
 }
 
-async function mergeIn(dir: string, job: Omit<MergeJob, 'action' | 'dir'>): Promise<MergeAnswer> {
-  makeDirectory(dir);
-  await runChild('objects/merge-child.js', { ...job, dir, action: 'fill' } satisfies MergeJob, { timeout: TIMEOUT });
-  if (isInMemory(dir)) touchMemory(join(dir, 'touched'), 2 * job.bytes);
-  const merge: MergeJob = { ...job, dir, action: 'merge' };
-  const found = (await runChild('objects/merge-child.js', merge, { timeout: TIMEOUT })) as MergeAnswer;
-  rmSync(dir, { recursive: true, force: true });
-  return found;
+function mergeIn(parent: string, job: Omit<MergeJob, 'action' | 'dir'>): Promise<MergeAnswer> {
+  return inScratch(parent, async (dir) => {
+    const child = (action: MergeJob['action']): Promise<MergeAnswer> =>
+      runChild('objects/merge-child.js', { ...job, dir, action } satisfies MergeJob, { timeout: TIMEOUT });
+    await child('fill');
+    if (isInMemory(dir)) touchMemory(join(dir, 'touched'), 2 * job.bytes);
+    return child('merge');
+  });
 }
 
 /**
@@ -111,40 +104,24 @@ function touchMemory(path: string, bytes: number): void {
   rmSync(path);
 }
 
-/** Rates are medians, memory is the most that any round took. */
+/** Memory is the most that any round took. */
 function mergeRows({ name, ratio }: Case, rounds: readonly MergeAnswer[]): Row[] {
-  const median = (of: (round: MergeAnswer) => number): number => spreadOf(rounds.map(of)).median;
-  const most = (of: (round: MergeAnswer) => number): number => spreadOf(rounds.map(of)).max;
-  const memory = { bound: 'at most', limit: MEMORY_MAX } as const;
+  const row = (what: string, unit: Row['unit'], value: Row['value'], target?: Row['target']): Row => {
+    return { what: `${name}: ${what}`, unit, value, target };
+  };
+  const most = (key: Extract<keyof MergeAnswer, `${string}Bytes`>): number => Math.max(...column(rounds, key));
+  const rates = (key: 'userBytes' | 'readBytes'): number[] => rounds.map((found) => found[key] / found.seconds);
+  const speeds = rounds.map(({ floorSeconds = 0, seconds }) => floorSeconds / seconds);
+  const savings = rounds.map(({ requestsBefore, requestsAfter }) => requestsBefore / requestsAfter);
   return [
-    {
-      what: `${name}: user throughput`,
-      value: median(({ userBytes, seconds }) => userBytes / seconds),
-      unit: 'bytes/s',
-    },
-    { what: `${name}: stored throughput`, value: median((found) => found.readBytes / found.seconds), unit: 'bytes/s' },
-    {
-      what: `${name}: ratio to plain copy`,
-      value: median(({ floorSeconds = 0, seconds }) => floorSeconds / seconds),
-      range: spreadOf(rounds.map(({ floorSeconds = 0, seconds }) => floorSeconds / seconds)),
-      unit: 'share',
-      target: { bound: 'at least', limit: ratio },
-    },
-    { what: `${name}: input buffers`, value: most((found) => found.peakBufferedBytes), unit: 'bytes', target: memory },
-    {
-      what: `${name}: memory growth`,
-      value: most((found) => found.rewriteMemoryBytes),
-      unit: 'bytes',
-      target: memory,
-    },
-    { what: `${name}: growth with the commit`, value: most((found) => found.peakMemoryBytes), unit: 'bytes' },
-    { what: `${name}: chunks passed`, value: median((found) => found.chunksPassed), unit: 'records' },
-    { what: `${name}: chunks written`, value: median((found) => found.chunksWritten), unit: 'records' },
-    {
-      what: `${name}: scan request savings`,
-      value: median(({ requestsBefore, requestsAfter }) => requestsBefore / requestsAfter),
-      unit: 'times',
-      target: { bound: 'at least', limit: 10 },
-    },
+    row('user throughput', 'bytes/s', rates('userBytes')),
+    row('stored throughput', 'bytes/s', rates('readBytes')),
+    row('ratio to plain copy', 'times', speeds, atLeast(ratio)),
+    row('input buffers', 'bytes', most('peakBufferedBytes'), MEMORY),
+    row('memory growth', 'bytes', most('rewriteMemoryBytes'), MEMORY),
+    row('growth with the commit', 'bytes', most('peakMemoryBytes')),
+    row('chunks passed', 'records', column(rounds, 'chunksPassed')),
+    row('chunks written', 'records', column(rounds, 'chunksWritten')),
+    row('scan request savings', 'times', savings, atLeast(10)),
   ];
 }

@@ -4,8 +4,8 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { recordPool } from '../../src/products/load/records.ts';
 import { open, type OpenOptions, type Store } from '../../src/index.ts';
+import type { Row } from '../output.ts';
 import { RECORD_BYTES } from './frames.ts';
-import type { Row } from './row.ts';
 
 const PARTS = 100;
 /** Where in its run a range lies must not decide what it costs. */

@@ -2,65 +2,48 @@
 import { FastClock } from '../fast-clock.ts';
 import { answer, jobOf } from '../processes.ts';
 import { KIB } from '../../src/limits/limits.ts';
+import type { Values } from '../workload.ts';
 import { allPeers } from './adapters.ts';
-import { type Corpus, poolOf, readPool } from './corpora.ts';
+import { poolOf, readPool } from './corpora.ts';
 import { diskBytes } from './disk.ts';
 import { Followers } from './following.ts';
 import { measureHttp } from './http/measure.ts';
 import { Producer } from './ingest.ts';
+import type { PeerJob } from './job.ts';
 import { ADDED_MEMORY, growLiveHeap } from './live-heap.ts';
-import { messagePool, type Shape } from './messages.ts';
+import { messagePool } from './messages.ts';
 import { OpenLoop } from './open-loop.ts';
 import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
 import { processorSeconds } from './processor.ts';
 import { bytesOf, getMany, getOneByOne, scanAll } from './reading.ts';
-import { type RunLength, warmUp } from './run-length.ts';
+import { warmUp } from './run-length.ts';
 import { measureService, measureTrickle } from './services/measure.ts';
 import type { ServiceName } from './services/service.ts';
 import { measureShortReads } from './services/short-reads.ts';
 
-export interface PeerJob {
-  readonly peer: string;
-  readonly step:
-    | 'ingest'
-    | 'job'
-    | 'follow'
-    | 'open loop'
-    | 'load'
-    | 'load and die'
-    | 'read'
-    | 'reopen'
-    | 'short reads'
-    | ServiceName;
-  readonly dir: string;
-  readonly against: string | undefined;
-  readonly corpus: Corpus;
-  /** The file of a pool, in place of the corpus. */
-  readonly pool?: string | undefined;
-  readonly shape: Shape | undefined;
-  readonly recordBytes: number;
-  readonly window: number;
-  readonly streams: number;
-  readonly conditional: boolean;
-  /** Records to append at most, or that were appended. */
-  readonly records: number;
-  /** Of an ingest, or of a load: it ends with whichever of both comes first. */
-  readonly seconds: number;
-  /** Of a judged ingest, in place of both, or of a judged scan. */
-  readonly timed: RunLength | undefined;
-  readonly reads: number;
-  /** Records a second, of an open loop. */
-  readonly rate?: number | undefined;
-  /** Of the live objects that the process holds. */
-  readonly heapBytes?: number | undefined;
-}
-
-/** What a step answers: values by figure. */
-export type PeerValues = Readonly<Record<string, number>>;
-
 /** Long enough for what runs while records are flushed to have started, and to be compiled. */
 const WARM_UP_SHARE = 1 / 2;
 const MILLION = 1e6;
+
+type Step = (peer: Peer, job: PeerJob) => Promise<Values>;
+
+const STEPS: Record<PeerJob['step'], Step> = {
+  ingest,
+  job: wholeJob,
+  follow,
+  'open loop': openLoop,
+  load,
+  'load and die': loadAndDie,
+  read,
+  reopen,
+  'short reads': shortReads,
+  inbox: http('inbox'),
+  accounts: http('accounts'),
+  orders: http('orders'),
+  gateway: service('gateway'),
+  topic: service('topic'),
+  trickle,
+};
 
 const job = jobOf<PeerJob>();
 const peer = allPeers(job.against).find(({ name }) => name === job.peer);
@@ -69,48 +52,34 @@ const clock = job.step === 'trickle' ? new FastClock() : undefined;
 // A load only prepares the step that is measured.
 const hostBytes = job.heapBytes === undefined || job.step.startsWith('load') ? NaN : growLiveHeap(job.heapBytes);
 if (job.step !== 'job') await peer.load?.();
-const values = await stepOf(job.step)(peer, job);
+const values = await STEPS[job.step](peer, job);
 const peakBytes = values['peak memory'] ?? process.resourceUsage().maxRSS * KIB;
 await answer({ ...values, ...known({ [ADDED_MEMORY.name]: peakBytes - hostBytes }) });
 
-function stepOf(step: PeerJob['step']): (peer: Peer, job: PeerJob) => Promise<PeerValues> {
-  if (step === 'inbox' || step === 'accounts' || step === 'orders') {
-    return async (peer, job) => known(await measureHttp(peer, step, job));
-  }
-  if (step === 'gateway' || step === 'topic') {
-    return async ({ openService }, job) => measureService(await openService!(job.dir), step, job);
-  }
-  const steps = {
-    ingest,
-    job: wholeJob,
-    follow,
-    'open loop': openLoop,
-    load,
-    'load and die': loadAndDie,
-    read,
-    reopen,
-    trickle,
-    'short reads': shortReads,
-  };
-  return steps[step];
+function http(name: ServiceName): Step {
+  return async (peer, job) => known(await measureHttp(peer, name, job));
 }
 
-async function trickle({ openService }: Peer, job: PeerJob): Promise<PeerValues> {
+function service(name: ServiceName): Step {
+  return async ({ openService }, job) => measureService(await openService!(job.dir), name, job);
+}
+
+async function trickle({ openService }: Peer, job: PeerJob): Promise<Values> {
   return measureTrickle(await openService!(job.dir), clock!, job);
 }
 
-async function shortReads({ openStore }: Peer, { dir, streams, reads }: PeerJob): Promise<PeerValues> {
+async function shortReads({ openStore }: Peer, { dir, streams, reads }: PeerJob): Promise<Values> {
   return measureShortReads(await openStore!(dir), streams, reads);
 }
 
-function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+function ingest({ open, openText, groups }: Peer, job: PeerJob): Promise<Values> {
   const { shape, recordBytes } = job;
   if (shape === undefined) return ingestPool(poolFor(job), open, groups, job);
   return ingestPool(messagePool(recordBytes), (options) => openText!(options, shape), groups, job);
 }
 
 /** What a short-lived process pays: loading the engine, a new store, the appends without a warm-up, and closing. */
-async function wholeJob({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+async function wholeJob({ open, groups }: Peer, job: PeerJob): Promise<Values> {
   const producer = new Producer(poolFor(job));
   const begun = performance.now();
   const log = await open({ ...job, ...producer.answers });
@@ -120,7 +89,7 @@ async function wholeJob({ open, groups }: Peer, job: PeerJob): Promise<PeerValue
   return { rate: records / seconds, 'ack p99': p99, records, duration: seconds };
 }
 
-function follow({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+function follow({ open, groups }: Peer, job: PeerJob): Promise<Values> {
   const followers = new Followers(job.streams);
   return ingestPool(poolFor(job), (options) => followers.open(open, options), groups, job, followers);
 }
@@ -136,7 +105,7 @@ async function ingestPool<Value>(
   groups: Peer['groups'],
   job: PeerJob,
   followers?: Followers,
-): Promise<PeerValues> {
+): Promise<Values> {
   const producer = new Producer(pool);
   const log = await open({ ...job, ...producer.answers });
   const limits = { ...job, groups };
@@ -164,7 +133,7 @@ async function ingestPool<Value>(
   });
 }
 
-async function openLoop({ open }: Peer, job: PeerJob): Promise<PeerValues> {
+async function openLoop({ open }: Peer, job: PeerJob): Promise<Values> {
   const offered = job.rate!;
   const length = job.timed?.enough?.seconds ?? job.seconds;
   const producer = new OpenLoop(poolFor(job));
@@ -175,14 +144,14 @@ async function openLoop({ open }: Peer, job: PeerJob): Promise<PeerValues> {
   return { offered, achieved: records / seconds, 'ack p50': p50, 'ack p99': p99, records };
 }
 
-async function load(peer: Peer, job: PeerJob): Promise<PeerValues> {
+async function load(peer: Peer, job: PeerJob): Promise<Values> {
   const { log, records } = await fill(peer, job);
   await log.close();
   return { records, 'disk bytes a user byte': diskBytes(job.dir) / bytesOf(poolFor(job), records) };
 }
 
 /** Everything is acknowledged, nothing is closed, and the process is gone. */
-async function loadAndDie(peer: Peer, job: PeerJob): Promise<PeerValues> {
+async function loadAndDie(peer: Peer, job: PeerJob): Promise<Values> {
   const { log, records } = await fill(peer, job);
   await log.server?.kill();
   await answer({ records });
@@ -197,7 +166,7 @@ async function fill({ open, groups }: Peer, job: PeerJob): Promise<{ log: PeerLo
   return { log, records };
 }
 
-async function read({ open }: Peer, job: PeerJob): Promise<PeerValues> {
+async function read({ open }: Peer, job: PeerJob): Promise<Values> {
   const { records, reads } = job;
   const pool = poolFor(job);
   const log = await open({ ...job, ...new Producer([]).answers });
@@ -219,7 +188,7 @@ async function read({ open }: Peer, job: PeerJob): Promise<PeerValues> {
 }
 
 /** From nothing to a log that has given its last record and taken another one. */
-async function reopen({ open, groups }: Peer, job: PeerJob): Promise<PeerValues> {
+async function reopen({ open, groups }: Peer, job: PeerJob): Promise<Values> {
   const { streams } = job;
   const producer = new Producer(poolFor(job));
   const begun = performance.now();
@@ -233,6 +202,6 @@ async function reopen({ open, groups }: Peer, job: PeerJob): Promise<PeerValues>
 }
 
 /** Without what the system does not tell. */
-function known(values: PeerValues): PeerValues {
+function known(values: Values): Values {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => Number.isFinite(value)));
 }

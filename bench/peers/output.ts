@@ -1,6 +1,5 @@
 /** A comparison for people. */
 import { table } from '../../src/products/command/text.ts';
-import { machineText } from '../../src/products/command/machine.ts';
 import { figureLabel, formatRatio, formatSpread, formatValue, peerLabel } from '../format.ts';
 import { LEGEND, measured, READS, valueText, WRITES } from '../report/comparisons.ts';
 import { spreadOf } from '../statistics.ts';
@@ -10,9 +9,8 @@ import { busyWarnings } from './busy.ts';
 import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
 
 export function peerResultsText(results: PeerResults): string {
-  const { peers, absent, workloads, machine, quick, minutes } = results;
+  const { peers, absent, workloads } = results;
   return [
-    machineText(machine),
     table(
       ['engine', 'versions', 'when an append is acknowledged, the record is'],
       peers.map(({ name, versions, guarantee }) => [peerLabel(name), versions, guarantee]),
@@ -26,12 +24,9 @@ export function peerResultsText(results: PeerResults): string {
       ? []
       : ['* marks engines that acknowledge before syncing, which are not compared.']),
     lengthsOf(results),
-    `${minutes.toFixed(1)} minutes in total.`,
     `Command: ${results.command}`,
     stealText(results.steal),
     ...busyWarnings(workloads),
-    ...(quick ? ['This was a quick run: it is only a smoke test, and its figures are meaningless.'] : []),
-    '',
   ].join('\n');
 }
 

@@ -1,6 +1,7 @@
 /** The short set of workloads that `--records` runs. */
 import { MIB } from '../../src/limits/limits.ts';
-import { FOLLOW_FIGURES, INGEST_FIGURES, JOB_FIGURES, type PeerWorkload, READ_FIGURES } from './workloads.ts';
+import type { PeerWorkload } from './job.ts';
+import { FOLLOW_FIGURES, INGEST_FIGURES, JOB_FIGURES, READ_FIGURES } from './workloads.ts';
 
 const WINDOW = 4_096;
 /** Of the records in flight. */

@@ -38,7 +38,7 @@ export function ensurePackages(): void {
   const missing = Object.entries(dependencies).filter(([name, version]) => !fits || installedVersion(name) !== version);
   if (missing.length === 0) return;
   const names = missing.map(([name]) => name).join(', ');
-  process.stderr.write(`npm run bench:peers: ${names} not installed for this Node; running npm ci in bench/peers\n`);
+  process.stderr.write(`${names} not installed for this Node; running npm ci in bench/peers\n`);
   const options = { cwd: FOLDER, stdio: 'inherit', shell: process.platform === 'win32' } as const;
   const { status } = spawnSync('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'], options);
   if (status !== 0) throw new Error(`npm ci failed in bench/peers with exit code ${status ?? 'unknown'}`);

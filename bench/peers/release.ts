@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { entryIn } from './adapters/millrace.ts';
+import { entryIn } from '../paths.ts';
 
 /** 0.8.0. */
 export const LAST_RELEASE = '23f5f040';

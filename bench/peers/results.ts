@@ -1,10 +1,16 @@
 /** The JSON file of a comparison. */
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Machine } from '../../src/products/command/machine.ts';
+import { SOURCES, workingDirectory } from '../paths.ts';
 import type { Steal, StealSummary } from '../steal.ts';
 import type { Figure } from '../workload.ts';
 
 export const PEER_RESULTS_VERSION = 2;
+export const COMMITTED_PEER_RESULTS: string = join(SOURCES, 'peers', 'results.json');
+export const COMMITTED_HEAP_RESULTS: string = join(SOURCES, 'peers', 'results-heap.json');
+/** Of the last run from the current directory. */
+export const lastPeerResults = (): string => join(workingDirectory(), 'millrace-peers.json');
 
 export interface PeerDescription {
   readonly name: string;
@@ -70,7 +76,7 @@ export function lengthsOf({ lengths, seconds }: PeerResults): string {
 export function readPeerResults(path: string): PeerResults {
   const results = JSON.parse(readFileSync(path, 'utf8')) as Partial<PeerResults>;
   if (results.kind !== 'peers' || results.version !== PEER_RESULTS_VERSION) {
-    throw new Error(`${path} is not a peer results file of this version: regenerate it with npm run bench:peers`);
+    throw new Error(`${path} is not a peer results file of this version: regenerate it with npm run bench -- peers`);
   }
   return results as PeerResults;
 }

@@ -1,23 +1,23 @@
 /** Runs the jobs: rounds outside, peers inside, so that what changes on the machine in an hour changes for all. */
-import { rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { messageOf } from '../../src/base/any-error.ts';
 import { Ballast } from '../ballast.ts';
 import { figureLabel, peerLabel } from '../format.ts';
-import { makeDirectory } from '../options.ts';
+import { say } from '../output.ts';
 import { runChild } from '../processes.ts';
-import { rotated } from '../statistics.ts';
+import { rotated } from '../rounds.ts';
+import { inScratch } from '../scratch.ts';
 import { quietRound, type Steal } from '../steal.ts';
+import type { Values } from '../workload.ts';
 import { isOwn, judgeBudgets, JUDGED } from './budgets.ts';
 import { BUSY_MAX, busyShare } from './busy.ts';
-import type { PeerJob, PeerValues } from './child.ts';
 import { slowSyncs } from './http/slow-syncs.ts';
+import type { PeerJob, PeerWorkload } from './job.ts';
 import type { PeerBenchOptions } from './options.ts';
 import { paceOf } from './pace.ts';
 import { leastCertain } from './pairs.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { PeerRow } from './results.ts';
-import { endLeftServers } from './servers/server.ts';
-import { jobFor, PACED_BY, type PeerWorkload, roundsFor, takesPart } from './workloads.ts';
+import { jobFor, PACED_BY, roundsFor, takesPart } from './workloads.ts';
 
 const ENTRY = 'peers/child.js';
 const TIMEOUT = 3 * 60_000;
@@ -42,7 +42,6 @@ interface Run {
 interface Context {
   readonly options: PeerBenchOptions;
   readonly dir: string;
-  readonly signal: AbortSignal;
   readonly ballast: Ballast;
   /** Minutes since the comparison began. */
   readonly elapsed: () => number;
@@ -54,12 +53,11 @@ export async function runRounds(
   peers: readonly Peer[],
   workloads: readonly PeerWorkload[],
   dir: string,
-  signal: AbortSignal,
 ): Promise<Map<string, GrowingRow[]>> {
   const rows = new Map<string, GrowingRow[]>(workloads.map(({ name }) => [name, []]));
   const begun = performance.now();
   const elapsed = (): number => (performance.now() - begun) / 60_000;
-  const context = { options, dir: join(dir, 'run'), signal, ballast: new Ballast(dir, options.ballastBytes), elapsed };
+  const context = { options, dir, ballast: new Ballast(dir, options.ballastBytes), elapsed };
   const paced = workloads.filter(({ kind }) => kind === 'open loop');
   const unpaced = workloads.filter((workload) => !paced.includes(workload));
   const all = firstRound(options, peers, unpaced, rows);
@@ -71,7 +69,7 @@ export async function runRounds(
     await takeRounds(runs, Infinity, context);
     all.push(...runs);
   } else if (paced.length > 0) {
-    process.stderr.write(`skipping the open loop: no other durable engine has a rate in ${PACED_BY}\n`);
+    say(`skipping the open loop: no other durable engine has a rate in ${PACED_BY}`);
   }
   await settle(all, context);
   return rows;
@@ -94,13 +92,7 @@ async function settle(all: readonly Run[], context: Context): Promise<void> {
 
 /** The engines of each workload take turns at going first. */
 function inOrder(runs: readonly Run[], round: number): Run[] {
-  const workloads = [...new Set(runs.map(({ workload }) => workload))];
-  return workloads.flatMap((one) =>
-    rotated(
-      runs.filter(({ workload }) => workload === one),
-      round,
-    ),
-  );
+  return [...Map.groupBy(runs, ({ workload }) => workload).values()].flatMap((group) => rotated(group, round));
 }
 
 async function takeRounds(first: readonly Run[], minutes: number, context: Context): Promise<void> {
@@ -108,7 +100,7 @@ async function takeRounds(first: readonly Run[], minutes: number, context: Conte
   let next = 0;
   for (let round = 1; round <= options.rounds; round += 1) {
     if (elapsed() + next > minutes) {
-      process.stderr.write(`${round - 1} rounds took ${elapsed().toFixed(1)} min: another would exceed --minutes\n`);
+      say(`${round - 1} rounds took ${elapsed().toFixed(1)} min: another would exceed --minutes`);
       break;
     }
     next = 0;
@@ -145,49 +137,36 @@ function firstRound(
 /** A peer that fails says so and costs the others nothing. */
 async function takeSample(run: Run, place: string, context: Context): Promise<void> {
   const { workload, peer, row } = run;
-  const { options, signal, ballast, elapsed } = context;
-  process.stderr.write(`${elapsed().toFixed(1)} min: ${place}: ${workload.name}, ${peerLabel(peer.name)}\n`);
+  const { options, ballast, elapsed } = context;
+  say(`${elapsed().toFixed(1)} min: ${place}: ${workload.name}, ${peerLabel(peer.name)}`);
   const busy = options.quick ? 0 : await busyShare();
   row.busy.push(busy);
-  if (busy > BUSY_MAX)
-    process.stderr.write(`  the machine is busy: ${Math.round(busy * 100)}% of its cores are in use\n`);
+  if (busy > BUSY_MAX) say(`  the machine is busy: ${Math.round(busy * 100)}% of its cores are in use`);
   await ballast.fill();
   const repeats = elapsed() < options.minutes + options.settleMinutes ? options.repeats : 0;
   try {
     const { value: values, steal } = await quietRound(() => runOnce(run, context), repeats);
     row.steal.push(steal);
-    if (steal.repeats > 0) process.stderr.write(`  repeats for steal time: ${steal.repeats}\n`);
+    if (steal.repeats > 0) say(`  repeats for steal time: ${steal.repeats}`);
     for (const [figure, value] of Object.entries(values)) (row.samples[figure] ??= []).push(value);
   } catch (error) {
-    signal.throwIfAborted();
-    row.failure = error instanceof Error ? error.message : String(error);
-    process.stderr.write(`  failed: ${row.failure}\n`);
-  }
-  signal.throwIfAborted();
-}
-
-async function runOnce({ workload, peer, rate }: Run, { options, dir, signal }: Context): Promise<PeerValues> {
-  try {
-    return await valuesOf(workload, { ...jobFor(peer, workload, makeDirectory(dir), options), rate }, signal);
-  } finally {
-    endLeftServers(dir);
-    rmSync(dir, { recursive: true, force: true });
+    row.failure = messageOf(error);
+    say(`  failed: ${row.failure}`);
   }
 }
 
-async function valuesOf(
-  { kind, syncDelay }: PeerWorkload,
-  job: Omit<PeerJob, 'step'>,
-  signal: AbortSignal,
-): Promise<PeerValues> {
-  const env = syncDelay === undefined ? process.env : slowSyncs(dirname(job.dir), syncDelay);
-  const step = async (name: PeerJob['step'], { records = job.records }: PeerValues = {}): Promise<PeerValues> => {
-    const dies = name === 'load and die';
-    const child = { ...job, records, step: name } satisfies PeerJob;
-    const timeout = name === 'trickle' ? TRICKLE_TIMEOUT : TIMEOUT;
-    return (await runChild(ENTRY, child, { timeout, dies, env, sourceMaps: false, signal })) as PeerValues;
-  };
-  if (kind !== 'read' && kind !== 'reopen') return step(kind);
-  const loaded = await step(kind === 'read' ? 'load' : 'load and die');
-  return { ...(await step(kind, loaded)), ...loaded };
+function runOnce({ workload, peer, rate }: Run, { options, dir }: Context): Promise<Values> {
+  const { kind, syncDelay } = workload;
+  const env = syncDelay === undefined ? process.env : slowSyncs(dir, syncDelay);
+  return inScratch(dir, async (own) => {
+    const job = { ...jobFor(peer, workload, own, options), rate };
+    const step = (name: PeerJob['step'], { records = job.records }: Values = {}): Promise<Values> => {
+      const timeout = name === 'trickle' ? TRICKLE_TIMEOUT : TIMEOUT;
+      const child = { timeout, dies: name === 'load and die', env, sourceMaps: false };
+      return runChild(ENTRY, { ...job, records, step: name } satisfies PeerJob, child);
+    };
+    if (kind !== 'read' && kind !== 'reopen') return step(kind);
+    const loaded = await step(kind === 'read' ? 'load' : 'load and die');
+    return { ...(await step(kind, loaded)), ...loaded };
+  });
 }

@@ -1,49 +1,16 @@
 /** What every peer has to do. */
 import { KIB, MIB } from '../../src/limits/limits.ts';
+import { chosen } from '../options.ts';
 import type { Figure } from '../workload.ts';
 import { noStorage } from './adapters/no-storage.ts';
 import { isOwn } from './budgets.ts';
-import type { PeerJob } from './child.ts';
-import { type Corpus, REAL_RECORD_BYTES } from './corpora.ts';
+import { REAL_RECORD_BYTES } from './corpora.ts';
 import { ACCOUNTS_SECONDS, HTTP_SECONDS, HTTP_WORKLOADS } from './http/workloads.ts';
-import type { Shape } from './messages.ts';
-import { chosen, type PeerBenchOptions } from './options.ts';
+import type { PeerJob, PeerWorkload } from './job.ts';
+import type { PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { RunLength } from './run-length.ts';
-import type { ServiceName } from './services/service.ts';
 import { SERVICE_WORKLOADS } from './services/workloads.ts';
-
-export type PeerWorkloadKind =
-  | 'ingest'
-  | 'job'
-  | 'follow'
-  | 'open loop'
-  | 'read'
-  | 'reopen'
-  | 'short reads'
-  | ServiceName;
-
-export interface PeerWorkload {
-  readonly name: string;
-  readonly what: string;
-  readonly kind: PeerWorkloadKind;
-  /** Default `json`. */
-  readonly corpus?: Corpus;
-  /** The file of a pool, in place of the corpus. `recordBytes` is then the mean size. */
-  readonly pool?: string;
-  /** Records are messages, not buffers. Only `alone` goes to several streams. */
-  readonly shape?: Shape;
-  readonly recordBytes: number;
-  readonly window: number;
-  readonly streams: number;
-  /** Each append names the number that it must get in its stream. Default false. */
-  readonly conditional?: boolean;
-  /** Milliseconds that each sync takes longer. */
-  readonly syncDelay?: number;
-  /** User bytes at most, in a full run. */
-  readonly bytes: number;
-  readonly figures: readonly Figure[];
-}
 
 const RECORDS: Figure = { name: 'records', unit: 'records', better: 'higher' };
 export const INGEST_FIGURES: readonly Figure[] = [
@@ -351,7 +318,7 @@ export function roundsFor(
   { rounds, peerRounds, publish }: PeerBenchOptions,
 ): number {
   if (!publish && (!peer.durable || kind === 'trickle')) return 1;
-  return isOwn(peer.name) ? rounds : Math.min(rounds, peerRounds);
+  return isOwn(peer.name) ? rounds : Math.min(rounds, peerRounds ?? rounds);
 }
 
 /** The time limit of an ingest that is not judged. */

@@ -1,4 +1,4 @@
-/** One run of `bench:peers` as a page. It leaves out the reference build, so every figure is from one commit. */
+/** One run of `peers` as a page. It leaves out the reference build, so every figure is from one commit. */
 import { machineText } from '../../src/products/command/machine.ts';
 import { type Cell, escape, htmlTable } from '../../src/products/report/html.ts';
 import { htmlPage } from '../../src/products/report/page.ts';

@@ -1,42 +1,36 @@
-/** `npm run bench:shared`: appends and reads of a shared store, beside a plain INSERT into the same PostgreSQL. */
-import { chmodSync, writeFileSync } from 'node:fs';
-import { machineFacts, machineText, requireDisk } from '../../src/products/command/machine.ts';
-import { findPostgres, PostgresServer } from '../../test/support/postgres-server.ts';
-import { DURABLE_SETTINGS } from '../objects/postgres.ts';
-import { makeDirectory } from '../options.ts';
+/** Appends and reads of a shared store, beside a plain INSERT into the same PostgreSQL. */
+import { benchmark, type Command } from '../benchmark.ts';
+import { checkout, count, listOf, toggle } from '../options.ts';
+import { print, say } from '../output.ts';
+import { DURABLE_SETTINGS, keepPostgresIn, withPostgres } from '../postgres.ts';
 import { millraceVersion } from '../provenance.ts';
-import { makeScratch } from '../scratch.ts';
 import { measure } from './measure.ts';
-import { HELP, parseSharedOptions, type SharedOptions } from './options.ts';
 import { sharedText } from './output.ts';
 
-async function run({ dir, json, help, ...plan }: SharedOptions): Promise<void> {
-  const programs = findPostgres();
-  if ('missing' in programs) throw new Error(programs.missing);
-  requireDisk(makeDirectory(dir));
-  const machine = machineFacts(dir);
-  // The server keeps its data in the temporary directory, and may run as another user.
-  process.env['TMPDIR'] = makeScratch(dir, 'millrace-shared-');
-  chmodSync(process.env['TMPDIR'], 0o711);
-  const server = await PostgresServer.start(programs.bin, DURABLE_SETTINGS);
-  try {
-    const [row] = await server.query<{ server_version: string }>('SHOW server_version');
-    const other = plan.against === undefined ? '' : `, other build ${millraceVersion(plan.against)}`;
-    const versions = `${millraceVersion()}${other}, PostgreSQL ${row?.server_version ?? ''}`;
-    const results = await measure(server, plan, (text) => process.stderr.write(`${text}\n`));
-    process.stdout.write(`${machineText(machine)}\n${versions}\n\n${sharedText(results)}`);
-    if (json !== undefined)
-      writeFileSync(json, `${JSON.stringify({ machine, versions, plan, ...results }, null, 2)}\n`);
-  } finally {
-    await server.stop();
-  }
-}
-
-try {
-  const options = parseSharedOptions(process.argv.slice(2));
-  if (options.help) process.stdout.write(HELP);
-  else await run(options);
-} catch (error) {
-  process.stderr.write(`npm run bench:shared: ${error instanceof Error ? error.message : String(error)}\n`);
-  process.exitCode = 1;
-}
+export const command: Command = benchmark({
+  about: `Compares conditional appends to a shared store with a plain durable INSERT, and times a read of recent events.
+Starts its own PostgreSQL, with fsync on, and a mock bucket. Compaction runs with its defaults.`,
+  place: 'temporary',
+  flags: {
+    rounds: count('rounds, in each of which every case runs once', 3, 1),
+    seconds: count('measured time of a case', 5, 1),
+    warmUp: count('seconds before that', 3, 1),
+    writers: listOf(count('writers in one process, each with its own stream or, for INSERT, connection', '1,64', 1)),
+    inline: toggle('only inline commits and INSERT, and no reads'),
+    against: checkout('also run the inline commits of the build in this checkout; its targets are for release 0.6.0'),
+  },
+  async run({ rounds, seconds, warmUp, writers, inline, against }, { dir }) {
+    const plan = { rounds, duration: 1_000 * seconds, warmUp: 1_000 * warmUp, writers, inline, against };
+    keepPostgresIn(dir);
+    const measured = await withPostgres(DURABLE_SETTINGS, async (server) => {
+      const [row] = await server.query<{ server_version: string }>('SHOW server_version');
+      const other = against === undefined ? '' : `, other build ${millraceVersion(against)}`;
+      const versions = `${millraceVersion()}${other}, PostgreSQL ${row?.server_version ?? ''}`;
+      const results = await measure(server, plan, say);
+      print(`${versions}\n\n${sharedText(results)}`);
+      return { versions, plan, ...results };
+    });
+    if (measured === undefined) throw new Error('nothing was measured');
+    return measured;
+  },
+});

@@ -1,7 +1,7 @@
 /** Runs the cases in turn, each with a new schema, bucket and process. */
 import type { PostgresServer } from '../../test/support/postgres-server.ts';
 import { runChild } from '../processes.ts';
-import { rotated } from '../statistics.ts';
+import { rotated } from '../rounds.ts';
 import { type Bucket, startBucket } from './bucket.ts';
 import { startDistance } from './distance.ts';
 import {
@@ -88,8 +88,8 @@ async function sample(
   const database = { ...server.options, port: distance?.port ?? server.options.port };
   const job: Job = { ...task, database, schema: SCHEMA, bucket: bucket.options, checkout };
   const timeout = TIMEOUT + ('reader' in task ? 0 : task.warmUp + task.duration);
-  const running = runChild('shared/child.js', job, { timeout, sourceMaps: false });
-  const timed = (await running.finally(() => distance?.close())) as Timed;
+  const running = runChild<Timed>('shared/child.js', job, { timeout, sourceMaps: false });
+  const timed = await running.finally(() => distance?.close());
   const flushed = task.contender === 'INSERT' ? new Set() : await flushedKeys(server);
   const counts = { ownRequests: 0, mergeRequests: 0, otherRequests: 0 };
   for (const { at, method, segment } of bucket.requests) {

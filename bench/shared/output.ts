@@ -1,6 +1,7 @@
 /** The results as tables: medians of the rounds with their ranges, and the targets of inline commits. */
 import { table } from '../../src/products/command/text.ts';
 import { formatSpread, formatValue } from '../format.ts';
+import { atLeast, atMost, type Row, rowsText } from '../output.ts';
 import { spreadOf } from '../statistics.ts';
 import type { Unit } from '../workload.ts';
 import {
@@ -17,11 +18,9 @@ import {
 
 type Figure = (sample: Sample) => number;
 
-interface Target extends Omit<AppendCase, 'contender'> {
+interface Target extends Omit<AppendCase, 'contender'>, Pick<Row, 'unit' | 'target'> {
   readonly label: string;
   readonly figure: Figure;
-  readonly bound: 'most' | 'least';
-  readonly limit: number;
   readonly beside: Contender;
 }
 
@@ -33,15 +32,15 @@ const p50: Figure = (sample) => sample.p50;
 const p99: Figure = (sample) => sample.p99;
 const rate: Figure = ({ operations, from, to }) => (1_000 * operations) / (to - from);
 
-const NEAR = { label: 'p50 of one writer', writers: 1, delay: 0, figure: p50, bound: 'most' } as const;
+const NEAR = { label: 'p50 of one writer', writers: 1, delay: 0, figure: p50, unit: 'ms' } as const;
 const FAR = { ...NEAR, label: `the same, ${DISTANCE} ms each way`, delay: DISTANCE } as const;
-const MANY = { label: 'rate of 64 writers', writers: 64, delay: 0, figure: rate, bound: 'least' } as const;
+const MANY = { label: 'rate of 64 writers', writers: 64, delay: 0, figure: rate, unit: 'records/s' } as const;
 const TARGETS: readonly Target[] = [
-  { ...NEAR, limit: 6, beside: 'INSERT' },
-  { ...FAR, limit: 1.5, beside: 'INSERT' },
-  { ...FAR, limit: 0.7, beside: OTHER },
-  { ...MANY, limit: 1, beside: 'INSERT' },
-  { ...MANY, limit: 1.3, beside: OTHER },
+  { ...NEAR, target: atMost(6), beside: 'INSERT' },
+  { ...FAR, target: atMost(1.5), beside: 'INSERT' },
+  { ...FAR, target: atMost(0.7), beside: OTHER },
+  { ...MANY, target: atLeast(1), beside: 'INSERT' },
+  { ...MANY, target: atLeast(1.3), beside: OTHER },
 ];
 
 export function sharedText(results: Results): string {
@@ -64,7 +63,7 @@ export function sharedText(results: Results): string {
     `Conditional appends of ${RECORD_BYTES} B. Counts are per append, and round trips include background work.`,
     table(['', 'writers', 'delay', 'p50', 'p99', 'rate', ...COUNT_HEADING], appends),
     ...(reads.length === 0 ? [] : [READ_TITLE, table(['', 'reader', 'time', ...COUNT_HEADING], reads)]),
-    table(['inline: true', 'measured', 'target', 'verdict'], targets(results)),
+    `Targets of inline: true\n${rowsText(targets(results))}`,
   ].join('\n');
 }
 
@@ -80,20 +79,17 @@ function counts(rounds: readonly Sample[]): string[] {
   return COUNTS.map((name) => String(Number((total(rounds, name) / total(rounds, 'operations')).toPrecision(3))));
 }
 
-/** Ratios are taken within each round. A target whose cases were not measured is left out. */
-function targets({ appends }: Results): string[][] {
-  const verdict = (isMet: boolean): string => (isMet ? 'met' : 'missed');
-  const rows = TARGETS.flatMap(({ label, writers, delay, figure, bound, limit, beside }) => {
-    const [own, theirs] = ['inline: true', beside].map((contender) =>
-      appends.find((each) => each.contender === contender && each.writers === writers && each.delay === delay),
-    );
-    if (own === undefined || theirs === undefined) return [];
-    const ratios = spreadOf(own.rounds.map((sample, round) => figure(sample) / figure(theirs.rounds[round]!)));
-    const isMet = bound === 'most' ? ratios.median <= limit : ratios.median >= limit;
-    const measured = formatSpread(ratios, (ratio) => `${ratio.toFixed(2)}x`);
-    return [[label, measured, `at ${bound} ${limit}x ${beside}`, verdict(isMet)]];
+/** A target whose cases were not measured is left out. */
+function targets({ appends }: Results): Row[] {
+  const rows = TARGETS.flatMap(({ label, writers, delay, figure, unit, target, beside }) => {
+    const cases = appends.filter((each) => each.writers === writers && each.delay === delay);
+    const of = (name: Contender): number[] | undefined =>
+      cases.find((one) => one.contender === name)?.rounds.map(figure);
+    const value = of('inline: true');
+    const baseline = of(beside);
+    return value && baseline ? [{ what: `${label}, against ${beside}`, unit, value, baseline, target }] : [];
   });
   const inline = appends.flatMap(({ contender, rounds }) => (contender === 'inline: true' ? rounds : []));
   const uploads = total(inline, 'ownRequests');
-  return [...rows, ['bucket requests of appends', String(uploads), 'none', verdict(uploads === 0)]];
+  return [...rows, { what: 'bucket requests of appends', unit: 'operations', value: uploads, target: atMost(0) }];
 }

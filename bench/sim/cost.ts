@@ -2,7 +2,6 @@
 import { GIB } from '../../src/limits/limits.ts';
 import type { DeadlineWatch } from './deadlines.ts';
 import { type Measures, type Sample, totalOf } from './measures.ts';
-import type { ReadOptions } from './options.ts';
 import { type Prices, requestCost } from './prices.ts';
 import type { WorkloadOptions } from './workload.ts';
 
@@ -10,6 +9,9 @@ import type { WorkloadOptions } from './workload.ts';
 const ROW_BYTES = 272;
 const DAYS_PER_MONTH = 30;
 const HOUR_SECONDS = 3_600;
+
+/** How often a byte that is written is read, apart from readers at the tail, whom the writer's memory serves. */
+export const READS_DEFAULT = { perByte: 0.5 };
 
 /** Dollars for each GiB that is written, reads of it included. */
 export interface Dollars {
@@ -64,7 +66,7 @@ export interface CostInput {
   readonly deadlines: DeadlineWatch;
   readonly workload: WorkloadOptions;
   readonly prices: Prices;
-  readonly reads: ReadOptions;
+  readonly reads: typeof READS_DEFAULT;
   readonly workerBytesPerSecond: number;
   readonly days: number;
 }

@@ -3,7 +3,6 @@ import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { type Figures, figuresOf } from './cost.ts';
 import { Fleet, WORKER_BYTES_PER_SECOND } from './fleet.ts';
 import { type JobCounts, type Sample } from './measures.ts';
-import type { SimOptions } from './options.ts';
 import type { Variant } from './variants.ts';
 
 export interface VariantResult extends Variant {
@@ -12,7 +11,9 @@ export interface VariantResult extends Variant {
   readonly samples: readonly Sample[];
 }
 
-export type ResultInput = Pick<SimOptions, 'workload' | 'prices' | 'reads' | 'days' | 'seed'>;
+export type ResultInput = Pick<Parameters<typeof figuresOf>[0], 'workload' | 'prices' | 'reads' | 'days'> & {
+  readonly seed: number;
+};
 
 export interface SimResult extends ResultInput {
   readonly command: string;

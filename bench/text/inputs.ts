@@ -1,4 +1,4 @@
-/** The files of `npm run bench:text`: the same rows as CSV, JSON lines, an array, records and lines of 1 KiB. */
+/** The files that are measured: the same rows as CSV, JSON lines, an array, records and lines of 1 KiB. */
 import { closeSync, existsSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { SeededRandom } from '../../src/base/random.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { recordGroups, recordPool } from '../../src/products/load/records.ts';
-import { takeTurns, type Session, type Setting, type Target, type Workload } from '../workload.ts';
+import { takeTurns, type Session, type Setting, type Target, type Values, type Workload } from '../workload.ts';
 import { openStream, type RecordSize } from './sizes.ts';
 
 const BYTES = 512 * MIB;
@@ -56,27 +56,18 @@ async function prepare(setting: Setting, recordBytes: number): Promise<Session> 
   await store.flush();
   const path = join(setting.dir, 'plain-records');
   writePlain(path, groups, calls);
+  const valuesOf = (readBatches: number, reused = readBatches, read = readBatches): Values => {
+    return { readBatches, 'readBatches bytes': readBatches * recordBytes, 'reused bytes': reused * recordBytes, read };
+  };
   return {
     round: takeTurns(
-      () => {
-        const rate = count / timed(() => scanPlain(path, recordBytes), count);
-        return {
-          readBatches: rate,
-          'readBatches bytes': rate * recordBytes,
-          'reused bytes': rate * recordBytes,
-          read: rate,
-        };
-      },
+      async () => valuesOf(count / (await timed(() => scanPlain(path, recordBytes), count))),
       async () => {
-        const byBatches = count / (await timedAsync(() => scanBatches(stream, false), count * recordBytes));
-        const reused = count / (await timedAsync(() => scanBatches(stream, true), count * recordBytes));
-        const byRecords = count / (await timedAsync(() => scanRecords(stream), count * recordBytes));
-        return {
-          readBatches: byBatches,
-          'readBatches bytes': byBatches * recordBytes,
-          'reused bytes': reused * recordBytes,
-          read: byRecords,
-        };
+        const rateOf = async (scan: () => Promise<number>): Promise<number> =>
+          count / (await timed(scan, count * recordBytes));
+        const byBatches = await rateOf(() => scanBatches(stream, false));
+        const reused = await rateOf(() => scanBatches(stream, true));
+        return valuesOf(byBatches, reused, await rateOf(() => scanRecords(stream)));
       },
     ),
     close: () => store.close(),
@@ -116,18 +107,9 @@ function scanPlain(path: string, recordBytes: number): number {
 }
 
 /** Seconds that `work` takes; throws unless it returns what it has to. */
-function timed(work: () => number, expected: number): number {
+async function timed(work: () => number | Promise<number>, expected: number): Promise<number> {
   const begun = performance.now();
-  requireEqual(work(), expected);
-  return (performance.now() - begun) / 1_000;
-}
-
-async function timedAsync(work: () => Promise<number>, expected: number): Promise<number> {
-  const begun = performance.now();
-  requireEqual(await work(), expected);
-  return (performance.now() - begun) / 1_000;
-}
-
-function requireEqual(found: number, expected: number): void {
+  const found = await work();
   if (found !== expected) throw new Error(`the scan found ${found} instead of ${expected}`);
+  return (performance.now() - begun) / 1_000;
 }

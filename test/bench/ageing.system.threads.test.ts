@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { measure } from '../../bench/ageing/measure.ts';
-import { parseAgeingOptions } from '../../bench/ageing/options.ts';
+import { command } from '../../bench/ageing/main.ts';
+import { parseFlags } from '../../bench/options.ts';
+import { CHECKOUT } from '../../bench/paths.ts';
 import { ageingText } from '../../bench/ageing/output.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 
 test('the ageing benchmark lets time pass, counts runs, and judges the oldest store', async (t) => {
   const directory = temporaryDirectory();
   t.after(() => directory.remove());
-  const options = parseAgeingOptions(['--streams', '20', '--dir', directory.path]);
+  const options = { shape: 'even', streams: 20, perRound: 20, checkout: CHECKOUT, dir: directory.path } as const;
   const result = await measure({ ...options, engine: 'millrace', readings: 3 });
   // A round that begins as the flush timer ends may share the previous one's slot.
   assert.ok([40, 60].includes(result.peakRuns!), `${result.peakRuns} runs`);
@@ -24,7 +26,7 @@ test('the ageing benchmark lets time pass, counts runs, and judges the oldest st
 });
 
 test('the ageing benchmark names a wrong option', () => {
-  for (const option of ['--shape', '--engines', '--readings', '--streams', '--per-round', '--samples']) {
-    assert.throws(() => parseAgeingOptions([option, 'x']), new RegExp(`${option} must be`));
+  for (const option of ['--shape', '--engines', '--readings', '--streams', '--per-round', '--rounds']) {
+    assert.throws(() => parseFlags(command.flags, [option, 'x']), new RegExp(`${option} must be`));
   }
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { compare, comparisonText } from '../../bench/check.ts';
+import { compare, comparisonText } from '../../bench/engine/check.ts';
 import type { FigureResult } from '../../bench/results.ts';
 import { figure, resultsOf } from './fixture.ts';
 

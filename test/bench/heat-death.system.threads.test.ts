@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { measuresOf, promisesOf, type VariantResult } from '../../bench/heat-death/figures.ts';
-import { parseHeatDeathOptions } from '../../bench/heat-death/options.ts';
+import { command } from '../../bench/heat-death/main.ts';
+import { parseFlags } from '../../bench/options.ts';
 import { heatDeathPage } from '../../bench/heat-death/page.ts';
 import { runScenario } from '../../bench/heat-death/scenario.ts';
 import { SCENARIO, VARIANTS } from '../../bench/heat-death/variants.ts';
@@ -59,15 +60,13 @@ test('one commit between two deltas leads to the same log as hundreds', () => {
 
 test('the report is one file with its plots in it', async () => {
   const variants = await resultsOf(30, 64 * MIB);
-  const page = heatDeathPage({ command: 'npm run bench:heat-death -- --quick', scenario: SCENARIO, variants });
+  const page = heatDeathPage({ command: 'npm run bench -- heat-death --quick', scenario: SCENARIO, variants });
   assert.ok(page.includes('<svg') && page.includes('Effect of each mechanism'));
   assert.doesNotMatch(page, /(src|href)=|url\(|@import/);
 });
 
 test('options of the command line are checked', () => {
-  assert.equal(parseHeatDeathOptions([]).seconds, 7 * 86_400);
-  assert.equal(parseHeatDeathOptions(['--quick']).seconds, 7_200);
-  assert.equal(parseHeatDeathOptions(['--days', '0.5', '--json', '-']).seconds, 43_200);
-  for (const days of ['0', '-1', 'x', '1000']) assert.throws(() => parseHeatDeathOptions([`--days=${days}`]), /--days/);
-  assert.throws(() => parseHeatDeathOptions(['--nothing']));
+  const daysOf = (...args: string[]): unknown => parseFlags(command.flags, args)['days'];
+  assert.deepEqual([daysOf(), daysOf('--days', '0.5', '--json', '-')], [7, 0.5]);
+  for (const days of ['0', '-1', 'x', '1000']) assert.throws(() => daysOf(`--days=${days}`), /--days must be/);
 });

@@ -1,18 +1,10 @@
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { quick, SCENARIOS } from '../../bench/load/scenarios.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
-import { programAt } from '../../bench/paths.ts';
-
-const MAIN = programAt('load/main.js');
-
-function run(...args: readonly string[]): { code: number | null; stdout: string; stderr: string } {
-  const { status, stdout, stderr } = spawnSync(process.execPath, [MAIN, ...args], { encoding: 'utf8' });
-  return { code: status, stdout, stderr };
-}
+import { bench } from './command.ts';
 
 suite('the load tests', () => {
   test('have names of their own and a quick form', () => {
@@ -22,8 +14,9 @@ suite('the load tests', () => {
   });
 
   test('a name that is none is a usage error that says so', () => {
-    const { code, stderr } = run('--only', 'nothing');
-    assert.deepEqual([code, stderr], [2, 'npm run bench:load: no test has nothing in its name\n']);
+    const { code, stderr } = bench(['load', '--only', 'nothing']);
+    assert.equal(code, 2);
+    assert.match(stderr, /^npm run bench -- load: nothing has nothing in its name: steady, /);
   });
 
   test('a quick one leaves its page, its figures and a page that leads there', (t) => {
@@ -33,13 +26,13 @@ suite('the load tests', () => {
       directory.remove();
     });
     const out = join(path, 'out');
-    const { code, stdout, stderr } = run('--quick', '--only', 'steady', '--dir', path, '--out', out);
+    const { code, stdout, stderr } = bench(['load', '--quick', '--only', 'steady', '--dir', path, '--out', out]);
     if (/is memory/.test(stderr)) {
       t.skip('the directory for temporary files is kept in memory');
       return;
     }
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^test +records\/s[^]*\nsteady +\d/);
+    assert.match(stdout, /^test +records\/s[^]*\nsteady +\d/m);
     assert.ok(existsSync(join(out, 'steady.html')) && existsSync(join(out, 'steady.json')));
     assert.match(readFileSync(join(out, 'index.html'), 'utf8'), /href="steady\.html"/);
   });

@@ -1,32 +1,42 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { parseBenchOptions, parseSize } from '../../bench/options.ts';
-import { WORKLOADS } from '../../bench/workloads.ts';
+import { command } from '../../bench/engine/main.ts';
+import { parseFlags } from '../../bench/options.ts';
+import { WORKLOADS } from '../../bench/engine/workloads.ts';
+
+const parse = (...args: string[]): Record<string, unknown> => parseFlags(command.flags, args);
 
 suite('options', () => {
   test('a quick run is small in every respect', () => {
-    const quick = parseBenchOptions(['--quick']);
-    const full = parseBenchOptions([]);
-    assert.ok(quick.rounds < full.rounds);
-    assert.ok(quick.sustainedBytes < full.sustainedBytes);
-    assert.equal(quick.ballastBytes, 0);
+    const sizes = ({ rounds, size, ballastBytes, repeats }: Record<string, unknown>) => [
+      rounds,
+      size,
+      ballastBytes,
+      repeats,
+    ];
+    assert.deepEqual(sizes(parse()), [7, 8e9, 64 * 2 ** 30, 2]);
+    assert.deepEqual(sizes(parse('--quick')), [2, 256 * 2 ** 20, 0, 0]);
   });
 
   test('what is asked for outweighs quick', () => {
-    const { rounds, sustainedBytes } = parseBenchOptions(['--quick', '--rounds', '9', '--size', '1GB']);
-    assert.deepEqual([rounds, sustainedBytes], [9, 1e9]);
+    const { rounds, size } = parse('--quick', '--rounds', '9', '--size', '1GB');
+    assert.deepEqual([rounds, size], [9, 1e9]);
   });
 
   test('names are separated by commas or options', () => {
-    assert.deepEqual(parseBenchOptions(['--only', 'a,b', '--only', 'c']).only, ['a', 'b', 'c']);
+    assert.deepEqual(parse('--only', 'a,b', '--only', 'c')['only'], ['a', 'b', 'c']);
   });
 
-  test('sizes have units; what is none is refused with its name', () => {
-    assert.equal(parseSize('size', '1.5kB', 0), 1_500);
-    assert.equal(parseSize('size', undefined, 7), 7);
-    assert.throws(() => parseSize('size', 'much', 0), /--size must be a size/);
-    assert.throws(() => parseBenchOptions(['--rounds', '0']), /--rounds must be a positive integer/);
-    assert.throws(() => parseBenchOptions(['--fast']), /--fast/);
+  test('sizes have units, and some values may be 0', () => {
+    const { size, ballastBytes, repeats } = parse('--size', '1.5kB', '--ballast', '0', '--repeats', '0');
+    assert.deepEqual([size, ballastBytes, repeats], [1_500, 0, 0]);
+  });
+
+  test('a wrong value is refused with the name of its flag', () => {
+    assert.throws(() => parse('--size', 'much'), /--size must be a size/);
+    assert.throws(() => parse('--rounds', '0'), /--rounds must be a positive integer/);
+    for (const repeats of ['-1', '', '1.5']) assert.throws(() => parse(`--repeats=${repeats}`), /--repeats must be/);
+    assert.throws(() => parse('--fast'), /--fast/);
   });
 });
 

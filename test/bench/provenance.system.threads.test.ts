@@ -5,8 +5,8 @@ import { commandOf, millraceVersion } from '../../bench/provenance.ts';
 suite('the provenance of a run', () => {
   test('has a command that a shell splits into the same words', () => {
     assert.equal(
-      commandOf('bench', ['--only', 'a,b', '--dir', "it's here"]),
-      "npm run bench -- --only a,b --dir 'it'\\''s here'",
+      commandOf(['engine', '--only', 'a,b', '--dir', "it's here"]),
+      "npm run bench -- engine --only a,b --dir 'it'\\''s here'",
     );
   });
 

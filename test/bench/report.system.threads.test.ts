@@ -1,16 +1,15 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
-import { resultsText } from '../../bench/output.ts';
+import { resultsText } from '../../bench/engine/output.ts';
 import { peerResultsText } from '../../bench/peers/output.ts';
 import { AGAINST } from '../../bench/peers/peer.ts';
 import { reportPage } from '../../bench/report/page.ts';
 import { PEER_RESULTS_VERSION, type PeerResults, type PeerWorkloadResult } from '../../bench/peers/results.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { figure, resultsOf } from './fixture.ts';
-import { programAt } from '../../bench/paths.ts';
+import { bench } from './command.ts';
 
 function workload(name: string, rate: number[], p99: number[]): PeerWorkloadResult {
   return {
@@ -34,7 +33,7 @@ const peers: PeerResults = {
   ...resultsOf([]),
   version: PEER_RESULTS_VERSION,
   kind: 'peers',
-  command: 'npm run bench:peers --',
+  command: 'npm run bench -- peers',
   seconds: 1.5,
   minutes: 20,
   absent: [{ name: 'remote', reason: 'remote-server is not installed' }],
@@ -109,9 +108,7 @@ suite('the report', () => {
     const directory = temporaryDirectory();
     t.after(() => directory.remove());
     const report = (...args: string[]): string => {
-      const entry = programAt('report.js');
-      const path = execFileSync(process.execPath, [entry, ...args], { cwd: directory.path, stdio: 'pipe' });
-      return readFileSync(String(path).trim(), 'utf8');
+      return readFileSync(bench(['report', ...args], directory.path).stdout.trim(), 'utf8');
     };
     assert.match(report(), /This is the published run/);
     writeFileSync(join(directory.path, '.data', 'millrace-peers.json'), JSON.stringify(peers));
@@ -148,7 +145,7 @@ suite('the report', () => {
       ]) {
         assert.equal(output.includes('NOISY RUN: steal time stayed above 5% in burst'), noisy.length > 0);
         assert.match(output, /at most 27\.0%/);
-        assert.match(output, /npm run bench(:peers)? --/);
+        assert.match(output, /npm run bench --/);
       }
     }
   });

@@ -3,9 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import { resultsText } from '../../bench/output.ts';
-import { ratioOf, readResults, samplesOf, verdictOf, writeResults } from '../../bench/results.ts';
+import { resultsText } from '../../bench/engine/output.ts';
+import { ratioOf, readResults, samplesOf, verdictOf } from '../../bench/results.ts';
 import { figure, resultsOf, targeted } from './fixture.ts';
+import { writeJson } from '../../bench/output.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'millrace-bench-results-'));
 after(() => {
@@ -50,7 +51,7 @@ suite('results files', () => {
   test('are read as they were written', () => {
     const path = join(dir, 'results.json');
     const results = resultsOf([figure()]);
-    writeResults(path, results);
+    writeJson(path, results);
     assert.deepEqual(readResults(path), results);
   });
 
@@ -79,10 +80,9 @@ suite('the table', () => {
     assert.match(text, /burst +CPU time per million records /);
   });
 
-  test('names workloads that failed, and quick runs', () => {
+  test('names workloads that failed', () => {
     const failed = { name: 'scan', what: 'reads', floor: 'reads', figures: [], failure: 'no room', seconds: 1 };
-    const text = resultsText(resultsOf([], { workloads: [failed], quick: true }));
+    const text = resultsText(resultsOf([], { workloads: [failed] }));
     assert.match(text, /scan failed: no room/);
-    assert.match(text, /its figures are meaningless/);
   });
 });

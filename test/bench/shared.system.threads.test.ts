@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { measure } from '../../bench/shared/measure.ts';
-import { parseSharedOptions } from '../../bench/shared/options.ts';
+import { command } from '../../bench/shared/main.ts';
+import { parseFlags } from '../../bench/options.ts';
 import { sharedText } from '../../bench/shared/output.ts';
 import type { Sample } from '../../bench/shared/scenario.ts';
 import { ONLY_IF_LONG } from '../support/length.ts';
@@ -48,6 +49,6 @@ test('inline commits are judged beside INSERT and another build, without the req
 
 test('the benchmark of shared stores names a wrong option', () => {
   for (const option of ['--rounds', '--seconds', '--warm-up', '--writers']) {
-    assert.throws(() => parseSharedOptions([option, 'x']), new RegExp(`${option} must be`));
+    assert.throws(() => parseFlags(command.flags, [option, 'x']), new RegExp(`${option} must be`));
   }
 });

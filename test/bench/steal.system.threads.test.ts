@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { parseRepeats } from '../../bench/options.ts';
 import { quietRound, stealBetween, stealText, summariseSteal } from '../../bench/steal.ts';
 
 /** Each attempt loses so many of 100 ticks, and measures its own index. */
@@ -43,13 +42,5 @@ suite('steal time', () => {
       { name: 'c' },
     ];
     assert.deepEqual(summariseSteal(parts), { highest: 0.2, repeats: 4, noisy: ['b'] });
-  });
-
-  test('has a bound on repeats that can be set', () => {
-    assert.deepEqual(
-      [parseRepeats(undefined, false), parseRepeats(undefined, true), parseRepeats('0', false)],
-      [2, 0, 0],
-    );
-    assert.throws(() => parseRepeats('-1', false), /--repeats must be/);
   });
 });

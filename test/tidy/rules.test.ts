@@ -124,7 +124,7 @@ suite('ranks', () => {
   test('the engine knows neither workers nor tests nor benchmarks', () => {
     assert.equal(rankCheck('src/store/store.ts', '../../workers/wal.worker.ts'), 1);
     assert.equal(rankCheck('src/store/store.ts', '../../test/model/oracle.ts'), 1);
-    assert.equal(rankCheck('src/store/store.ts', '../../bench/start.ts'), 1);
+    assert.equal(rankCheck('src/store/store.ts', '../../bench/main.ts'), 1);
     assert.equal(rankCheck('src/segment/writer.ts', '../../wasm/lz4.ts'), 1);
   });
 
@@ -309,8 +309,8 @@ suite('documents', () => {
     const paths = ['src/wal/writer.ts'];
     assert.deepEqual(missingFiles(page('`src/wal/`, `src/wal`, `src/wal/writer.ts` and `writer.ts`'), paths), []);
     assert.equal(missingFiles(page('`src/wal/reader.ts`, `src/segment/` and `reader.ts`'), paths).length, 3);
-    assert.deepEqual(missingScripts(page('`npm run bench:load -- --quick`'), ['bench:load']), []);
-    assert.equal(missingScripts(page('run `npm run bench`'), ['bench:load']).length, 1);
+    assert.deepEqual(missingScripts(page('`npm run test:kill -- --quick`'), ['test:kill']), []);
+    assert.equal(missingScripts(page('run `npm run bench`'), ['test:kill']).length, 1);
   });
 
   test('a link to nothing is found, links to files, folders and elsewhere are not', () => {

@@ -3,30 +3,10 @@ import { join } from 'node:path';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
 import type { Peer, PeerOptions, PeerWriter } from '../peer.ts';
-import { sqliteService } from '../services/sqlite.ts';
+import { type Database, sqliteService } from '../services/sqlite.ts';
 
 /** What is used of the package. */
 export type Sqlite = new (path: string) => Database;
-
-export interface Database {
-  pragma(text: string): unknown;
-  exec(text: string): void;
-  prepare(text: string): Statement;
-  transaction<Arguments extends unknown[]>(work: (...given: Arguments) => void): (...given: Arguments) => void;
-  close(): void;
-}
-
-export interface Statement {
-  pluck(): { get(...values: unknown[]): string | undefined; all(...values: unknown[]): string[] };
-  run(...values: unknown[]): unknown;
-  get(...values: unknown[]): Row | undefined;
-  iterate(...values: unknown[]): Iterable<Row>;
-}
-
-interface Row {
-  readonly sequence: number | null;
-  readonly value: Buffer;
-}
 
 /** One stream is a table by itself; many share one, in the order of arrival, with an index. */
 const SINGLE = 'CREATE TABLE IF NOT EXISTS records (sequence INTEGER PRIMARY KEY, value BLOB NOT NULL)';

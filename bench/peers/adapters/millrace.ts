@@ -11,7 +11,7 @@ import { diskBytes } from '../disk.ts';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { AGAINST, type Peer, type PeerLog, type PeerOptions, type PeerWriter } from '../peer.ts';
 import { millraceService } from '../services/millrace.ts';
-import { CHECKOUT } from '../../paths.ts';
+import { CHECKOUT, entryIn } from '../../paths.ts';
 
 const GUARANTEE = 'on disk: the WAL is synced';
 
@@ -48,11 +48,6 @@ export function millraceIn(checkout: string): Peer {
     openText: textIn(checkout),
     ...servicesIn(checkout),
   };
-}
-
-/** The bundle, as the package has it: loading hundreds of modules in each thread would count as the engine's time. */
-export function entryIn(checkout: string): string {
-  return join(checkout, 'dist', 'bundle', 'index.js');
 }
 
 /** Default options, unless the window comes near the queue's limit: all of it waits while the ring is full. */

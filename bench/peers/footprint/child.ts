@@ -2,42 +2,9 @@
  * The process of one measurement. Until its times and memory are taken, it loads nothing but the engine and has no IPC
  * channel: a built-in module that the harness had loaded would be free for the engine.
  */
-import type { PeerValues } from '../child.ts';
-import { type Engine, load, type NamedStreams } from './engines.ts';
-
-export type Step = 'bare' | 'open' | 'create' | 'hold' | 'reopen' | 'burst' | 'single' | FixedStep | MemoryStep;
-type FixedStep = 'in-turn' | 'temporary' | 'ingest';
-type MemoryStep =
-  | 'trickle'
-  | 'devices'
-  | 'inbox'
-  | 'flood'
-  | 'open-stores'
-  | 'two-stores'
-  | 'closed-stores'
-  | 'idle-writer'
-  | 'busy-writer'
-  | 'kafka';
-
-/** What a workload sets for all of its runs. */
-export interface Conditions {
-  /** `MILLRACE_MEMORY`. Default `none`, so that a container's limit changes no figure. */
-  readonly budget?: string;
-  /** How long the load lasts, or may last. The timeout is longer by this. */
-  readonly seconds?: number;
-  /** What each store is filled with. */
-  readonly bytes?: number;
-  /** Does not wait for compaction, which looks for work only every ten seconds. */
-  readonly hurried?: boolean;
-}
-
-export interface FootprintJob extends Conditions {
-  readonly step: Step;
-  readonly engine: Engine;
-  readonly dir: string;
-  /** Streams, or the records of `burst` and `single`. A step that measures memory under load says what it counts. */
-  readonly count: number;
-}
+import type { Values } from '../../workload.ts';
+import { load, type NamedStreams } from './engines.ts';
+import type { FootprintJob, Step } from './job.ts';
 
 const VALUE = Buffer.from(JSON.stringify({ type: 'created', note: '.'.repeat(72) }));
 /** Streams that are created together. */
@@ -52,7 +19,7 @@ const COLLECTION_PAUSE = 50;
 
 const job = JSON.parse(process.argv[2]!) as FootprintJob;
 const handles: unknown[] = [];
-const steps: Record<Step, () => Promise<PeerValues>> = {
+const steps: Record<Step, () => Promise<Values>> = {
   bare: async () => ({ rss: await settledRss() }),
   open,
   create,
@@ -77,7 +44,7 @@ const steps: Record<Step, () => Promise<PeerValues>> = {
 const values = await steps[job.step]();
 process.stdout.write(JSON.stringify(values));
 
-async function open(): Promise<PeerValues> {
+async function open(): Promise<Values> {
   const [begun, used] = [now(), cpuTime()];
   const openIn = await load(job.engine);
   const loaded = now();
@@ -93,7 +60,7 @@ async function open(): Promise<PeerValues> {
   return { time: acknowledged - begun, loadedTime: acknowledged - loaded, cpu, rss, disk, ...flushed };
 }
 
-async function create(): Promise<PeerValues> {
+async function create(): Promise<Values> {
   const store = await (await load(job.engine))(job.dir);
   await store.append(['first'], VALUE);
   const before = await idleBytes(store);
@@ -110,7 +77,7 @@ async function create(): Promise<PeerValues> {
   return { time, cpu, live, peak: peakBytes() };
 }
 
-async function reopen(): Promise<PeerValues> {
+async function reopen(): Promise<Values> {
   const [begun, used] = [now(), cpuTime()];
   const store = await (await load(job.engine))(job.dir);
   const value = await store.first(nameOf(job.count - 1));

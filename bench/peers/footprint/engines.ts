@@ -1,5 +1,5 @@
 /**
- * Named streams in each engine. The adapters of `bench:peers` number their streams and hold them all, and they load
+ * Named streams in each engine. The adapters of the comparison number their streams and hold them all, and they load
  * modules of their own: this file must import nothing but types, see child.ts.
  */
 import type * as Millrace from '../../../src/index.ts';

@@ -4,8 +4,8 @@ import type * as Millrace from '../../../src/index.ts';
 import { KIB } from '../../../src/limits/limits.ts';
 import { runClosedLoop } from '../../closed-loop.ts';
 import { percentile, spreadOf } from '../../statistics.ts';
-import type { PeerValues } from '../child.ts';
-import type { FootprintJob } from './child.ts';
+import type { Values } from '../../workload.ts';
+import type { FootprintJob } from './job.ts';
 
 const WINDOW = 4_096;
 const TIMED_EVERY = 16;
@@ -13,7 +13,7 @@ const LATER_BURSTS = 3;
 
 type Append = (index: number) => Promise<number>;
 
-export function burst(job: FootprintJob): Promise<PeerValues> {
+export function burst(job: FootprintJob): Promise<Values> {
   const { count } = job;
   return inNewStore(job, async (append) => {
     const rates: number[] = [];
@@ -28,17 +28,14 @@ export function burst(job: FootprintJob): Promise<PeerValues> {
   });
 }
 
-export function single(job: FootprintJob): Promise<PeerValues> {
+export function single(job: FootprintJob): Promise<Values> {
   return inNewStore(job, async (append) => {
     const { latencies } = await runClosedLoop({ window: 1, count: job.count, append });
     return { p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), max: percentile(latencies, 1) };
   });
 }
 
-async function inNewStore(
-  { engine, dir }: FootprintJob,
-  run: (append: Append) => Promise<PeerValues>,
-): Promise<PeerValues> {
+async function inNewStore({ engine, dir }: FootprintJob, run: (append: Append) => Promise<Values>): Promise<Values> {
   // Made first: time between the open and the first append would let the store grow unmeasured.
   const pool = recordPool(KIB);
   const { open } = (await import(engine.entry)) as typeof Millrace;

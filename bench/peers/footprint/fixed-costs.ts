@@ -3,14 +3,14 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { PeerValues } from '../child.ts';
-import type { FootprintJob } from './child.ts';
+import type { Values } from '../../workload.ts';
+import type { FootprintJob } from './job.ts';
 import { load } from './engines.ts';
 
 const PRINT_USAGE = 'data:text/javascript,process.on("exit",()=>console.log(JSON.stringify(process.cpuUsage())))';
 
 /** The first store warms the process up, and `count` more are measured. */
-export async function storesInTurn({ engine, dir, count, step }: FootprintJob, value: Buffer): Promise<PeerValues> {
+export async function storesInTurn({ engine, dir, count, step }: FootprintJob, value: Buffer): Promise<Values> {
   process.env['TMPDIR'] = dir;
   const open = await load(step === 'temporary' ? { ...engine, options: { dir: undefined, temporary: true } } : engine);
   const [first, ...dirs] = Array.from({ length: 1 + count }, (_, index) => join(dir, String(index)));
@@ -27,7 +27,7 @@ export async function storesInTurn({ engine, dir, count, step }: FootprintJob, v
 }
 
 /** The whole process of the second of two commands. The first warms the caches up. */
-export function ingestLine({ engine, dir }: FootprintJob, value: Buffer): PeerValues {
+export function ingestLine({ engine, dir }: FootprintJob, value: Buffer): Values {
   const command = ['--import', PRINT_USAGE, fileURLToPath(new URL('cli.js', engine.entry)), 'ingest'];
   // With extra certificates, Node parses all its own as it starts.
   const env = { ...process.env, TMPDIR: dir, NODE_EXTRA_CA_CERTS: undefined };

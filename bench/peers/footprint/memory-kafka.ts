@@ -10,8 +10,8 @@ import { recordPool } from '../../../src/products/load/records.ts';
 import type { StoreStats } from '../../../src/index.ts';
 import { KIB } from '../../../src/limits/limits.ts';
 import { runClosedLoop } from '../../closed-loop.ts';
-import type { PeerValues } from '../child.ts';
-import type { FootprintJob } from './child.ts';
+import type { Values } from '../../workload.ts';
+import type { FootprintJob } from './job.ts';
 import { peakOf } from './peak.ts';
 
 const TOPIC = 'prices';
@@ -37,7 +37,7 @@ interface Addresses {
 }
 
 /** `count` is the bytes of the values. */
-export async function serveKafka(job: FootprintJob): Promise<PeerValues> {
+export async function serveKafka(job: FootprintJob): Promise<Values> {
   const { engine, dir } = job;
   const command = [fileURLToPath(new URL('cli.js', engine.entry)), 'serve', join(dir, 'store'), '--json'];
   const listeners = ['--host', '127.0.0.1', '--port', '0', '--kafka', '0'];
@@ -59,7 +59,7 @@ export async function serveKafka(job: FootprintJob): Promise<PeerValues> {
   }
 }
 
-async function measure(pid: number, { url, kafka }: Addresses, job: FootprintJob): Promise<PeerValues> {
+async function measure(pid: number, { url, kafka }: Addresses, job: FootprintJob): Promise<Values> {
   const records = Math.ceil(job.count / KIB);
   const stats = async (): Promise<StoreStats> => (await (await fetch(`${url}/v1/stats`)).json()) as StoreStats;
   const keys = Math.min(KEYS_MAX, Math.ceil(records / RECORDS_PER_KEY_MIN));

@@ -1,7 +1,6 @@
 /** The workloads that measure peak RSS under load. */
-import type { Step } from './child.ts';
 import type { Engine } from './engines.ts';
-import type { Workload } from './plan.ts';
+import type { Step, Workload } from './job.ts';
 
 export interface MemorySizes {
   readonly trickleSeconds: number;

@@ -10,7 +10,7 @@ import type * as Millrace from '../../../src/index.ts';
 import { runClosedLoop } from '../../closed-loop.ts';
 import { FastClock, untilIdle } from '../../fast-clock.ts';
 import { betterSqlite3 } from '../adapters/better-sqlite3.ts';
-import type { PeerValues } from '../child.ts';
+import type { Values } from '../../workload.ts';
 import { HandlerServer } from '../http/server.ts';
 import { startWrk, WRK } from '../http/wrk.ts';
 import { messagePool, realMessages } from '../messages.ts';
@@ -18,7 +18,7 @@ import { absenceOf } from '../servers/program.ts';
 import { type Handler, Service } from '../services/handlers.ts';
 import { millraceService } from '../services/millrace.ts';
 import type { ServiceStore } from '../services/service.ts';
-import type { FootprintJob } from './child.ts';
+import type { FootprintJob } from './job.ts';
 import type { Engine } from './engines.ts';
 import { peakOf } from './peak.ts';
 import { programAt } from '../../paths.ts';
@@ -42,11 +42,11 @@ const PAUSE = 1_800_000;
 interface Opened {
   readonly service: ServiceStore;
   /** Of millrace: its background work so far. */
-  readonly work?: () => PeerValues;
+  readonly work?: () => Values;
 }
 
 /** `count` is the seconds. */
-export async function trickle({ engine, dir, count }: FootprintJob): Promise<PeerValues> {
+export async function trickle({ engine, dir, count }: FootprintJob): Promise<Values> {
   const opened = await openService(engine, dir);
   const append = await appenderOf(opened.service, STREAMS);
   await paced([append], TRICKLE_RATE, count);
@@ -54,7 +54,7 @@ export async function trickle({ engine, dir, count }: FootprintJob): Promise<Pee
 }
 
 /** `count` is the streams, of which each gets a reading in every round of faked time. */
-export async function devices({ engine, dir, count }: FootprintJob): Promise<PeerValues> {
+export async function devices({ engine, dir, count }: FootprintJob): Promise<Values> {
   const clock = new FastClock();
   const opened = await openService(engine, dir);
   const service = new Service(opened.service, realMessages());
@@ -76,7 +76,7 @@ export async function devices({ engine, dir, count }: FootprintJob): Promise<Pee
 }
 
 /** `count` is the seconds. Not `measureHttp`, which opens a store twice to preallocate its WAL. */
-export async function inbox({ engine, dir, count }: FootprintJob): Promise<PeerValues> {
+export async function inbox({ engine, dir, count }: FootprintJob): Promise<Values> {
   const absence = absenceOf(WRK);
   if (absence !== undefined) throw new Error(absence);
   const server = new HandlerServer();
@@ -90,7 +90,7 @@ export async function inbox({ engine, dir, count }: FootprintJob): Promise<PeerV
 }
 
 /** `count` is the bytes. */
-export async function flood({ engine, dir, count }: FootprintJob): Promise<PeerValues> {
+export async function flood({ engine, dir, count }: FootprintJob): Promise<Values> {
   const opened = await openService(engine, dir);
   const append = await appenderOf(opened.service, 1);
   const records = Math.ceil(count / SMALL_BYTES);
@@ -104,7 +104,7 @@ export async function flood({ engine, dir, count }: FootprintJob): Promise<PeerV
 }
 
 /** `count` is the stores. */
-export async function openStores({ engine, dir, count, seconds }: FootprintJob): Promise<PeerValues> {
+export async function openStores({ engine, dir, count, seconds }: FootprintJob): Promise<Values> {
   const stores: Opened[] = [];
   while (stores.length < count) stores.push(await openService(engine, join(dir, String(stores.length))));
   const pool = messagePool(SMALL_BYTES);
@@ -114,7 +114,7 @@ export async function openStores({ engine, dir, count, seconds }: FootprintJob):
 }
 
 /** `count` is the stores. */
-export async function closedStores({ engine, dir, count, bytes }: FootprintJob): Promise<PeerValues> {
+export async function closedStores({ engine, dir, count, bytes }: FootprintJob): Promise<Values> {
   const records = recordGroups(recordPool(LARGE_BYTES), Math.ceil(bytes! / LARGE_BYTES))[0]!;
   for (let index = 0; index < count && engine.kind !== 'none'; index += 1) {
     const place = join(dir, String(index));
@@ -127,7 +127,7 @@ export async function closedStores({ engine, dir, count, bytes }: FootprintJob):
 }
 
 /** This process is the writer, and the figure is the reader's. `count` is the megabytes that a busy one appends. */
-export async function besideWriter({ step, engine, dir, count }: FootprintJob): Promise<PeerValues> {
+export async function besideWriter({ step, engine, dir, count }: FootprintJob): Promise<Values> {
   const store = await openMillrace(engine, dir);
   await (await store.stream('settings')).append('rarely changes');
   await store.flush();
@@ -162,7 +162,7 @@ async function openService(engine: Engine, dir: string): Promise<Opened> {
   if (engine.kind === 'none') return { service: noStore() };
   if (engine.kind !== 'millrace') return { service: await betterSqlite3.openService!(dir) };
   const store = await openMillrace(engine, dir);
-  const work = (): PeerValues => {
+  const work = (): Values => {
     const { flush, compaction } = store.stats();
     return { segments: flush!.segments, jobs: Object.values(compaction!.jobs).reduce((sum, jobs) => sum + jobs, 0) };
   };
@@ -206,7 +206,7 @@ async function paced(handlers: readonly Handler[], rate: number, seconds: number
 }
 
 /** The work is that of the first store, without its closing flush. The peak includes that flush. */
-async function finish(stores: readonly Opened[]): Promise<PeerValues> {
+async function finish(stores: readonly Opened[]): Promise<Values> {
   const work = stores[0]!.work?.();
   for (const { service } of stores) await service.close();
   return { peak: peakOf(process.pid), ...work };

@@ -3,7 +3,7 @@ import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { significant } from '../../../src/products/report/format.ts';
 import { formatValue } from '../../format.ts';
 import { spreadOf } from '../../statistics.ts';
-import type { Step } from './child.ts';
+import type { Step } from './job.ts';
 import { MEMORY_FULL, NO_STORE } from './memory-plan.ts';
 import { STREAMS_DEFAULT } from './plan.ts';
 import type { Series } from './rounds.ts';

@@ -1,105 +1,52 @@
-/** The command line of `npm run bench:footprint`, and the runs that it asks for. */
+/** The command line, and the runs that it asks for. */
 import { pathToFileURL } from 'node:url';
-import { parseArgs } from 'node:util';
-import { parseCount, parseSize, workingDirectory } from '../../options.ts';
-import { entryIn } from '../adapters/millrace.ts';
-import { chosen, parseCheckout, split } from '../options.ts';
+import { checkout, chosen, count, type FlagsOf, names, sizeFrom } from '../../options.ts';
+import { CHECKOUT, entryIn } from '../../paths.ts';
 import { MANIFEST } from '../packages.ts';
-import type { Conditions, Step } from './child.ts';
 import type { Engine } from './engines.ts';
+import type { Phase, Workload } from './job.ts';
 import { MEMORY_FULL, MEMORY_QUICK, memoryWorkloads } from './memory-plan.ts';
-import { CHECKOUT } from '../../paths.ts';
-
-export const FOOTPRINT_HELP = `usage: npm run bench:footprint -- [options]
-
-Measures the disk, memory and start-up time of a small store and of one with many streams, beside lmdb and SQLite.
-On Linux, the memory workloads measure peak RSS under load, in three rounds, or five for memory-devices.
-memory-inbox needs wrk.
-
-  --against <dir>   add the build in another millrace checkout as the reference; the targets on time need 0.1.0,
-                    those of CPU time 0.5.0, and those of memory-devices 0.6.0
-  --only <names>    run these comma-separated workloads: fixed-costs, new-store, idle, max-age, scale, first-appends,
-                    memory-trickle, memory-devices, memory-inbox, memory-budget, memory-open-stores,
-                    memory-closed-stores, memory-reader, memory-kafka; memory runs the last eight
-  --peers <names>   run engines whose name contains one of these: millrace, reference, lmdb, SQLite
-  --streams <n>     streams of scale (default 1000000); idle and max-age have a tenth. Others are not judged
-  --seconds <n>     duration of memory-trickle (default 25). Less is not judged
-  --input <size>    input of memory-kafka (default 2GB). Less is not judged
-  --rounds <n>      at most this many rounds (default 5)
-  --quick           smoke test with tiny sizes; its figures are meaningless
-  --dir <path>      working directory, on a real disk (default .data in the current directory)
-  --json <file>     write all samples as JSON
-`;
 
 export const STREAMS_DEFAULT = 1_000_000;
 /** Of the streams of `scale`. The reference, commit e1abcf2, does not survive a million. */
 const REFERENCE_SHARE = 0.3;
-const ROUNDS_DEFAULT = 5;
-const FULL = { streams: STREAMS_DEFAULT, burst: 131_072, single: 4_000, stores: 30, rounds: ROUNDS_DEFAULT };
+const FULL = { streams: STREAMS_DEFAULT, burst: 131_072, single: 4_000, stores: 30, rounds: 5 };
 const QUICK = { streams: 2_000, burst: 1_024, single: 20, stores: 2, rounds: 1 };
 
-/** Rounds of one step, in which the engines take turns. A `reopen` finds the store of the phase before it. */
-export interface Phase {
-  readonly workload: string;
-  readonly step: Step;
-  readonly rounds: number;
-  readonly runs: readonly { readonly engine: Engine; readonly count: number }[];
-  readonly conditions?: Conditions | undefined;
-}
+type Options = Record<'streams' | 'rounds', number> &
+  Record<'seconds' | 'input', number | undefined> &
+  Record<'only' | 'peers', string[]> & { against: string | undefined };
 
-export interface Workload {
-  readonly name: string;
-  readonly steps: readonly [step: Step, rounds: number, runs: Phase['runs']][];
-  readonly conditions?: Conditions;
-}
+export const FOOTPRINT_FLAGS: FlagsOf<Options> = {
+  against: checkout(
+    'add this build as the reference; the targets on time need 0.1.0, of CPU time 0.5.0, and of memory-devices 0.6.0',
+  ),
+  only: names(
+    'run these workloads: fixed-costs, new-store, idle, max-age, scale, first-appends, memory-trickle, ' +
+      'memory-devices, memory-inbox, memory-budget, memory-open-stores, memory-closed-stores, memory-reader, ' +
+      'memory-kafka; memory runs the last eight',
+  ),
+  peers: names('run engines whose name contains one of these: millrace, reference, lmdb, SQLite'),
+  streams: count(
+    'streams of scale; idle and max-age have a tenth; only the default is judged',
+    FULL.streams,
+    QUICK.streams,
+  ),
+  seconds: count(`duration of memory-trickle; less is not judged (default ${MEMORY_FULL.trickleSeconds})`),
+  input: sizeFrom(MEMORY_QUICK.kafkaBytes, 'at least 2MB')('input of memory-kafka; less is not judged (default 2GB)'),
+  rounds: count('at most this many rounds', FULL.rounds, QUICK.rounds),
+};
 
-export interface Plan {
-  readonly phases: readonly Phase[];
-  readonly streams: number;
-  readonly dir: string;
-  readonly json: string | undefined;
-  readonly quick: boolean;
-  readonly help: boolean;
-}
-
-/** Throws an error that says what is wrong. */
-export function parsePlan(args: readonly string[]): Plan {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      against: { type: 'string' },
-      only: { type: 'string', multiple: true, default: [] },
-      peers: { type: 'string', multiple: true, default: [] },
-      streams: { type: 'string' },
-      seconds: { type: 'string' },
-      input: { type: 'string' },
-      rounds: { type: 'string' },
-      quick: { type: 'boolean', default: false },
-      dir: { type: 'string' },
-      json: { type: 'string' },
-      help: { type: 'boolean', short: 'h', default: false },
-    },
-  });
-  const { quick, json, help } = values;
-  const sizes = { ...(quick ? QUICK : FULL) };
-  if (values.streams !== undefined) sizes.streams = parseCount('streams', values.streams);
-  if (values.rounds !== undefined) sizes.rounds = parseCount('rounds', values.rounds);
+export function phasesOf(options: Options & { quick: boolean }): Phase[] {
+  const { quick, streams, rounds: most } = options;
   const memory = { ...(quick ? MEMORY_QUICK : MEMORY_FULL) };
-  if (values.seconds !== undefined) memory.trickleSeconds = parseCount('seconds', values.seconds);
-  memory.kafkaBytes = parseSize('input', values.input, memory.kafkaBytes);
-  if (memory.kafkaBytes < MEMORY_QUICK.kafkaBytes) throw new Error(`--input must be at least 2MB, got ${values.input}`);
-  const engines = chosen(allEngines(parseCheckout(values.against)), split(values.peers));
-  const workloads = [...allWorkloads(engines, sizes), ...memoryWorkloads(engines, memory)];
-  const phases = chosen(workloads, split(values.only)).flatMap(({ name, steps, conditions }) =>
-    steps.map(([step, rounds, runs]) => ({
-      workload: name,
-      step,
-      rounds: Math.min(rounds, sizes.rounds),
-      runs,
-      conditions,
-    })),
+  memory.trickleSeconds = options.seconds ?? memory.trickleSeconds;
+  memory.kafkaBytes = options.input ?? memory.kafkaBytes;
+  const engines = chosen(allEngines(options.against), options.peers);
+  const atRest = allWorkloads(engines, { ...(quick ? QUICK : FULL), streams, rounds: most });
+  return chosen([...atRest, ...memoryWorkloads(engines, memory)], options.only).flatMap(({ name, steps, conditions }) =>
+    steps.map(([step, rounds, runs]) => ({ workload: name, step, rounds: Math.min(rounds, most), runs, conditions })),
   );
-  return { phases, streams: sizes.streams, dir: workingDirectory(values.dir), json, quick, help };
 }
 
 function allEngines(against: string | undefined): Engine[] {

@@ -1,15 +1,12 @@
 /** Runs a plan, with a new process for each sample. */
-import { execFile } from 'node:child_process';
 import { closeSync, fsyncSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeDirectory } from '../../options.ts';
-import type { PeerValues } from '../child.ts';
-import { rotated } from '../../statistics.ts';
-import type { FootprintJob, Step } from './child.ts';
-import type { Phase } from './plan.ts';
-import { programAt } from '../../paths.ts';
+import { makeDirectory } from '../../paths.ts';
+import { runBareChild } from '../../processes.ts';
+import { inRounds } from '../../rounds.ts';
+import type { Values } from '../../workload.ts';
+import type { FootprintJob, Phase, Step } from './job.ts';
 
-const ENTRY: string = programAt('peers/footprint/child.js');
 const TIMEOUT = 3 * 60_000;
 
 /** The samples of one engine in one phase. */
@@ -18,7 +15,7 @@ export interface Series {
   readonly step: Step;
   readonly engine: string;
   readonly count: number;
-  readonly samples: PeerValues[];
+  readonly samples: Values[];
   failure?: string;
 }
 
@@ -35,19 +32,17 @@ export async function runPhases(
       all.push(series);
       return { series, job: { ...conditions, step, engine, count, dir: join(parent, engine.name) } };
     });
-    for (let round = 1; round <= rounds; round += 1) {
-      progress(`${workload}, ${step}: round ${round} of ${rounds}`);
-      for (const { series, job } of rotated(turns, round)) {
-        const earlier = all.filter((other) => other.workload === workload && other.engine === series.engine);
-        if (earlier.some(({ failure }) => failure !== undefined)) continue;
-        if (step !== 'reopen') empty(job.dir);
-        try {
-          series.samples.push(await runJob(job));
-        } catch (error) {
-          series.failure = (error as Error).message;
-        }
+    await inRounds(turns, rounds, async ({ series, job }, round) => {
+      const earlier = all.filter((other) => other.workload === workload && other.engine === series.engine);
+      if (earlier.some(({ failure }) => failure !== undefined)) return;
+      progress(`${workload}, ${step}: round ${round} of ${rounds}, ${series.engine}`);
+      if (step !== 'reopen') empty(job.dir);
+      try {
+        series.samples.push(await runJob(job));
+      } catch (error) {
+        series.failure = (error as Error).message;
       }
-    }
+    });
   }
   return all;
 }
@@ -60,32 +55,11 @@ function empty(dir: string): void {
   closeSync(file);
 }
 
-/** Not `runChild`, whose IPC channel loads modules into the child. `NODE_OPTIONS` could change the heap's size. */
-function runJob(job: FootprintJob): Promise<PeerValues> {
+/** `NODE_OPTIONS` could change the heap's size. */
+function runJob(job: FootprintJob): Promise<Values> {
   const env = { ...process.env, NODE_OPTIONS: '', MILLRACE_MEMORY: job.engine.budget ?? job.budget ?? 'none' };
   const timeout = TIMEOUT + Math.ceil(job.seconds ?? 0) * 1_000;
   // The Kafka client must live to end its server.
   const killSignal = job.step === 'kafka' ? 'SIGTERM' : 'SIGKILL';
-  const options = { env, timeout, killSignal } as const;
-  return new Promise((resolve, reject) => {
-    const child = execFile(
-      process.execPath,
-      ['--expose-gc', ENTRY, JSON.stringify(job)],
-      options,
-      (error, stdout, stderr) => {
-        process.off('exit', kill);
-        if (error === null) resolve(JSON.parse(stdout) as PeerValues);
-        else if (error.killed === true) reject(new Error(`timed out after ${timeout / 1_000} s`));
-        else
-          reject(
-            new Error(
-              /^(FATAL ERROR|\w*Error\w*)\b.*/m.exec(stderr)?.[0] ?? `ended with ${error.signal ?? error.code}`,
-            ),
-          );
-      },
-    );
-    // Before the scratch directory is removed.
-    const kill = (): void => void child.kill(killSignal);
-    process.prependOnceListener('exit', kill);
-  });
+  return runBareChild('peers/footprint/child.js', job, { env, timeout, killSignal, nodeFlags: ['--expose-gc'] });
 }

@@ -2,7 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { KIB } from '../../../src/limits/limits.ts';
-import type { PeerJob, PeerValues } from '../child.ts';
+import type { Values } from '../../workload.ts';
+import type { PeerJob } from '../job.ts';
 import { realMessages } from '../messages.ts';
 import type { Peer } from '../peer.ts';
 import { processorSeconds } from '../processor.ts';
@@ -18,7 +19,7 @@ export async function measureHttp(
   { openService, preallocate }: Peer,
   name: ServiceName,
   job: Pick<PeerJob, 'dir' | 'streams' | 'window' | 'seconds'>,
-): Promise<PeerValues> {
+): Promise<Values> {
   const server = new HandlerServer();
   const port = await server.listen();
   // A later fork would cost the engine a fault for each page of its memory.

@@ -1,7 +1,7 @@
 /** Makes the syncs of a child process take longer, as on a cloud volume. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { SOURCES } from '../../options.ts';
+import { SOURCES } from '../../paths.ts';
 import { absenceOf } from '../servers/program.ts';
 
 /** Why syncs cannot be slowed here; `undefined` when they can. */

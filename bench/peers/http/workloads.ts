@@ -2,7 +2,7 @@
 import type { Figure } from '../../workload.ts';
 import { absenceOf } from '../servers/program.ts';
 import { SERVICE_RECORD_BYTES } from '../services/workloads.ts';
-import type { PeerWorkload } from '../workloads.ts';
+import type { PeerWorkload } from '../job.ts';
 import { slowSyncsAbsence } from './slow-syncs.ts';
 import { WRK } from './wrk.ts';
 

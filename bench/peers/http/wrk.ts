@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { SOURCES } from '../../options.ts';
+import { SOURCES } from '../../paths.ts';
 import type { ServerProgram } from '../servers/program.ts';
 
 export const WRK: ServerProgram = { name: 'wrk', packageName: 'wrk' };

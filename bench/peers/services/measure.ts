@@ -1,7 +1,7 @@
 /** One timed run of a service. */
 import { KIB } from '../../../src/limits/limits.ts';
 import { type FastClock, untilIdle } from '../../fast-clock.ts';
-import type { PeerValues } from '../child.ts';
+import type { Values } from '../../workload.ts';
 import { realMessages } from '../messages.ts';
 import { processorSeconds } from '../processor.ts';
 import type { RunLength } from '../run-length.ts';
@@ -16,7 +16,7 @@ export async function measureService(
   store: ServiceStore,
   name: ServiceName,
   load: ServiceLoad & RunLength,
-): Promise<PeerValues> {
+): Promise<Values> {
   const service = new Service(store, realMessages());
   const handlers = await service.prepare(name, load);
   const serve = async (share: number): Promise<void> => {
@@ -41,7 +41,7 @@ export async function measureTrickle(
   store: ServiceStore,
   clock: FastClock,
   load: ServiceLoad & RunLength,
-): Promise<PeerValues> {
+): Promise<Values> {
   const service = new Service(store, realMessages());
   const handlers = await service.prepare('trickle', load);
   return measured(store, service, async () => {
@@ -54,7 +54,7 @@ export async function measureTrickle(
 }
 
 /** CPU time and memory include a final flush, so that an engine gains nothing by putting work off. */
-async function measured(store: ServiceStore, service: Service, work: () => Promise<void>): Promise<PeerValues> {
+async function measured(store: ServiceStore, service: Service, work: () => Promise<void>): Promise<Values> {
   const before = { operations: service.operations, processor: processorSeconds({}), time: performance.now() };
   await work();
   const duration = (performance.now() - before.time) / 1_000;

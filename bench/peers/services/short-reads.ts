@@ -1,6 +1,6 @@
 /** The CPU time of millrace's shortest reads, one at a time, through handles that are already open. */
 import type { Store } from '../../../src/index.ts';
-import type { PeerValues } from '../child.ts';
+import type { Values } from '../../workload.ts';
 import { realMessages } from '../messages.ts';
 import { processorSeconds } from '../processor.ts';
 
@@ -8,7 +8,7 @@ const RECORDS = 8;
 /** A `get` is so short that it takes more calls to time it. */
 const GETS_PER_READ = 4;
 
-export async function measureShortReads(store: Store, streams: number, reads: number): Promise<PeerValues> {
+export async function measureShortReads(store: Store, streams: number, reads: number): Promise<Values> {
   const pool = realMessages().map(({ value }) => Buffer.from(value));
   const valueOf = (stream: number, offset: number): Buffer => pool[(stream + offset * streams) % pool.length]!;
   const handles = await Promise.all(Array.from({ length: streams }, (_, stream) => store.stream(`stream-${stream}`)));

@@ -1,8 +1,28 @@
 /** SQLite behind a service: the writes of one turn of the event loop share a transaction. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Database, Statement } from '../adapters/better-sqlite3.ts';
 import { headersOf } from '../messages.ts';
 import type { ServiceStore } from './service.ts';
+
+/** What is used of a database of better-sqlite3. */
+export interface Database {
+  pragma(text: string): unknown;
+  exec(text: string): void;
+  prepare(text: string): Statement;
+  transaction<Arguments extends unknown[]>(work: (...given: Arguments) => void): (...given: Arguments) => void;
+  close(): void;
+}
+
+export interface Statement {
+  pluck(): { get(...values: unknown[]): string | undefined; all(...values: unknown[]): string[] };
+  run(...values: unknown[]): unknown;
+  get(...values: unknown[]): Row | undefined;
+  iterate(...values: unknown[]): Iterable<Row>;
+}
+
+interface Row {
+  readonly sequence: number | null;
+  readonly value: Buffer;
+}
 
 /** `database` has the table for many streams, whose unique index makes every append conditional. */
 export function sqliteService(database: Database): ServiceStore<number> {

@@ -1,6 +1,6 @@
 /** The workloads that use an engine as a service does. Their counts are fixed, because memory grows with the work. */
 import type { Figure } from '../../workload.ts';
-import type { PeerWorkload } from '../workloads.ts';
+import type { PeerWorkload } from '../job.ts';
 
 const COSTS: readonly Figure[] = [
   { name: 'CPU time per operation', unit: 'us', better: 'lower' },

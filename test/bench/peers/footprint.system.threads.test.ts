@@ -3,15 +3,17 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import type { Step } from '../../../bench/peers/footprint/child.ts';
+import type { Step } from '../../../bench/peers/footprint/job.ts';
 import { footprintText } from '../../../bench/peers/footprint/output.ts';
-import { parsePlan, STREAMS_DEFAULT } from '../../../bench/peers/footprint/plan.ts';
+import { FOOTPRINT_FLAGS, phasesOf, STREAMS_DEFAULT } from '../../../bench/peers/footprint/plan.ts';
 import { runPhases, type Series } from '../../../bench/peers/footprint/rounds.ts';
 import { WRK } from '../../../bench/peers/http/wrk.ts';
 import { absenceOf } from '../../../bench/peers/servers/program.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { ONLY_IF_LONG } from '../../support/length.ts';
 import { CHECKOUT } from '../../../bench/paths.ts';
+import { COMMON_FLAGS } from '../../../bench/benchmark.ts';
+import { parseFlags } from '../../../bench/options.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'millrace-bench-footprint-'));
 after(() => {
@@ -19,6 +21,11 @@ after(() => {
 });
 
 const quiet = (): void => undefined;
+
+function parsePlan(args: readonly string[]) {
+  const options = parseFlags({ ...FOOTPRINT_FLAGS, ...COMMON_FLAGS }, args);
+  return { phases: phasesOf(options), streams: options.streams };
+}
 
 function series(workload: string, step: Step, engine: string, count: number, ...samples: Series['samples']): Series {
   return { workload, step, engine, count, samples };

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { OpenLoop } from '../../../bench/peers/open-loop.ts';
-import { parsePeerOptions } from '../../../bench/peers/options.ts';
+import { parsePeerOptions } from '../command.ts';
 import { paceOf } from '../../../bench/peers/pace.ts';
 import { workloadsFor } from '../../../bench/peers/workloads.ts';
 

@@ -6,11 +6,11 @@ import { suite, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { allPeers } from '../../../bench/peers/adapters.ts';
 import { millrace } from '../../../bench/peers/adapters/millrace.ts';
-import type { PeerValues } from '../../../bench/peers/child.ts';
+import type { Values } from '../../../bench/workload.ts';
 import { readPool, writePool } from '../../../bench/peers/corpora.ts';
 import { Followers } from '../../../bench/peers/following.ts';
 import { Producer } from '../../../bench/peers/ingest.ts';
-import { parsePeerOptions } from '../../../bench/peers/options.ts';
+import { parsePeerOptions } from '../command.ts';
 import { ownWorkloads } from '../../../bench/peers/own-workloads.ts';
 import { type Peer, unreadable } from '../../../bench/peers/peer.ts';
 import { bytesOf } from '../../../bench/peers/reading.ts';
@@ -18,7 +18,7 @@ import { readRecordFile, USED_MAX } from '../../../bench/peers/record-file.ts';
 import { warmUp } from '../../../bench/peers/run-length.ts';
 import { jobFor, PEER_WORKLOADS, roundsFor, takesPart } from '../../../bench/peers/workloads.ts';
 import { runChild } from '../../../bench/processes.ts';
-import { rotated } from '../../../bench/statistics.ts';
+import { rotated } from '../../../bench/rounds.ts';
 import { open } from '../../../src/index.ts';
 import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { atEnd } from '../../support/at-end.ts';
@@ -89,7 +89,7 @@ suite('--records', () => {
       ...jobFor(millrace, workload, dir, parsePeerOptions(['--records', pool, ...args])),
       step: workload.kind,
     };
-    return { dir, values: (await runChild('peers/child.js', job, { timeout: 120_000 })) as PeerValues };
+    return { dir, values: await runChild<Values>('peers/child.js', job, { timeout: 120_000 }) };
   }
 
   test('the first 128 MiB are timed in a new store, however short the other workloads are', async (t) => {
@@ -169,8 +169,8 @@ suite('--publish', () => {
   });
 
   test('refuses what would make a run partial', () => {
-    for (const args of [['--quick'], ['--only=topic'], ['--rounds', '2'], ['--records', 'lines']])
-      assert.throws(() => parsePeerOptions(['--publish', ...args]), /must not be combined|needs 3 rounds/);
+    for (const args of [['--quick'], ['--only=topic'], ['--peer-rounds', '2'], ['--records', 'lines']])
+      assert.throws(() => parsePeerOptions(['--publish', ...args]), /must not be combined/);
   });
 });
 

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
-import { entryIn } from '../../../bench/peers/adapters/millrace.ts';
+import { entryIn } from '../../../bench/paths.ts';
 import { buildRelease } from '../../../bench/peers/release.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 

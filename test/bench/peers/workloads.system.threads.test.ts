@@ -4,7 +4,7 @@ import { deflateSync } from 'node:zlib';
 import { allPeers } from '../../../bench/peers/adapters.ts';
 import { openOptions } from '../../../bench/peers/adapters/millrace.ts';
 import { poolOf, REAL_RECORD_BYTES } from '../../../bench/peers/corpora.ts';
-import { parsePeerOptions } from '../../../bench/peers/options.ts';
+import { parsePeerOptions } from '../command.ts';
 import { AGAINST, type PeerLog, unreadable } from '../../../bench/peers/peer.ts';
 import { scanAll } from '../../../bench/peers/reading.ts';
 import { isOver, type RunLength } from '../../../bench/peers/run-length.ts';
@@ -13,12 +13,12 @@ import {
   JUDGED_WORKLOADS,
   lengthText,
   PEER_WORKLOADS,
-  type PeerWorkload,
   roundsFor,
   takesPart,
   workloadsFor,
 } from '../../../bench/peers/workloads.ts';
 import { CHECKOUT } from '../../../bench/paths.ts';
+import type { PeerWorkload } from '../../../bench/peers/job.ts';
 
 const PEERS = allPeers(CHECKOUT);
 

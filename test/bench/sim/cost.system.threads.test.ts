@@ -3,7 +3,8 @@ import { suite, test } from 'node:test';
 import { PRICES_DEFAULT, requestCost } from '../../../bench/sim/prices.ts';
 import { rewriteRequests, scanRequests, writeRequests } from '../../../bench/sim/requests.ts';
 import { survivors } from '../../../bench/sim/rewrite-model.ts';
-import { parsePrices, parseSimOptions } from '../../../bench/sim/options.ts';
+import { parseFlags } from '../../../bench/options.ts';
+import { command } from '../../../bench/sim/main.ts';
 import { MIX, makeStreams, WORKLOAD_DEFAULT } from '../../../bench/sim/workload.ts';
 import { DeadlineWatch } from '../../../bench/sim/deadlines.ts';
 import type { LayoutRun } from '../../../src/compaction/rewrite/layout.ts';
@@ -135,13 +136,16 @@ suite('the watch over deadlines', () => {
 
 suite('the command line of the simulation', () => {
   test('takes prices by name and refuses others', () => {
-    assert.deepEqual(parsePrices('put=0.01,storage=0'), { ...PRICES_DEFAULT, put: 0.01, storage: 0 });
-    assert.throws(() => parsePrices('copy=1'), /--price name must be one of put/);
-    assert.throws(() => parsePrices('put=much'), /--price must be a non-negative number/);
+    assert.deepEqual(parseFlags(command.flags, ['--price', 'put=0.01,storage=0'])['price'], [
+      ['put', 0.01],
+      ['storage', 0],
+    ]);
+    for (const price of ['copy=1', 'put=much', 'put='])
+      assert.throws(() => parseFlags(command.flags, ['--price', price]), /--price must be one of .*put/);
   });
 
   test('refuses what is not a count', () => {
-    assert.throws(() => parseSimOptions(['--days', '0']), /--days must be a positive integer/);
-    assert.throws(() => parseSimOptions(['--rate', 'fast']), /--rate must be a non-negative number/);
+    assert.throws(() => parseFlags(command.flags, ['--days', '0']), /--days must be a positive integer/);
+    assert.throws(() => parseFlags(command.flags, ['--rate', 'fast']), /--rate must be a non-negative number/);
   });
 });

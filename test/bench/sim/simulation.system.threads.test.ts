@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
-import { READS_DEFAULT } from '../../../bench/sim/options.ts';
+import { READS_DEFAULT } from '../../../bench/sim/cost.ts';
 import { simulationPage } from '../../../bench/sim/page.ts';
 import { PRICES_DEFAULT } from '../../../bench/sim/prices.ts';
 import { type ResultInput, simulate, type VariantResult } from '../../../bench/sim/result.ts';
@@ -65,7 +65,7 @@ suite('a simulated fleet', () => {
 
   test('is reported as text and as one page with every figure', () => {
     const result = {
-      command: 'npm run sim -- --quick <b>',
+      command: 'npm run bench -- sim --quick <b>',
       workload: WORKLOAD,
       prices: PRICES_DEFAULT,
       reads: READS_DEFAULT,

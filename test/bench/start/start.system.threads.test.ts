@@ -10,7 +10,7 @@ import { ONLY_IF_LONG } from '../../support/length.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { programAt } from '../../../bench/paths.ts';
 
-const START = programAt('start.js');
+const MAIN = programAt('main.js');
 
 interface Result {
   readonly code: number;
@@ -20,7 +20,7 @@ interface Result {
 
 function start(...args: readonly string[]): Promise<Result> {
   return new Promise((resolve) => {
-    execFile(process.execPath, [START, ...args], (error, stdout, stderr) => {
+    execFile(process.execPath, [MAIN, 'start', ...args], (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr });
     });
   });

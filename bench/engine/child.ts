@@ -1,8 +1,8 @@
 /** The process of one workload. */
-import { loadChecksum } from '../src/codec/checksum.ts';
+import { loadChecksum } from '../../src/codec/checksum.ts';
 import { measure } from './harness.ts';
-import { answer, jobOf } from './processes.ts';
-import type { Setting } from './workload.ts';
+import { answer, jobOf } from '../processes.ts';
+import type { Setting } from '../workload.ts';
 import { WORKLOADS } from './workloads.ts';
 
 export interface WorkloadJob extends Setting {

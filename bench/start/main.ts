@@ -3,26 +3,33 @@
  * the store, verifies that every acknowledged record is there, ingests the rest, and reads everything back.
  */
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { interruptible } from '../src/products/cli/interruption.ts';
-import { bytes } from '../src/products/command/text.ts';
-import { HELP, parseOptions, type StartOptions } from './start/options.ts';
-import { type Figures, reportJson, reportText } from './start/report.ts';
-import { run } from './start/run.ts';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { interruptible } from '../../src/products/cli/interruption.ts';
+import { bytes } from '../../src/products/command/text.ts';
+import type { Command } from '../benchmark.ts';
+import { type OptionsOf, path, sizeFrom, toggle } from '../options.ts';
+import { type Figures, reportJson, reportText } from './report.ts';
+import { run } from './run.ts';
 
-const EXIT_FAILED = 1;
-const EXIT_USAGE = 2;
 /** The log's slots, and segments that are written before others are deleted. */
 const SPARE_BYTES = 500e6;
 
-function optionsOrExit(): StartOptions {
-  try {
-    return parseOptions(process.argv.slice(2));
-  } catch (error) {
-    process.stderr.write(`npm start: ${messageOf(error)}\n\n${HELP}`);
-    process.exit(EXIT_USAGE);
-  }
-}
+const FLAGS = {
+  bytes: sizeFrom(1, 'a positive size such as 250MB')('total user bytes', '1GB'),
+  dir: path("where to create the store's directory", tmpdir()),
+  keep: toggle('keep the data after the run'),
+  json: toggle('print the figures as a JSON object'),
+};
+
+export const command: Command = {
+  about: `Ingests real records durably in a child process, kills it midway, recovers, verifies that every
+acknowledged record survived, ingests the rest and reads everything back.`,
+  flags: FLAGS,
+  async run(options: OptionsOf<typeof FLAGS>) {
+    process.stdout.write((options.json ? reportJson : reportText)(await start(options)));
+  },
+};
 
 /** A new directory of our own, so that deleting it can never delete anything else. */
 function makeDirectory(parent: string, size: number): string {
@@ -35,8 +42,8 @@ function makeDirectory(parent: string, size: number): string {
   return mkdtempSync(join(parent, 'millrace-start-'));
 }
 
-async function start(options: StartOptions): Promise<Figures> {
-  const dir = makeDirectory(resolve(options.dir), options.bytes);
+async function start(options: OptionsOf<typeof FLAGS>): Promise<Figures> {
+  const dir = makeDirectory(options.dir, options.bytes);
   let { keep } = options;
   let stopped = false;
   try {
@@ -53,22 +60,5 @@ async function start(options: StartOptions): Promise<Figures> {
     throw stopped ? new Error('interrupted') : error;
   } finally {
     if (!keep) rmSync(dir, { recursive: true, force: true });
-  }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
-const options = optionsOrExit();
-if (options.help) {
-  process.stdout.write(HELP);
-} else {
-  try {
-    const figures = await start(options);
-    process.stdout.write(options.json ? reportJson(figures) : reportText(figures));
-  } catch (error) {
-    process.stderr.write(`npm start: ${messageOf(error)}\n`);
-    process.exitCode = EXIT_FAILED;
   }
 }

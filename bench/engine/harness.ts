@@ -1,7 +1,7 @@
 /** Measures one workload: warm-up rounds that are thrown away, then rounds in which both sides take turns. */
-import type { FigureResult, WorkloadResult } from './results.ts';
-import { quietRound, type Steal } from './steal.ts';
-import type { Round, Session, Setting, Workload } from './workload.ts';
+import type { FigureResult, WorkloadResult } from '../results.ts';
+import { quietRound, type Steal } from '../steal.ts';
+import type { Round, Session, Setting, Workload } from '../workload.ts';
 
 const WARM_UPS_DEFAULT = 1;
 
