@@ -1,8 +1,10 @@
 /** The snippets of a page: what its reader may copy. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { findPackageJSON } from 'node:module';
+import { dirname, join } from 'node:path';
 
-export const ROOT: string = join(import.meta.dirname, '..', '..');
+/** The benchmark of feeds runs this file compiled, from `dist`. */
+export const ROOT: string = dirname(findPackageJSON(import.meta.url)!);
 
 export type Language = 'js' | 'sh' | 'ts';
 
