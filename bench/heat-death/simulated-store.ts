@@ -11,9 +11,8 @@ import { systemTimers } from '../../src/base/timers.ts';
 import { CompactionAgent } from '../../src/compaction/agent.ts';
 import { runRewriteJob } from '../../src/compaction/rewrite/rewrite.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
-import { type CompleteCoordinator, completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { StreamTotals } from '../../src/coordinator/coordinator.ts';
-import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { type LocalCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { runFlushJob } from '../../src/flush/flush-job.ts';
 import { FlushScheduler } from '../../src/flush/scheduler.ts';
 import { MIB } from '../../src/limits/limits.ts';
@@ -63,7 +62,7 @@ const sleep = (_milliseconds: number, signal?: AbortSignal): Promise<void> => {
 
 export class SimulatedStore {
   readonly clock: ManualClock = new ManualClock(START);
-  readonly coordinator: EmbeddedCoordinator & CompleteCoordinator;
+  readonly coordinator: LocalCoordinator;
   readonly stream: WritableStreamState;
   readonly tracker: StreamTracker;
   readonly #settings: StoreSettings;
@@ -92,10 +91,10 @@ export class SimulatedStore {
     return new SimulatedStore(settings, coordinator, clock, stream.streamId);
   }
 
-  private constructor(settings: StoreSettings, coordinator: EmbeddedCoordinator, clock: ManualClock, streamId: number) {
+  private constructor(settings: StoreSettings, coordinator: LocalCoordinator, clock: ManualClock, streamId: number) {
     this.#settings = settings;
     this.clock = clock;
-    this.coordinator = completeCoordinator(coordinator);
+    this.coordinator = coordinator;
     this.stream = { streamId, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
     this.#objects = new MemoryObjectStore(clock);
     this.#timers = new Timers(clock);

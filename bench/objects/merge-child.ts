@@ -10,7 +10,6 @@ import { runPlan } from '../../src/compaction/job/job-run.ts';
 import { planOf } from '../../src/compaction/plan/plan-groups.ts';
 import type { CompactionRunner, RewriteCounters } from '../../src/compaction/rewrite/rewrite-job.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
@@ -185,7 +184,7 @@ async function merge(runner: CompactionRunner, inputKeys: readonly string[]): Pr
   const report = await runPlan(
     { ...planOf('merge', 'measured', []), inputKeys },
     {
-      coordinator: completeCoordinator(coordinator),
+      coordinator,
       runner,
       objects:
         job.bucket === undefined ? describeDirectoryStore({ root }) : { module: S3_MODULE, options: { ...job.bucket } },

@@ -242,7 +242,7 @@ export class Fleet {
 
   #clean(): void {
     this.#tick();
-    const keys = objectsToDelete(this.#state, this.#state.now, DELETE_AT_ONCE, this.#times);
+    const keys = objectsToDelete(this.#state, this.#state.now - this.#times.deleteGrace, DELETE_AT_ONCE);
     if (keys.length === 0) return;
     this.#run(confirmDeleted(this.#state, keys));
     this.deadlines.gone(keys, this.#state.now);

@@ -10,7 +10,7 @@ import type { Ancestry } from './target/origin.ts';
 import { describeSpared } from './target/retention.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
-import type { EmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { factsOf } from '../coordinator/manifest/image.ts';
 import { checkSpareHeap } from '../coordinator/state/stream-limit.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -60,7 +60,7 @@ export interface BackupDescription {
 /** What backups are taken of, in a store whose metadata lie in its directory. */
 export interface BackupSubject {
   readonly environment: StoreEnvironment;
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: LocalCoordinator;
   readonly objects: ObjectStoreDescriptor;
   readonly paths: StorePaths;
   /** Absent without a WAL. */
@@ -76,7 +76,7 @@ export interface BackupSubject {
 export interface FlushedSubject extends BackupSubject {
   readonly isFollower: boolean;
   /** From before the flush. */
-  readonly facts: Awaited<ReturnType<EmbeddedCoordinator['catalogueFacts']>>;
+  readonly facts: Awaited<ReturnType<LocalCoordinator['catalogueFacts']>>;
   /** By lane, where this process is the writer. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer> | undefined;
 }
@@ -87,7 +87,7 @@ function sourceOf(subject: FlushedSubject): BackupSource {
   /** With one lane, flushes alone take the manifest from one state that the store had to the next. */
   const isOnlyFlushed = async (): Promise<boolean> =>
     rings?.size === 1 && (await coordinator.catalogueFacts()).edits === edits;
-  const ancestry = async (flusher: EmbeddedCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
+  const ancestry = async (flusher: LocalCoordinator, isCaptured: boolean): Promise<Ancestry | undefined> => {
     const blocks = blocksOf(await flusher.flushedSlots());
     const sessions = log && readSessions({ ...log, paths });
     return sessions && ancestryOf(sessions, blocks, isCaptured);

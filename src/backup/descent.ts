@@ -8,7 +8,7 @@ import type { BackupSource, NewBackup } from './target/backup.ts';
 import { visitBackup } from './target/catalogue.ts';
 import { BACKUP_HEAD_BYTES, type BackupHead } from './target/format.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
-import type { EmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { visitImage } from '../coordinator/manifest/image.ts';
 import type { RunSnapshotRow, SnapshotRow, StreamFacts } from '../coordinator/manifest/snapshot-rows.ts';
 import { formatObjectKey, parseObjectKey } from '../coordinator/object-key.ts';
@@ -36,7 +36,7 @@ interface Reading {
 
 /** The target must have the segments of `fresh`, which stands for the store. */
 export async function comparisonWith(
-  coordinator: EmbeddedCoordinator,
+  coordinator: LocalCoordinator,
   target: ObjectStore,
   fresh: NewBackup,
 ): Promise<Awaited<ReturnType<BackupSource['compare']>>> {
@@ -105,7 +105,7 @@ async function readAgainst(outline: Outline, target: ObjectStore, head: BackupHe
 
 /** The coordinator remembers the names of deleted objects for a day. After that, this finds nothing. */
 async function isNeverCommitted(
-  coordinator: EmbeddedCoordinator,
+  coordinator: LocalCoordinator,
   outline: Outline,
   theirs: Outline,
   number: number,

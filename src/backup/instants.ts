@@ -5,10 +5,8 @@ import type { BackupPlace } from './target/catalogue.ts';
 import type { Ancestry } from './target/origin.ts';
 import { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
-import { systemRandom } from '../base/random.ts';
 import { systemTimers } from '../base/timers.ts';
-import { COORDINATOR_TIMES_DEFAULT } from '../coordinator/coordinator.ts';
-import { EmbeddedCoordinator } from '../coordinator/embedded-coordinator.ts';
+import { embeddedCoordinator, type LocalCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { factsOfSliced, type StateImage } from '../coordinator/manifest/image.ts';
 import { scratchLedger } from '../coordinator/scratch-ledger.ts';
 import type { State } from '../coordinator/state/state.ts';
@@ -33,7 +31,7 @@ export async function capturedInstant(
   environment: StoreEnvironment,
   source: CaptureSource,
   into: ImageTarget,
-  ancestry: (coordinator: EmbeddedCoordinator, isCaptured: boolean) => Promise<Ancestry | undefined>,
+  ancestry: (coordinator: LocalCoordinator, isCaptured: boolean) => Promise<Ancestry | undefined>,
 ): Promise<Instant> {
   const { state, lanes } = await capture(source);
   const coordinator = scratchCoordinator(source.manifest.storeId, state);
@@ -57,16 +55,16 @@ export async function capturedInstant(
 }
 
 /** For a private copy of the state, which nobody compacts. */
-export function scratchCoordinator(storeId: Uint8Array, state: State): EmbeddedCoordinator {
+export function scratchCoordinator(storeId: Uint8Array, state: State): LocalCoordinator {
   const pauseMark = { isSet: true, set: async (): Promise<void> => undefined };
-  return new EmbeddedCoordinator(storeId, scratchLedger(state), systemRandom, COORDINATOR_TIMES_DEFAULT, pauseMark);
+  return embeddedCoordinator(scratchLedger(state), { storeId, pauseMark });
 }
 
 /** As recovery does, with the target in the place of the store's objects. */
 export async function flushInto(
   { objects, descriptor }: BackupPlace,
   runner: JobRunner,
-  coordinator: EmbeddedCoordinator,
+  coordinator: LocalCoordinator,
   { recovered, ...lane }: CapturedLane,
   clock: Clock,
 ): Promise<void> {

@@ -63,7 +63,7 @@ export class Reclaimer {
         if (signal.aborted) return undefined;
         const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
         const name = nameOf(plan, inputs);
-        const bytes = this.#measured.get(name) ?? (await this.#driver.measure(plan, request, signal));
+        const bytes = this.#measured.get(name) ?? (await this.#driver.measure(plan, request, room, signal));
         if (bytes === undefined) continue;
         this.#measured.set(name, bytes);
         current.set(name, bytes);

@@ -81,6 +81,10 @@ export class FollowingLedger implements Ledger {
     );
   }
 
+  create(): Promise<never> {
+    return this.change();
+  }
+
   correctClock(): Promise<void> {
     return this.change();
   }

@@ -1,8 +1,5 @@
-/**
- * Objects whose bytes the coordinator keeps, from their commit until their last run dies. Only the PostgreSQL
- * coordinator has them, and they are not in the public interface.
- */
-import type { ObjectDescription, Reservation } from './coordinator.ts';
+/** Objects whose bytes the coordinator keeps, from their commit until their last run dies. Only PostgreSQL does. */
+import type { ObjectDescription } from './coordinator.ts';
 
 /** What the commit of an inline object carries besides the usual. */
 export interface WithContent {
@@ -13,21 +10,15 @@ export interface WithContent {
   };
 }
 
+/** What a move to the object store is planned from. */
 export type InlineEntry = Pick<ObjectDescription, 'key' | 'bytes' | 'liveRuns'>;
 
+/** Of all inline objects. */
 export interface InlineTotals {
+  /** How many there are. */
   readonly objects: number;
+  /** Their size, in which each counts at least a page. */
   readonly bytes: number;
+  /** Their live runs. */
   readonly runs: number;
-}
-
-export interface InlineCoordinator {
-  /** Rejects if the database cannot hold them. */
-  enableInline(): Promise<void>;
-  reserveInline(count: number): Promise<Reservation>;
-  /** By key; objects that are gone are left out. */
-  readInline(keys: readonly string[]): Promise<Map<string, Uint8Array>>;
-  /** Those that no job has, in the order of their commits. */
-  listInline(): Promise<InlineEntry[]>;
-  inlineTotals(): Promise<InlineTotals>;
 }

@@ -1,6 +1,7 @@
 /** A ledger of a private copy of the state. Nothing of it is written anywhere, and its time stands still. */
 import { inSlices, type Sliced } from '../base/slices.ts';
 import { Turns } from '../base/turns.ts';
+import { createStream } from './commands/create-streams.ts';
 import { judging, type SlicedCommand } from './commands/decision.ts';
 import type { Ledger } from './ledger.ts';
 import { applySliced } from './state/apply.ts';
@@ -15,7 +16,8 @@ export function scratchLedger(state: State): Ledger {
     return answer;
   }
   return {
-    change: (command) => turns.take(() => inSlices(change(command))),
+    change: (_, command) => turns.take(() => inSlices(change(command))),
+    create: (name, config) => turns.take(() => inSlices(change((state) => createStream(state, name, config)))),
     read: (query) => turns.take(async () => query(state, state.now)),
     scan: (query) => turns.take(() => inSlices(query(state, state.now))),
     refresh: nothing,

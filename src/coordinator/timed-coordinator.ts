@@ -3,7 +3,6 @@ import type { Clock } from '../base/clock.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { type LatencyCounts, LatencyHistogram } from '../metrics/latency-histogram.ts';
 import type { Coordinator } from './coordinator.ts';
-import { wrapped } from './wrapped.ts';
 
 /** Calls of one operation. */
 export interface CallTimes {
@@ -43,14 +42,18 @@ export interface TimedCoordinator<Inner extends Coordinator = Coordinator> {
 
 type Method = (...values: unknown[]) => Promise<unknown>;
 
-export function timedCoordinator<Inner extends Coordinator>(inner: Inner, clock: Clock): TimedCoordinator<Inner> {
+/** A plain object with the members of these names. Its methods need no `this`, so it can be spread. */
+export function timedCoordinator<Inner extends Coordinator>(
+  inner: Inner,
+  clock: Clock,
+  names: readonly string[] = Object.keys(inner),
+): TimedCoordinator<Inner> {
   const timings = new CallTimer();
-  const coordinator = wrapped(inner, (name) => {
-    const value = Reflect.get(inner, name) as unknown;
-    if (typeof value !== 'function') return value;
-    return timed(value.bind(inner) as Method, clock, timings.record.bind(timings, String(name)));
+  const methods = names.map((name) => {
+    const method: Method = (...values) => (inner[name as keyof Inner] as Method)(...values);
+    return [name, timed(method, clock, timings.record.bind(timings, name))];
   });
-  return { coordinator, timings };
+  return { coordinator: { ...Object.fromEntries(methods), storeId: inner.storeId } as Inner, timings };
 }
 
 function timed(method: Method, clock: Clock, record: (took: number, code?: string) => void): Method {

@@ -1,6 +1,7 @@
 /** Decides which fillings become inline objects, and encodes those on this thread: a worker would only add delay. */
 import type { Clock } from '../base/clock.ts';
-import type { InlineCoordinator, InlineTotals, WithContent } from '../coordinator/inline-objects.ts';
+import type { SharedCoordinator } from '../coordinator/coordinator.ts';
+import type { InlineTotals, WithContent } from '../coordinator/inline-objects.ts';
 import { isInlineKey } from '../coordinator/object-key.ts';
 import { warn } from '../errors/warnings.ts';
 import { KIB, MIB } from '../limits/limits.ts';
@@ -20,7 +21,7 @@ const LOOK_INTERVAL = 1_000;
 const KEYS_AT_ONCE = 128;
 
 export interface InlineParts {
-  readonly coordinator: InlineCoordinator;
+  readonly coordinator: SharedCoordinator;
   readonly clock: Clock;
   /** Takes an object for the read cache. */
   readonly keep: (key: string, content: Uint8Array) => void;

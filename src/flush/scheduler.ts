@@ -8,7 +8,6 @@ import type { Clock } from '../base/clock.ts';
 import { detached } from '../base/detached.ts';
 import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
-import type { OutageWatch } from '../coordinator/complete/complete-coordinator.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
@@ -61,7 +60,7 @@ export interface LocalFilling {
 }
 
 export interface FlushOptions {
-  readonly coordinator: Coordinator & { readonly outageWatch?: OutageWatch };
+  readonly coordinator: Coordinator;
   readonly runner: JobRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
@@ -144,10 +143,11 @@ export class FlushScheduler {
   constructor(options: FlushOptions) {
     this.#options = options;
     this.#keys = new ReservedKeys(() => options.coordinator.reserveObjects(KEYS_AT_ONCE), options.clock);
-    const { outageWatch = {} } = options.coordinator;
-    outageWatch.failed = (error): void => {
-      if (this.counters.waiting > 0) this.#repeats(error);
-    };
+  }
+
+  /** A call of the coordinator has failed, which repeats it by itself. */
+  noteOutage(error: unknown): void {
+    if (this.counters.waiting > 0) this.#repeats(error);
   }
 
   /**

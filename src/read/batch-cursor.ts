@@ -6,8 +6,7 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { assert } from '../base/assert.ts';
 import { type LoopShare, READ_COST } from '../base/loop-share.ts';
-import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import type { FoundRuns } from '../coordinator/coordinator.ts';
+import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_BYTES_TARGET, MIB } from '../limits/limits.ts';
@@ -57,7 +56,7 @@ export interface UnflushedRecords {
 
 /** What a cursor reads from. */
 export interface BatchSource {
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   readonly segments: SegmentAccess;
   readonly tail: {
     readonly unflushed: UnflushedRecords;

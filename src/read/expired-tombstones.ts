@@ -1,11 +1,10 @@
 /** Tells a named consumer of a stream that it passes the place of an expired tombstone. */
-import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import { markStart, readExpiries } from '../coordinator/complete/expiry-markers.ts';
-import type { FoundRuns } from '../coordinator/coordinator.ts';
+import { markStart, readExpiries } from '../coordinator/expiry-markers.ts';
+import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 
 export class ExpiredTombstones {
-  readonly #coordinator: CompleteCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #streamId: number;
   readonly #reference: string;
   readonly #skipped: (from: number, to: number) => void;
@@ -14,7 +13,7 @@ export class ExpiredTombstones {
   #offsets: readonly number[] = [];
 
   constructor(
-    coordinator: CompleteCoordinator,
+    coordinator: Coordinator,
     streamId: number,
     reference: string,
     skipped: (from: number, to: number) => void,

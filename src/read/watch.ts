@@ -1,6 +1,6 @@
 /** Where the records of one follower lie, in a store that other processes write to: mostly, the watcher says so. */
 import { required } from '../base/assert.ts';
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { SharedLookups } from '../coordinator/shared-lookups.ts';
 import { type FindLimits, type FoundRuns, ONE_RUN, type RunsQuestion } from '../coordinator/coordinator.ts';
 import type { Follower } from './followers.ts';
 import { FIND_LIMITS, type Locator } from './locator.ts';

@@ -21,7 +21,7 @@ export function closeParts(parts: StoreParts, order: CallOrder, upkeep?: Upkeep)
       await Promise.all([upkeep?.janitor.stop(isSound), parts.journals?.stop(isSound)]);
     },
     async () => parts.replica?.departure.sendRest(),
-    closePool,
+    async () => closePool?.(),
     async () => parts.fileThread?.stop(),
     () => coordinator.close(),
     // After all upkeep: a successor that waits for this may use the same objects.

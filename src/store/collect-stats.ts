@@ -46,7 +46,7 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     background: parts.background.stats(),
     ...(parts.replica && { replica: parts.replica.stats() }),
     ...(parts.followed?.failure && { readFailure: parts.followed.failure.code }),
-    ownership: writer && {
+    ownership: parts.collector && {
       ...parts.collector.ownership,
       ...(parts.replica?.isReplaced === true && { isOwner: false }),
     },

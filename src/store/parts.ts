@@ -1,4 +1,4 @@
-/** What `open` has put together and a store works with. */
+/** What `open` has put together and a store works with: one type for each kind of store. */
 import type { BackupSubject } from '../backup/backup.ts';
 import type { Background } from '../base/background.ts';
 import type { Announcer } from '../base/channels.ts';
@@ -7,7 +7,7 @@ import type { SpillPlace } from '../base/nameless-file.ts';
 import type { Timers } from '../base/timers.ts';
 import type { CompactionAgent } from '../compaction/agent.ts';
 import type { Room } from '../compaction/plan/plan-share.ts';
-import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
+import type { Coordinator, SharedCoordinator } from '../coordinator/coordinator.ts';
 import type { CallTimer } from '../coordinator/timed-coordinator.ts';
 import type { CacheCounters } from '../object/caching-object-store.ts';
 import type { ObjectStore } from '../object/object-store.ts';
@@ -38,55 +38,80 @@ export interface StoreUsage {
   readonly pool: Readonly<Record<string, RequestCounts>>;
 }
 
-export interface StoreParts {
+/** What every store has. */
+export interface CommonParts {
   readonly settings: Settings;
   readonly memory: StoreMemory;
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
-  readonly coordinator: CompleteCoordinator;
-  /** As `WritingLedger.lacks`. Absent unless this store writes a manifest. */
-  readonly lacksStream?: ((name: string) => boolean) | undefined;
+  readonly coordinator: Coordinator;
   readonly objects: ObjectStore;
-  readonly collector: Collector;
   readonly segments: SegmentAccess;
   readonly spillPlace: SpillPlace;
   readonly usage: StoreUsage;
-  /** What a backup is taken of; absent where a service keeps the metadata. */
-  readonly backupSource: BackupSubject | undefined;
-  readonly replica?: Replica | undefined;
-  readonly bystander?: Bystander | undefined;
-  /** Of either. Every edit passes it. */
-  readonly gate?: ChangeGate | undefined;
-  /** Notes how far the writer has come, once it is closed. Absent without a WAL. */
-  readonly endSession?: () => Promise<void>;
   readonly clock: Clock;
-  readonly clockTrust: ClockTrust;
   readonly timers: Timers;
   readonly background: Background;
   readonly followers: Followers;
-  /** Absent in a read-only store. */
-  readonly writer: StoreWriter | undefined;
-  /** The same writer, if it has a WAL. */
-  readonly wal?: WalStoreWriter;
-  /** Absent without a WAL. */
-  readonly log?: StoreLog | undefined;
-  /** The WAL of a read-only store that has one. */
-  readonly followed?: FollowedLog | undefined;
-  /** Other processes write to the store too: what they do comes unannounced. */
-  readonly shared: boolean;
-  readonly lock: StoreLock | undefined;
-  readonly room: Room;
-  /** Writes the manifest of a store without a WAL. */
-  readonly fileThread?: { stop(): Promise<void> } | undefined;
-  readonly closePool: () => Promise<void>;
-  /** Absent in a read-only store. */
-  readonly compaction: CompactionAgent | undefined;
-  /** Only in a writable store without a WAL, whose coordinator has feeds. */
-  readonly journals?: JournalMoves | undefined;
-  /** What recovery found; `undefined` in a read-only store. */
-  readonly recovery: RecoveryReport | undefined;
   /** Streams with frames in the WAL at open; emptied once those are flushed. */
   readonly recovered: Map<number, RecoveredStream>;
   /** Streams whose codec is not the default: the flush reads it. */
   readonly compression: Map<number, Compression>;
 }
+
+/** What every store that writes has. */
+export interface WriterParts extends CommonParts {
+  readonly writer: StoreWriter;
+  readonly collector: Collector;
+  readonly room: Room;
+  readonly clockTrust: ClockTrust;
+  readonly compaction: CompactionAgent;
+  readonly closePool: () => Promise<void>;
+  /** Absent with a WAL, which keeps the indexes of feeds itself. */
+  readonly journals: JournalMoves | undefined;
+}
+
+/** Of a store whose metadata lie in its directory. */
+interface InDirectory {
+  readonly shared: false;
+  /** The directory and its manifest, which a backup is taken of. */
+  readonly local: BackupSubject & { readonly log: StoreLog | undefined };
+}
+
+/** Of a store whose metadata a service keeps. Other processes write to it too: what they do comes unannounced. */
+interface OnService {
+  readonly shared: true;
+  readonly service: SharedCoordinator;
+}
+
+/** The only writer of a directory. */
+export interface LocalParts extends WriterParts, InDirectory {
+  readonly lock: StoreLock;
+  /** As `WritingLedger.lacks`. */
+  readonly lacksStream: (name: string) => boolean;
+  /** With a WAL: the same writer, what recovery found, and what notes how far the writer has come once it is closed. */
+  readonly wal?: WalStoreWriter;
+  readonly recovery?: RecoveryReport;
+  readonly endSession?: () => Promise<void>;
+  /** Without a WAL: the thread that writes the manifest. */
+  readonly fileThread?: { stop(): Promise<void> } | undefined;
+  /** With the option `replica`, or without it if the directory has had one. Every edit passes the gate of either. */
+  readonly replica?: Replica | undefined;
+  readonly bystander?: Bystander | undefined;
+  readonly gate?: ChangeGate | undefined;
+}
+
+/** One of the writers of a shared store. */
+export type SharedParts = WriterParts & OnService;
+
+/** A store with `readOnly`. `followed` is the WAL of a directory that has one. */
+export type ReaderParts = CommonParts & (OnService | (InDirectory & { readonly followed: FollowedLog | undefined }));
+
+type AnyParts = LocalParts | SharedParts | ReaderParts;
+type NamesOf<Parts> = Parts extends unknown ? keyof Parts : never;
+type Exclusive<Parts> = Parts extends unknown
+  ? Parts & Partial<Record<Exclude<NamesOf<AnyParts>, keyof Parts>, undefined>>
+  : never;
+
+/** Any of the three. What only another kind has reads as `undefined`, and a test of one part narrows the rest. */
+export type StoreParts = Exclusive<AnyParts>;

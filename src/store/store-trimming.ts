@@ -1,13 +1,12 @@
 /** Connects the trimming of a writable store to its readers, trackers, compaction and events. */
 import type { Removals } from '../read/removals.ts';
 import { Trimming } from './maintenance/trimming.ts';
-import type { StoreParts } from './parts.ts';
+import type { LocalParts, SharedParts } from './parts.ts';
 import { tellTrim } from './store-events.ts';
-import type { StoreWriter } from './writer/store-writer.ts';
 
 /** Every commit may have brought more than retention keeps. */
-export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Removals): Trimming {
-  const { announcer, coordinator, clock, clockTrust, background, shared } = parts;
+export function trimmingOf(parts: LocalParts | SharedParts, removals: Removals): Trimming {
+  const { announcer, coordinator, clock, clockTrust, background, shared, writer } = parts;
   const trimming = new Trimming({
     coordinator,
     clock,
@@ -18,7 +17,7 @@ export function trimmingOf(parts: StoreParts, writer: StoreWriter, removals: Rem
         removals.happened(streamId);
         parts.followers.wake(streamId);
       }
-      if (moved && !shared) parts.compaction?.nudge();
+      if (moved && !shared) parts.compaction.nudge();
       await writer.trackers.trimmed(streamId, firstOffset);
       if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);
     },

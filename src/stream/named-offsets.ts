@@ -1,5 +1,5 @@
 /** Calls that name an offset of their stream, which earlier calls may be yet to append or to cut. */
-import { forgetStart, unlessCoded } from '../coordinator/complete/expiry-markers.ts';
+import { forgetStart, unlessCoded } from '../coordinator/expiry-markers.ts';
 import { visibleOffset } from '../tracking/consumers.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { AffectsOffset } from './call-order.ts';

@@ -1,5 +1,5 @@
 /** A stream as one reading sees it. It is a class for the reason in docs/internals/decisions/reads.md. */
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { SharedLookups } from '../coordinator/shared-lookups.ts';
 import type { CursorStart, CursorTarget } from '../read/batch-cursor.ts';
 import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamState, StreamTail } from './tail.ts';

@@ -1,5 +1,5 @@
 /** Where a consumer of a shared store resumes. */
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { SharedLookups } from '../coordinator/shared-lookups.ts';
 import type { Coordinator, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { checkReference } from '../tracking/reference.ts';
 

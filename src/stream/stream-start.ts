@@ -1,6 +1,6 @@
 /** Where a reading starts: a place becomes an offset of the stream as it is now. */
 import { assert } from '../base/assert.ts';
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { SharedLookups } from '../coordinator/shared-lookups.ts';
 import { CLOCK_LEAD_MAX, ONE_RUN } from '../coordinator/coordinator.ts';
 import { readBatchesBefore } from '../read/backward-cursor.ts';
 import { type CursorStart, type CursorTarget, readBatchesFrom, trimmed } from '../read/batch-cursor.ts';

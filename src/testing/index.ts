@@ -11,7 +11,7 @@ export { BENCH_START, BENCH_TIMES, type OpenCoordinator, type OpenedCoordinator 
 export { type OpenedStore, objectStoreContract, patternBytes, putObject, withCode } from './object-store-contract.ts';
 export { nodeTest, type TestFunctions } from './test-functions.ts';
 export { ManualClock } from '../base/clock.ts';
-export type { Coordinator, CoordinatorTimes } from '../coordinator/coordinator.ts';
+export type { CoordinatorTimes, SharedCoordinator as Coordinator } from '../coordinator/coordinator.ts';
 export type { ObjectStore } from '../object/object-store.ts';
 export type { Schedule } from './in-process-wal.ts';
 export { RingSupply, SimulatedEnvironment, type SimulatedEnvironmentOptions } from './simulated-environment.ts';

@@ -1,6 +1,6 @@
 /** Asks the coordinator for the publishers of a shared stream. What cannot be confirmed is a retryable error. */
 import { type IdRange, notStored } from '../append/refused-ids.ts';
-import type { SharedLookups } from '../coordinator/complete/shared-lookups.ts';
+import type { SharedLookups } from '../coordinator/shared-lookups.ts';
 import type { NotedMark } from '../coordinator/runs.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';

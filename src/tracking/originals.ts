@@ -6,8 +6,7 @@ import type { IdRange } from '../append/refused-ids.ts';
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { sideBySide } from '../base/side-by-side.ts';
 import type { Timers } from '../base/timers.ts';
-import type { CompleteCoordinator } from '../coordinator/complete/complete-coordinator.ts';
-import type { PublisherMark } from '../coordinator/coordinator.ts';
+import type { Coordinator, PublisherMark } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
 import { BackwardScan } from '../read/backward-scan.ts';
@@ -29,7 +28,7 @@ export interface Resent extends Content {
 }
 
 export interface OriginalsSource {
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   readonly segments: SegmentAccess;
   readonly timers: Timers;
 }

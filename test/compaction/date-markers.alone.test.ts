@@ -4,7 +4,6 @@ import { DateMarkers } from '../../src/compaction/common/date-markers.ts';
 import { dryRun } from '../../src/compaction/job/dry-run.ts';
 import { runPlan } from '../../src/compaction/job/job-run.ts';
 import type { RunStep, SteppedJob } from '../../src/compaction/job/stepped-job.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { DAY, HOUR, START, World } from './world.ts';
 
@@ -91,7 +90,7 @@ test('a dry run stores no marker', async () => {
   const world = await World.open();
   const streamId = await world.stream('s', CONFIG);
   const inputKeys = [await world.append({ streamId, records })];
-  const coordinator = completeCoordinator(world.coordinator);
+  const { coordinator } = world;
   const job = {
     hasEnded: false,
     advance(run: RunStep) {
@@ -99,6 +98,6 @@ test('a dry run stores no marker', async () => {
       return run({ kind: 'rewrite', inputKeys, hints: {} });
     },
   };
-  assert.ok(await dryRun(job as unknown as SteppedJob, { ...world.jobEnvironment(), coordinator }));
+  assert.ok(await dryRun(job as unknown as SteppedJob, coordinator, world.jobEnvironment()));
   assert.deepEqual(await new DateMarkers(coordinator).read(streamId), []);
 });

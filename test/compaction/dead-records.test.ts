@@ -1,5 +1,6 @@
 /** Dead records inside live runs: found, and gone after one rewrite. */
 import assert from 'node:assert/strict';
+import { watchConfigs } from '../../src/coordinator/configs.ts';
 import { test } from 'node:test';
 import { Slicer } from '../../src/base/slices.ts';
 import { DeadRecords } from '../../src/compaction/view/dead-records.ts';
@@ -20,7 +21,7 @@ async function cutStream() {
   const segments = new SegmentAccess(world.memory, STORE_ID, 0);
   const deadBytes = async () => {
     const parts = await new DeadRecords().load({
-      ...(await world.coordinator.watchConfigs()()),
+      ...(await watchConfigs(world.coordinator)()),
       coordinator: world.coordinator,
       slicer: new Slicer(),
       objects: new Map(),

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import type { JobLimits } from '../../src/compaction/common/job-limits.ts';
-import { readExpiries } from '../../src/coordinator/complete/expiry-markers.ts';
+import { readExpiries } from '../../src/coordinator/expiry-markers.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { DAY, HOUR, latestOf, type Part, type SeenRecord, World, type WrittenRecord } from './world.ts';

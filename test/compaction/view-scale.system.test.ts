@@ -4,8 +4,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { ViewLoader } from '../../src/compaction/view/view-loader.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-import { CHANGED_STREAMS_MAX } from '../../src/coordinator/complete/configs.ts';
+import { CHANGED_STREAMS_MAX } from '../../src/coordinator/configs.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
@@ -36,7 +35,7 @@ async function wideStore(streams: number, config: Partial<StreamConfig> = {}, pa
   });
   const segments = new SegmentAccess(world.memory, STORE_ID, 0);
   const newLoader = () =>
-    new ViewLoader(completeCoordinator(counted), compactionSettings(), (key, keep) => {
+    new ViewLoader(counted, compactionSettings(), (key, keep) => {
       cost.footers += 1;
       return segments.footer(key, keep);
     });

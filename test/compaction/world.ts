@@ -12,7 +12,6 @@ import type { Sleep } from '../../src/compaction/common/pace.ts';
 import { type RewriteEnvironment, runRewriteJob } from '../../src/compaction/rewrite/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../../src/compaction/rewrite/rewrite-job.ts';
 import { type CompactionOptions, compactionSettings } from '../../src/compaction/common/settings.ts';
-import { type CompleteCoordinator, completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator, FoundRun } from '../../src/coordinator/coordinator.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
@@ -33,6 +32,7 @@ import type { SegmentSource } from '../../src/segment/source.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
 import { SegmentWriter } from '../../src/segment/writer.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 
 export const START = 1_700_000_000_000;
 export const MINUTE = 60_000;
@@ -72,7 +72,7 @@ export interface Part {
 export class World {
   readonly clock: ManualClock;
   readonly random: SeededRandom = new SeededRandom(17);
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   /** What jobs read from and write to; tests may put faults around it. */
   objects: ObjectStore;
   readonly memory: MemoryObjectStore;
@@ -86,7 +86,7 @@ export class World {
 
   private constructor(coordinator: Coordinator, clock: ManualClock) {
     this.clock = clock;
-    this.coordinator = completeCoordinator(coordinator);
+    this.coordinator = coordinator;
     this.memory = new MemoryObjectStore(clock);
     this.objects = this.memory;
   }
@@ -102,7 +102,7 @@ export class World {
       clock,
       random: new SeededRandom(5),
       heapBytes,
-    });
+    }).then(asShared);
     return new World(Object.assign(coordinator, members), clock);
   }
 

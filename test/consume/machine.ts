@@ -9,6 +9,7 @@ import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { type Coordinator, coordinatorBehind, openIn, randomSurvival } from '../../src/testing/index.ts';
 import { SimulatedDisk, SimulatedEnvironment, SimulatedTime, UnreliableService } from '../../src/testing/index.ts';
 import { putObject } from '../../src/testing/index.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { atEnd } from '../support/at-end.ts';
 
 export const MODES = ['local', 'shared'] as const;
@@ -147,6 +148,8 @@ export class Machine {
 
   #openCoordinator(): Promise<Coordinator> {
     const place = { fileSystem: this.disk, directory: '/manifest', storeId: new Uint8Array(16).fill(1) };
-    return (this.#coordinator ??= openEmbeddedCoordinator({ ...place, clock: this.time, random: this.random }));
+    return (this.#coordinator ??= openEmbeddedCoordinator({ ...place, clock: this.time, random: this.random }).then(
+      asShared,
+    ));
   }
 }

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { Slicer } from '../../src/base/slices.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-import { PAGE_RUNS } from '../../src/coordinator/complete/run-pages.ts';
+import { PAGE_RUNS, runPages } from '../../src/coordinator/run-pages.ts';
+import { watchConfigs } from '../../src/coordinator/configs.ts';
 import { type Coordinator, ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import {
@@ -81,13 +81,13 @@ function changes(open: OpenCoordinator): void {
   test('the runs of an object come in pages', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
-    const coordinator = completeCoordinator(opened.coordinator);
+    const coordinator = opened.coordinator;
     const streamId = await makeStream(coordinator, 's');
     const key = await commitRuns(
       coordinator,
       Array.from({ length: PAGE_RUNS + 2 }, (_, at) => sampleRun(streamId, at, 1)),
     );
-    const pages = await collect(coordinator.runPages(key, new Slicer()));
+    const pages = await collect(runPages(coordinator, key, new Slicer()));
     assert.deepEqual(
       pages.map(({ length }) => length),
       [PAGE_RUNS, 2],
@@ -103,19 +103,19 @@ function changes(open: OpenCoordinator): void {
     const before = await coordinator.streamRules();
     assert.deepEqual([before.shortestDeadline, before.sharedConfig], [Infinity, PLAIN]);
     await coordinator.configureStream(streamId, (config) => ({ ...config, metadata: { a: 1 } }));
-    assert.deepEqual(await coordinator.streamRules(), before);
+    assert.deepEqual((await coordinator.streamRules(before.stamp)).changed, new Set());
     await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: 500 }));
-    const after = await coordinator.streamRules();
+    const after = await coordinator.streamRules(before.stamp);
     assert.deepEqual([after.shortestDeadline, after.sharedConfig], [500, undefined]);
-    assert.notEqual(after.reconfigurations, before.reconfigurations);
+    assert.deepEqual(after.changed, new Set([streamId]));
   });
 
   test('polls are told which configs and cut runs have changed', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
-    const coordinator = completeCoordinator(opened.coordinator);
+    const coordinator = opened.coordinator;
     const [streamId, other] = [await makeStream(coordinator, 's'), await makeStream(coordinator, 'other')];
-    const watch = coordinator.watchConfigs();
+    const watch = watchConfigs(coordinator);
     assert.notEqual((await watch()).sharedConfig, undefined);
     await makeStream(coordinator, 'new', { deletionDeadline: 900 });
     await coordinator.configureStream(other, (config) => ({ ...config, metadata: { a: 1 } }));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { ManualClock } from '../../src/base/clock.ts';
-import type { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import {
   commitRuns,
@@ -26,7 +26,7 @@ const CONFIGS: readonly Partial<StreamConfig>[] = [
 ];
 
 interface Turn {
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: LocalCoordinator;
   readonly clock: ManualClock;
   readonly streamId: number;
   readonly firstOffset: number;
@@ -71,7 +71,7 @@ const STEPS: readonly ((turn: Turn) => unknown)[] = [
   },
 ];
 
-async function assertAsFresh(coordinator: EmbeddedCoordinator, fresh: EmbeddedCoordinator): Promise<void> {
+async function assertAsFresh(coordinator: LocalCoordinator, fresh: LocalCoordinator): Promise<void> {
   assert.deepEqual(await coordinator.dueStreams('runs'), await fresh.dueStreams('runs'));
   assert.deepEqual(await coordinator.cutRuns(), await fresh.cutRuns());
   // An index may go on naming a stream whose first run was in the future once.

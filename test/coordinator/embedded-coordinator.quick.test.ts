@@ -7,6 +7,7 @@ import { coordinatorContract } from '../../src/testing/coordinator-contract.ts';
 import { type OpenCoordinator, type OpenedCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { makeStream } from '../../src/testing/coordinator/samples.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { openOver } from './fixture.ts';
 import { beyondContract } from './beyond-contract.ts';
 import { streamFilters } from './stream-filters.ts';
@@ -28,7 +29,7 @@ function openWith(logBytesMin: number): OpenCoordinator {
         random,
         times,
         logBytesMin,
-      });
+      }).then(asShared);
       const reopen = async (): Promise<OpenedCoordinator> => {
         await coordinator.close();
         return open();

@@ -2,14 +2,15 @@
 import { ManualClock } from '../../src/base/clock.ts';
 import type { FileSystem } from '../../src/base/file-system.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import type { Coordinator, SharedCoordinator } from '../../src/coordinator/coordinator.ts';
 import {
   openEmbeddedCoordinator,
-  type EmbeddedCoordinator,
+  type LocalCoordinator,
   type EmbeddedCoordinatorOptions,
 } from '../../src/coordinator/embedded-coordinator.ts';
 import { manifestFileName, type ManifestFileKind } from '../../src/coordinator/manifest/format.ts';
 import { EVERYTHING, mergedOutput, PLAIN, sampleCommit, sampleRun } from '../../src/testing/coordinator/samples.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 
 export const DIRECTORY: string = '/store/manifest';
 export const CURRENT_PATH: string = `${DIRECTORY}/CURRENT`;
@@ -23,7 +24,7 @@ export function pathOf(fileNumber: number, kind: ManifestFileKind): string {
 export function openOver(
   fileSystem: FileSystem,
   more: Partial<EmbeddedCoordinatorOptions> = {},
-): Promise<EmbeddedCoordinator> {
+): Promise<LocalCoordinator & SharedCoordinator> {
   return openEmbeddedCoordinator({
     fileSystem,
     directory: DIRECTORY,
@@ -32,7 +33,7 @@ export function openOver(
     random: new SeededRandom(1),
     times: { reservationTtl: 10_000, deleteGrace: 1_000, tombstoneRetention: 2_000 },
     ...more,
-  });
+  }).then(asShared);
 }
 
 /** Steps that change something each, with an event of every kind among them. */

@@ -7,6 +7,7 @@ import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { withCode } from '../../src/testing/object-store-contract.ts';
 import { makeStream, PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
+import { Reserve } from '../../src/store/space/reserve.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
 import { RecordingFileSystem, type Operation } from '../support/recording-file-system.ts';
@@ -150,7 +151,7 @@ suite('manifest swap', () => {
 
   test('creations wait for a snapshot on a disk with little room', async () => {
     const disk = new SimulatedDisk({ directories: ['/store'] });
-    const coordinator = await openOver(disk, { logBytesMin: 1, freeBytes: () => 1_000_000 });
+    const coordinator = await openOver(disk, { logBytesMin: 1, reserve: new Reserve(disk, '/store', () => 1_000_000) });
     await Promise.all(Array.from({ length: 1_500 }, (_, index) => makeStream(coordinator, longName(index))));
     await makeStream(coordinator, 'a');
     assert.equal(disk.statSync(pathOf(1, 'log')), undefined);

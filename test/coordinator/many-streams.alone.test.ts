@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { queryObjects } from 'node:v8';
-import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { QueuedCreations } from '../../src/coordinator/queued-commands.ts';
 import { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { StreamRows } from '../../src/coordinator/state/stream-rows.ts';
@@ -10,7 +9,7 @@ import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedHost } from '../support/simulated-host.ts';
 import { numbered, texts } from '../support/test-store.ts';
-import { openOver } from './fixture.ts';
+import { openOver, pathOf } from './fixture.ts';
 
 const newDisk = (): SimulatedDisk => new SimulatedDisk({ directories: ['/store'] });
 
@@ -45,7 +44,7 @@ test('closing replaces a long log, and names and configs of every kind come back
   const streams = await writer.streams();
   await writer.close();
   const reopened = await openOver(disk);
-  assert.ok(EmbeddedCoordinator.ledgerOf(reopened)!.extent.logBytes < 200);
+  assert.ok(disk.statSync(pathOf(2, 'log'))!.size < 200);
   assert.deepEqual(await Promise.all(streams.map(({ name }) => reopened.findStream(name))), streams);
   await reopened.deleteStream(1);
   const { stream } = await reopened.createStream('in its slot', PLAIN);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import { watchConfigs } from '../../src/coordinator/configs.ts';
 import { ByteReader, PayloadError } from '../../src/coordinator/manifest/byte-reader.ts';
 import { streamMetadata } from '../../src/coordinator/manifest/shared-codecs.ts';
 import { State } from '../../src/coordinator/state/state.ts';
@@ -32,7 +32,7 @@ suite('metadata in the manifest', () => {
     await makeStream(coordinator, 'b', { retention });
     const rules = await coordinator.streamRules();
     assert.deepEqual(rules.sharedConfig, { ...PLAIN, retention });
-    const listing = completeCoordinator(coordinator).watchConfigs();
+    const listing = watchConfigs(coordinator);
     await listing();
     await change(coordinator, streamId, { metadata: { owner: 'another' } });
     assert.deepEqual(await coordinator.streamRules(), rules);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { CommitRun, Truncation } from '../../src/coordinator/coordinator.ts';
-import type { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { PLAIN, sampleCommit, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { coded } from '../support/test-store.ts';
@@ -12,14 +12,14 @@ import { openOver } from './fixture.ts';
 const START = 1_000_000;
 const DEADLINE = 5_000;
 
-async function commit(coordinator: EmbeddedCoordinator, runs: CommitRun[], truncations: Truncation[] = []) {
+async function commit(coordinator: LocalCoordinator, runs: CommitRun[], truncations: Truncation[] = []) {
   const [key = ''] = (await coordinator.reserveObjects(1)).keys;
   await coordinator.commitObject(sampleCommit(key, runs, { truncations }));
   assert.deepEqual(await coordinator.verify(), []);
   return (await coordinator.listObjects({})).find((object) => object.key === key);
 }
 
-async function made(): Promise<{ coordinator: EmbeddedCoordinator; disk: SimulatedDisk; clock: ManualClock }> {
+async function made(): Promise<{ coordinator: LocalCoordinator; disk: SimulatedDisk; clock: ManualClock }> {
   const disk = new SimulatedDisk({ directories: ['/store'] });
   const clock = new ManualClock(START);
   const coordinator = await openOver(disk, { clock });
@@ -28,7 +28,7 @@ async function made(): Promise<{ coordinator: EmbeddedCoordinator; disk: Simulat
   return { coordinator, disk, clock };
 }
 
-async function rangeOf(coordinator: EmbeddedCoordinator): Promise<number[]> {
+async function rangeOf(coordinator: LocalCoordinator): Promise<number[]> {
   const { firstOffset, nextOffset, records } = await coordinator.streamTotals(1);
   return [firstOffset, nextOffset, records];
 }

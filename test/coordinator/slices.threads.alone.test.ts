@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { inSlices, type Sliced } from '../../src/base/slices.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
-import type { EmbeddedCoordinator, EmbeddedCoordinatorOptions } from '../../src/coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator, EmbeddedCoordinatorOptions } from '../../src/coordinator/embedded-coordinator.ts';
 import { FollowingLedger } from '../../src/coordinator/following-ledger.ts';
 import { StateGate } from '../../src/coordinator/state-gate.ts';
 import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
@@ -38,7 +38,7 @@ async function sliced<Result>(work: () => Promise<Result>, look: () => unknown =
   return result;
 }
 
-async function filled(more: Partial<EmbeddedCoordinatorOptions> = {}): Promise<[EmbeddedCoordinator, SimulatedDisk]> {
+async function filled(more: Partial<EmbeddedCoordinatorOptions> = {}): Promise<[LocalCoordinator, SimulatedDisk]> {
   const disk = new SimulatedDisk({ directories: ['/store'] });
   const writer = await openOver(disk, more);
   await sliced(() => Promise.all(IDS.map((id) => makeStream(writer, nameOf(id), { retention: { maxAge: 1 } }))));

@@ -19,6 +19,7 @@ import { FaultyObjectStore, type ObjectFault } from '../../src/testing/faulty-ob
 import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { type FaultRates, type ServiceFault, UnreliableService } from '../../src/testing/unreliable-service.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { audit, checkFates, type Fate, readBooks } from '../support/ledger.ts';
 import { drawTransfer, prepareTransfer } from '../support/teller.ts';
 import { settle } from './worker.ts';
@@ -61,7 +62,13 @@ class World {
     const { time, random } = this;
     const fileSystem = new SimulatedDisk({ directories: ['/service'] });
     const directory = '/service/manifest';
-    this.coordinator = await openEmbeddedCoordinator({ fileSystem, directory, storeId: STORE_ID, clock: time, random });
+    this.coordinator = await openEmbeddedCoordinator({
+      fileSystem,
+      directory,
+      storeId: STORE_ID,
+      clock: time,
+      random,
+    }).then(asShared);
   }
 
   later = (work: () => void): void => {

@@ -7,7 +7,6 @@ import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-ho
 import { PgInstrumentation, type PgInstrumentationConfig } from '@opentelemetry/instrumentation-pg';
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import type pg from 'pg';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
 import type * as Millrace from '../../src/index.ts';
 import type * as Postgres from '../../src/postgres.ts';
 import { makeStream, sampleCommit, sampleRun } from '../../src/testing/coordinator/samples.ts';
@@ -46,7 +45,7 @@ async function write({ open }: typeof Millrace, options: Millrace.OpenOptions): 
 
 /** Of a commit that is judged from memory: with its bytes elsewhere, and inline. */
 async function tripsOfCommits(component: Postgres.CoordinatorComponent, trips: RoundTrips): Promise<number[]> {
-  const coordinator = completeCoordinator(await component.open());
+  const coordinator = await component.open();
   await coordinator.enableInline();
   const runs = [sampleRun(await makeStream(coordinator, 'counted'), 0, 1)];
   const keys = [...(await coordinator.reserveObjects(2)).keys, (await coordinator.reserveInline(1)).keys[0]!];

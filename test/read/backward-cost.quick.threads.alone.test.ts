@@ -9,6 +9,7 @@ import { RunsBefore } from '../../src/read/runs-before.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { type Coordinator, SimulatedDisk } from '../../src/testing/index.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
 import { watchedStores } from '../support/watched-stores.ts';
 
@@ -93,7 +94,7 @@ type Shape = readonly (readonly [span: number, records: number])[];
 
 async function coordinatorWith(shape: Shape): Promise<Coordinator> {
   const place = { fileSystem: new SimulatedDisk(), directory: '/manifest', storeId: new Uint8Array(16) };
-  const coordinator = await openEmbeddedCoordinator(place);
+  const coordinator = await openEmbeddedCoordinator(place).then(asShared);
   const streamId = await makeStream(coordinator, 's');
   let end = 0;
   const runs = shape.map(([span, records]) => sampleRun(streamId, end, records, { nextOffset: (end += span) }));

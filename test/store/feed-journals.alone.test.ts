@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
-import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { type Feed, MillraceError, type OpenOptions, restore, type Store } from '../../src/index.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { JOURNAL_DUE } from '../../src/store/maintenance/journal-moves.ts';
@@ -37,7 +36,6 @@ function ticking(t: TestContext) {
 async function shared(t: TestContext) {
   const { folder, tick } = ticking(t);
   const { coordinator } = await openMemoryCoordinator();
-  assert.ok(coordinator instanceof EmbeddedCoordinator);
   Object.assign(coordinator, { close: async () => undefined, identity: async () => ({ database: 'one' }) });
   const open = (steer?: Steer, location = 'objects', more: Partial<OpenOptions> = {}): Promise<Store> => {
     const objects = steered(join(folder.parent, location), steer);
@@ -60,7 +58,7 @@ async function listed(feed: Feed): Promise<string> {
 }
 
 /** Adds commits of `runs` records each to the journal. Their streams are then deleted, so no segment is needed. */
-async function inflate(coordinator: EmbeddedCoordinator, commits: number, runs = 1): Promise<void> {
+async function inflate(coordinator: LocalCoordinator, commits: number, runs = 1): Promise<void> {
   const ids = [await makeStream(coordinator, 'ax'), await makeStream(coordinator, 'ay')];
   const placed = Array.from({ length: runs }, (_, index) => sampleRun(ids[index % 2]!, 0, 1));
   await Promise.all(Array.from({ length: commits }, () => commitRuns(coordinator, placed, { relative: true })));

@@ -4,7 +4,6 @@ import { suite, test } from 'node:test';
 import type { Store } from '../../src/index.ts';
 import { until } from '../support/child-processes.ts';
 import { StoreFolder } from '../support/test-store.ts';
-import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 
 const AT_ONCE = {
   minFirstGenerationAge: 0,
@@ -23,15 +22,15 @@ async function segments(store: Store, count: number): Promise<void> {
 suite('compaction', () => {
   test('paused from a reader stops in the process that writes, and goes on when resumed', async (t) => {
     const folder = new StoreFolder(t);
-    const checks = t.mock.method(EmbeddedCoordinator.prototype, 'compactionPaused').mock;
     const writer = await folder.open({ compaction: AT_ONCE });
     const reader = await folder.open({ readOnly: true });
     await reader.setCompactionPaused(true);
     await until('the pause', async () => writer.stats().compaction?.paused === true);
     await segments(writer, 3);
     // Each round of compaction starts with this check, so a whole round lies between two.
-    checks.resetCalls();
-    await until('a round of compaction', async () => checks.callCount() >= 2);
+    const checks = () => writer.stats().coordinator['compactionPaused']!.durations.count;
+    const before = checks();
+    await until('a round of compaction', async () => checks() >= before + 2);
     assert.equal((await writer.objects()).length, 3);
     assert.equal(await writer.compactionPaused(), true);
     await reader.setCompactionPaused(false);

@@ -7,6 +7,7 @@ import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordina
 import { attachProducer, type OpenOptions, type Store, type Stream } from '../../src/index.ts';
 import { RECENT_STREAMS } from '../../src/store/stream-registry.ts';
 import { coordinatorBehind, SimulatedDisk, UnreliableService } from '../../src/testing/index.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { SEED } from '../support/seed.ts';
@@ -207,7 +208,7 @@ test('retention frees the runs of a released stream that are kept for its tracki
 test('a deletion that fails leaves the stream to a new handle, and appends keep their order', async (t) => {
   const place = { fileSystem: new SimulatedDisk(), directory: '/manifest', storeId: new Uint8Array(16).fill(1) };
   const coordinator = coordinatorBehind(
-    await openEmbeddedCoordinator(place),
+    await openEmbeddedCoordinator(place).then(asShared),
     new UnreliableService(new SeededRandom(1), {}),
   );
   const deleteStream = (): Promise<never> => Promise.reject(new Error('not now'));

@@ -3,8 +3,6 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-import type { GarbageQueries } from '../../src/coordinator/complete/garbage-survey.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { MillraceError, open, type OpenOptions, type Store, type StreamOptions } from '../../src/index.ts';
 import { postgres } from '../../src/postgres.ts';
@@ -15,7 +13,7 @@ import { Collector } from '../../src/store/maintenance/collector.ts';
 import { atEnd } from '../support/at-end.ts';
 import { newSchema, openOn } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
-import { sharedStores } from '../support/shared-stores.ts';
+import { overriding, sharedStores } from '../support/shared-stores.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
 const found = findPostgres();
@@ -134,19 +132,22 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
   });
 
   test('is a minute for objects that were never committed, and a round lists no garbage', async (t) => {
-    const { enter, copiesAt, connect } = siteOf(t);
+    const { schema, enter, copiesAt, connect } = siteOf(t);
     const store = await enter();
     await merge(store);
     const other = await connect();
     const { keys } = await other.reserveObjects(1);
     await other.abortObject(keys[0]!);
-    const listings = t.mock.method(Object.getPrototypeOf(other) as typeof other, 'listObjects');
-    const reopened = await enter();
+    const listed = new Set<string | undefined>();
+    const coordinator = overriding(postgres({ ...server.options, schema }), (inner) => ({
+      listObjects: (filter) => (listed.add(filter.state), inner.listObjects(filter)),
+    }));
+    const reopened = await enter({ coordinator });
     assert.equal(await copiesAt(reopened, 0), 2);
     assert.deepEqual(await other.classifyKeys(keys), ['deleting']);
     assert.equal(await copiesAt(reopened, 120_000), 2);
     assert.deepEqual(await other.classifyKeys(keys), ['gone']);
-    assert.deepEqual(new Set(listings.mock.calls.map((call) => call.arguments[0].state)), new Set(['committed']));
+    assert.deepEqual(listed, new Set(['committed']));
   });
 
   test('lets a new deadline mark only the latest garbage, and the rest goes even if that went first', async (t) => {
@@ -155,7 +156,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     await (await store.stream('s')).append('first');
     await store.close();
     await plant(PLANTED, 4_500, HOUR);
-    const coordinator = completeCoordinator(await connect());
+    const coordinator = await connect();
     const { streamId } = (await coordinator.findStream('s'))!;
     await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: HOUR }));
     const garbage = await coordinator.listObjects({ state: 'deleting' });
@@ -183,7 +184,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
 
   test('costs a copy that does not own its objects no listing of them', async (t) => {
     const { plant, connect } = siteOf(t);
-    const inner = (await connect()) as Coordinator & GarbageQueries;
+    const inner = await connect();
     await plant(PLANTED, 4_500, 40 * HOUR, Date.now() - DAY);
     const keptBelow = PLANTED + 4_500;
     await plant(keptBelow, 3, 37 * HOUR);
@@ -191,14 +192,13 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     const [listings, due] = [t.mock.method(inner, 'listObjects'), t.mock.method(inner, 'oldestGarbage')];
     const doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', 'a copy');
     const restriction = { doubt, isOwner: false, keptBelow, review: () => Promise.resolve() };
-    const coordinator = completeCoordinator(inner);
-    const collector = new Collector(coordinator, new MemoryObjectStore(), () => Infinity, restriction, true);
+    const collector = new Collector(inner, new MemoryObjectStore(), () => Infinity, restriction, true);
     assert.deepEqual([await collector.collect(1_000, false), await collector.collect(1_000, false)], [3, 0]);
     const answers = await Promise.all(due.mock.calls.map(({ result }) => result!));
     assert.deepEqual([listings.mock.callCount(), answers.flat().length], [0, 3]);
     const { keptBytes, deadlineOverdue } = collector.ownership;
     assert.deepEqual([keptBytes, Math.round(deadlineOverdue / HOUR), collector.deadline], [4_500, 24, Infinity]);
-    assert.equal((await coordinator.stats()).objects.deleting, 4_505);
+    assert.equal((await inner.stats()).objects.deleting, 4_505);
   });
 
   test('protects a lost schema too: an empty one is refused beside the segments', async (t) => {

@@ -4,11 +4,10 @@ import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { inspect } from 'node:util';
 import { attachProducer, restore, type Store, type StreamOptions } from '../../src/index.ts';
-import { intercepted } from '../../src/store/space/intercepted.ts';
 import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage, usedBytes } from '../support/garbage.ts';
-import { sharedStores } from '../support/shared-stores.ts';
+import { overriding, sharedStores } from '../support/shared-stores.ts';
 import { useThreads } from '../support/single-thread.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 
@@ -151,13 +150,12 @@ suite('stream metadata', () => {
   test('costs info() no round trip of its own', async (t) => {
     const { options } = await sharedStores();
     const steps: string[] = [];
-    const open: NonNullable<typeof options.coordinator>['open'] = async (...given) =>
-      intercepted(await options.coordinator!.open(...given), {
-        streams: (call) => call().finally(() => steps.push('config answered')),
-        streamTotals: (call) => (steps.push('totals asked'), call()),
-      });
+    const coordinator = overriding(options.coordinator!, (inner) => ({
+      streams: (filter) => inner.streams(filter).finally(() => steps.push('config answered')),
+      streamTotals: (streamId) => (steps.push('totals asked'), inner.streamTotals(streamId)),
+    }));
     const folder = new StoreFolder(t);
-    const store = await folder.open({ ...options, objects: join(folder.parent, 'objects'), coordinator: { open } });
+    const store = await folder.open({ ...options, objects: join(folder.parent, 'objects'), coordinator });
     const orders = await store.stream('orders');
     steps.length = 0;
     await orders.info();

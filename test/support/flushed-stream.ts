@@ -5,7 +5,7 @@ import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { CommitRun } from '../../src/coordinator/coordinator.ts';
-import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { type LocalCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { LoggedPieces } from '../../src/flush/logged-pieces.ts';
 import { RunWriter } from '../../src/flush/run-writer.ts';
 import { settleFrames } from '../../src/flush/stream-frames.ts';
@@ -27,7 +27,7 @@ const STREAM_ID = 1;
 
 export class FlushedStream {
   readonly streamId: number = STREAM_ID;
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: LocalCoordinator;
   readonly log: FrameLog;
   readonly segments: SegmentAccess;
   readonly #objects: MeteredObjectStore;
@@ -45,7 +45,7 @@ export class FlushedStream {
     return new FlushedStream(coordinator, new FrameLog(0, 0, logBytes));
   }
 
-  private constructor(coordinator: EmbeddedCoordinator, log: FrameLog) {
+  private constructor(coordinator: LocalCoordinator, log: FrameLog) {
     this.coordinator = coordinator;
     this.log = log;
     this.#objects = new MeteredObjectStore(new MemoryObjectStore());

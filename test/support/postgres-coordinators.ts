@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type pg from 'pg';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { systemRandom, type Random } from '../../src/base/random.ts';
-import type { Coordinator, CoordinatorTimes } from '../../src/coordinator/coordinator.ts';
+import type { Coordinator, CoordinatorTimes, SharedCoordinator } from '../../src/coordinator/coordinator.ts';
 import { checkPostgresOptions, type PostgresOptions } from '../../src/backends/postgres/options.ts';
 import { openPostgresCoordinator } from '../../src/backends/postgres/postgres-coordinator.ts';
 import { tablesOf } from '../../src/backends/postgres/tables.ts';
@@ -19,7 +19,7 @@ export function openOn(
   options: PostgresOptions,
   times?: Partial<CoordinatorTimes>,
   random: Random = systemRandom,
-): Promise<Coordinator> {
+): Promise<SharedCoordinator> {
   const settings = checkPostgresOptions({ ...server.options, ...options });
   return openPostgresCoordinator(settings, times, { clock: systemClock, random });
 }

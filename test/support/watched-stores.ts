@@ -5,6 +5,7 @@ import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordina
 import type { OpenOptions, Store } from '../../src/index.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { type Coordinator, SimulatedDisk } from '../../src/testing/index.ts';
+import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { atEnd } from './at-end.ts';
 import { until } from './child-processes.ts';
 import { behindOutages } from './outage-object-store.ts';
@@ -35,7 +36,7 @@ export async function watchedStores(
   const directory = temporaryDirectory();
   const [root, outage] = [join(directory.path, 'objects'), join(directory.path, 'outage')];
   const place = { fileSystem: new SimulatedDisk(), directory: '/manifest', storeId: new Uint8Array(16).fill(1) };
-  const inner = await openEmbeddedCoordinator(place);
+  const inner = await openEmbeddedCoordinator(place).then(asShared);
   const calls: string[] = [];
   const hooks: Pick<WatchedStores, 'disturb'> = { disturb: () => undefined };
   const openWith = (heard: (name: string) => unknown, options: Partial<OpenOptions>): Promise<Store> => {

@@ -16,7 +16,7 @@ import {
   type GarbageSurvey,
   summed,
   surveyOf,
-} from '../../coordinator/complete/garbage-survey.ts';
+} from '../../coordinator/garbage-survey.ts';
 import type { CutStamp, JobDescription, StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline, MARK_BASE, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';

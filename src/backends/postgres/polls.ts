@@ -1,5 +1,5 @@
 /** Keeps the answers that timers ask for again and again, and reads again only what has changed. */
-import type { Revisions } from '../../coordinator/complete/change-queries.ts';
+import type { Revisions } from '../../coordinator/coordinator.ts';
 import { BLOCK, blocksIn, EVERYTHING, type Note, NOTHING, readNotes, type Topic } from './change-notes.ts';
 import { type Moment, readMoment } from './revisions.ts';
 import type { Session } from './session.ts';

@@ -1,6 +1,6 @@
 /** Polls the settings of all streams. Where no notes tell which blocks have changed, the server hashes them all. */
 import type { StreamConfig } from '../../record/stream-config.ts';
-import { CONFIG_BLOCK_STREAMS, type ConfigBlock, type ConfigTable } from '../../coordinator/complete/config-table.ts';
+import { CONFIG_BLOCK_STREAMS, type ConfigBlock, type ConfigTable } from './config-table.ts';
 import { firstIdOf } from './change-notes.ts';
 import type { Poll } from './polls.ts';
 import { settingsOf, type StoredConfig } from './stored-config.ts';

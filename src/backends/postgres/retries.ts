@@ -3,7 +3,7 @@ import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { OutageWatch } from '../../coordinator/complete/complete-coordinator.ts';
+import type { CoordinatorUse } from '../../coordinator/component.ts';
 import { TIMEOUT_MAX } from './options.ts';
 import { failureKind, postgresError, unresolvedError, type Place } from './postgres-errors.ts';
 import type { Limits, Session, Timeouts } from './session.ts';
@@ -44,17 +44,17 @@ const LOCK_WAIT_SHARE = 1 / 4;
 export class Retries {
   readonly #parts: RetryParts;
   readonly #lockWait: number;
-  readonly #watch: OutageWatch | undefined;
+  readonly #onOutage: CoordinatorUse['onOutage'];
   #lockWaits = 0;
   #collisions = 0;
   #overruns = 0;
   #pauses = 0;
   #doubtSince: number | undefined;
 
-  constructor(parts: RetryParts, takesLocks: boolean, watch?: OutageWatch) {
+  constructor(parts: RetryParts, takesLocks: boolean, onOutage?: CoordinatorUse['onOutage']) {
     const { lock, idle } = parts.timeouts;
     this.#parts = parts;
-    this.#watch = watch;
+    this.#onOutage = onOutage;
     this.#lockWait = takesLocks ? Math.min(lock, Math.ceil(idle * LOCK_WAIT_SHARE)) : lock;
   }
 
@@ -93,7 +93,7 @@ export class Retries {
     const isOverrun = isLost && pause !== undefined;
     if (!isOverrun && clock.monotonic() - this.#doubtSince > resolveTimeout)
       throw unresolvedError(error, place, resolveTimeout, advice);
-    this.#watch?.failed?.(coded);
+    this.#onOutage?.(coded);
     return pause ?? this.#backOff();
   }
 

@@ -2,8 +2,14 @@
 import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
-import type { StreamSize } from '../../coordinator/complete/stream-sizes.ts';
-import type { FindLimits, FlushedSlot, FoundRun, FoundRuns, StreamTotals } from '../../coordinator/coordinator.ts';
+import type {
+  FindLimits,
+  FlushedSlot,
+  FoundRun,
+  FoundRuns,
+  StreamSize,
+  StreamTotals,
+} from '../../coordinator/coordinator.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
 import { foundRunOf, type RunRecord, type StreamRecord } from './records.ts';

@@ -358,7 +358,7 @@ export class Replica {
 
   async #warnOfDeadline(): Promise<void> {
     if (this.#hasWarnedOfDeadline) return;
-    const { shortestDeadline } = await this.#source.ledger.scan(streamRules);
+    const { shortestDeadline } = await this.#source.ledger.scan((state) => streamRules(state));
     if (shortestDeadline >= this.#settings.retain) return;
     this.#hasWarnedOfDeadline = true;
     warn(

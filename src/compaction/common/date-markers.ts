@@ -8,8 +8,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
+import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { Job } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
@@ -75,10 +74,10 @@ export function provesStored(markers: readonly DateMarker[], epoch: number, endO
 
 /** For one job, or one look at a stream. */
 export class DateMarkers {
-  readonly #coordinator: CompleteCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #commits = new Map<string, Promise<number>>();
 
-  constructor(coordinator: CompleteCoordinator) {
+  constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator;
   }
 

@@ -4,9 +4,8 @@
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { required } from '../../base/assert.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { readExpiries } from '../../coordinator/complete/expiry-markers.ts';
-import type { FindLimits, FoundRun, FoundRuns } from '../../coordinator/coordinator.ts';
+import { readExpiries } from '../../coordinator/expiry-markers.ts';
+import type { Coordinator, FindLimits, FoundRun, FoundRuns } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
@@ -22,7 +21,7 @@ export interface RunAccess {
 }
 
 export interface Judging {
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   readonly segments: RunAccess;
   /** As a `Slicer`'s, and throws when the work is to end. */
   readonly spend: (work: number) => Promise<void> | undefined;

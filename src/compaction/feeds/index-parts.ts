@@ -1,7 +1,7 @@
 /** Divides a feed's index into parts that one job can take, and finds out how much of them is dead. */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { SeededRandom } from '../../base/random.ts';
-import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
+import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';

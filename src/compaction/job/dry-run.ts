@@ -4,15 +4,21 @@ import type { CommitJob } from '../../coordinator/job.ts';
 import { formatObjectKey } from '../../coordinator/object-key.ts';
 import { type JobEnvironment, runPlan } from './job-run.ts';
 import { LOGGED_BYTES } from '../plan/plan-reclaim.ts';
+import type { Room } from '../plan/plan-share.ts';
 import type { CompactionRunner } from '../rewrite/rewrite-job.ts';
 import type { SteppedJob } from './stepped-job.ts';
 
 /** Bytes of its outputs and commits; `undefined` when its inputs were not to be had. Rejects as the job would. */
-export async function dryRun(job: SteppedJob, environment: JobEnvironment): Promise<number | undefined> {
+export async function dryRun(
+  job: SteppedJob,
+  room: Pick<Room, 'previewJob'>,
+  environment: JobEnvironment,
+): Promise<number | undefined> {
   let bytes = 0;
-  const pretended: Partial<Coordinator> = {
+  const coordinator: Coordinator = {
+    ...environment.coordinator,
     hasRoomForDates: () => Promise.resolve(false),
-    claimJob: (_, plan) => environment.coordinator.previewJob(plan),
+    claimJob: (_, plan) => room.previewJob(plan),
     renewJob: async () => true,
     releaseJob: async () => true,
     abortObject: async () => true,
@@ -25,9 +31,6 @@ export async function dryRun(job: SteppedJob, environment: JobEnvironment): Prom
       return { replayed: false };
     },
   };
-  const coordinator = new Proxy(environment.coordinator, {
-    get: (real, name): unknown => Reflect.get(pretended, name) ?? Reflect.get(real, name),
-  });
   const runner: CompactionRunner = { rewrite: (rewrite) => environment.runner.rewrite({ ...rewrite, isDry: true }) };
   const dry = { ...environment, coordinator, runner };
   while (!job.hasEnded) {

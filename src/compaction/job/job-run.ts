@@ -2,10 +2,8 @@
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
-import { nowOf } from '../../coordinator/complete/change-queries.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { markExpiry, unlessCoded } from '../../coordinator/complete/expiry-markers.ts';
-import type { FoundRun } from '../../coordinator/coordinator.ts';
+import { markExpiry, unlessCoded } from '../../coordinator/expiry-markers.ts';
+import type { Coordinator, FoundRun } from '../../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobPlan } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -24,7 +22,7 @@ import { isCompacted, keepsTombstones } from '../common/generation.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
 
 export interface JobEnvironment {
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   readonly runner: CompactionRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
@@ -198,7 +196,9 @@ class JobRun {
   async #now(): Promise<number> {
     const { coordinator, settings } = this.#environment;
     // Inline objects are merged several times a second, and the totals cost a scan of the tables.
-    return this.#plan.inputKeys.some(isInlineKey) ? this.#job.leaseUntil - settings.lease : nowOf(coordinator);
+    return this.#plan.inputKeys.some(isInlineKey)
+      ? this.#job.leaseUntil - settings.lease
+      : coordinator.coordinatorTime();
   }
 
   async #rewrite(layout: PackedLayout, now: number, streamRetentions: Map<number, number>): Promise<RewriteResult> {

@@ -1,7 +1,7 @@
 /** Finds whose the dead runs of objects were, to date them. The coordinator has forgotten them, but footers tell. */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { Turns } from '../../base/turns.ts';
-import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
+import { PAGE_RUNS, runPages } from '../../coordinator/run-pages.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
 import { mayBeDue } from '../../coordinator/object-deadline.ts';
@@ -98,7 +98,7 @@ async function findDead({ coordinator, slicer }: Poll, key: string, footer: Segm
       await slicer.spend(1);
     }
   };
-  for await (const runs of coordinator.runPages(key, slicer))
+  for await (const runs of runPages(coordinator, key, slicer))
     for (const { byteOffset } of runs) await passTo(byteOffset);
   await passTo(Infinity);
   return dead;

@@ -1,5 +1,5 @@
 /** What the runs of one object amount to. Pure. */
-import type { ConfigLookup } from '../../coordinator/complete/configs.ts';
+import type { ConfigLookup } from '../../coordinator/configs.ts';
 import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { NumberRows } from './number-rows.ts';

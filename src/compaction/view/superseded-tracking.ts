@@ -1,6 +1,7 @@
 /** Finds the tracking that later snapshots replace. A run is asked about again only when its stream has a new one. */
 import { required } from '../../base/assert.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import { runPages } from '../../coordinator/run-pages.ts';
 import { partition } from '../../segment/footer.ts';
 import { NumberRows } from './number-rows.ts';
 import type { RunFacts } from './run-facts.ts';
@@ -117,7 +118,7 @@ async function readTracked(
 ): Promise<Tracked> {
   const runs = new NumberRows();
   let neededBytes = 0;
-  for await (const page of poll.coordinator.runPages(key, poll.slicer)) {
+  for await (const page of runPages(poll.coordinator, key, poll.slicer)) {
     for (const { streamId, byteOffset, trackingBytes } of page) {
       if (trackingBytes > 0) runs.add(streamId, byteOffset, trackingBytes, 0);
       neededBytes += trackingBytes;

@@ -4,9 +4,8 @@
  */
 import { required } from '../../base/assert.ts';
 import { Slicer } from '../../base/slices.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { CHANGED_STREAMS_MAX, type ConfigChanges } from '../../coordinator/complete/configs.ts';
-import type { ObjectDescription } from '../../coordinator/coordinator.ts';
+import { CHANGED_STREAMS_MAX, type ConfigChanges, watchConfigs } from '../../coordinator/configs.ts';
+import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
@@ -27,7 +26,7 @@ const OBJECT_WORK = 4;
 
 /** Loads one view at a time. */
 export class ViewLoader {
-  readonly #coordinator: CompleteCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #settings: CompactionSettings;
   readonly #readFooter: FooterReader | undefined;
   readonly #showsInline: boolean;
@@ -40,17 +39,12 @@ export class ViewLoader {
   #isBehind = true;
 
   /** Without `readFooter`, dead bytes are estimated from offsets alone. */
-  constructor(
-    coordinator: CompleteCoordinator,
-    settings: CompactionSettings,
-    readFooter?: FooterReader,
-    showsInline = false,
-  ) {
+  constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader, showsInline = false) {
     this.#showsInline = showsInline;
     this.#coordinator = coordinator;
     this.#settings = settings;
     this.#readFooter = readFooter;
-    this.#configChanges = coordinator.watchConfigs();
+    this.#configChanges = watchConfigs(coordinator);
     this.#known = new KnownObjects(settings.expiryBucket);
   }
 

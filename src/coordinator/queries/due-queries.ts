@@ -5,17 +5,23 @@ import type { StreamRules } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
+import { reconfiguredSince } from '../state/reconfigured.ts';
 import type { State } from '../state/state.ts';
 import { buildIndex } from '../state/stream-index.ts';
 
 /** The config that all others are compared with: that of the first stream that was indexed. */
 const models = new WeakMap<State, StreamConfig>();
 
-export function* streamRules(state: State): Sliced<StreamRules> {
+/** A stamp is the count of reconfigurations. */
+export function* streamRules(state: State, since?: number): Sliced<StreamRules> {
+  const deadlines = yield* buildIndex(state, deadlineOf, (config) => config.deletionDeadline !== undefined);
+  const shared = yield* sharedConfig(state);
   return {
-    shortestDeadline: (yield* buildIndex(state, deadlineOf, (config) => config.deletionDeadline !== undefined)).least(),
-    reconfigurations: state.reconfigurations,
-    sharedConfig: yield* sharedConfig(state),
+    shortestDeadline: deadlines.least(),
+    sharedConfig: shared,
+    changed: since === undefined ? 'all' : reconfiguredSince(state, since),
+    known: shared && { get: () => shared },
+    stamp: state.reconfigurations,
   };
 }
 

@@ -1,14 +1,6 @@
 /** Questions about objects and jobs, and the totals of the store. */
 import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
-import type {
-  CoordinatorStats,
-  CoordinatorTimes,
-  CutRun,
-  FoundRun,
-  KeyClass,
-  ObjectDescription,
-  ObjectFilter,
-} from '../coordinator.ts';
+import type { CoordinatorStats, CutRun, FoundRun, KeyClass, ObjectDescription, ObjectFilter } from '../coordinator.ts';
 import type { CutStamp, JobDescription, StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
 import { pageOfRows, rowsOfSliced } from '../state/object-rows.ts';
@@ -16,7 +8,8 @@ import type { ObjectRow, StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { buildIndex } from '../state/stream-index.ts';
-import { describeDeadline } from '../object-deadline.ts';
+import { type GarbagePart, type GarbageSurvey, surveyOf } from '../garbage-survey.ts';
+import { describeDeadline, timeLeft } from '../object-deadline.ts';
 import { foundRun } from './stream-queries.ts';
 
 function describeObject(object: ObjectRow): ObjectDescription {
@@ -128,13 +121,25 @@ export function listJobs(state: State): JobDescription[] {
   });
 }
 
-export function objectsToDelete(state: State, now: number, limit: number, times: CoordinatorTimes): string[] {
+/** What became garbage by the time `until`, oldest first. Objects with numbers below `keptBelow` are left out. */
+export function objectsToDelete(state: State, until: number, limit: number, keptBelow: number = 0): string[] {
   const keys: string[] = [];
   for (const object of state.byState.deleting) {
-    if (keys.length >= limit || now - object.stateAt < times.deleteGrace) break;
-    keys.push(keyOf(object));
+    if (keys.length >= limit || object.stateAt > until) break;
+    if (object.number >= keptBelow) keys.push(keyOf(object));
   }
   return keys;
+}
+
+export function* surveyGarbage(state: State, now: number, age: number, keptBelow: number): Sliced<GarbageSurvey> {
+  const parts = yield* mapped(state.byState.deleting, 2, (row): GarbagePart => {
+    const object = describeObject(row);
+    const { key, committedAt, bytes, stateAt, rewriteBy = null } = object;
+    const isKept = row.number < keptBelow;
+    const abandoned = committedAt > 0 || isKept ? null : key;
+    return { isKept, abandoned, bytes, stateAt, rewriteBy, timeLeft: timeLeft(object) };
+  });
+  return surveyOf(parts, now, age, keptBelow);
 }
 
 export function classifyKey(state: State, key: string): KeyClass {

@@ -1,7 +1,16 @@
 /** Questions about streams and their runs. They judge nothing, and change nothing but what is counted for the next. */
 import { required } from '../../base/assert.ts';
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
-import type { FindLimits, FoundRun, FoundRuns, StreamFilter, StreamTotals } from '../coordinator.ts';
+import type {
+  FindLimits,
+  FoundRun,
+  FoundRuns,
+  StreamFilter,
+  RunsAnswer,
+  RunsQuestion,
+  StreamSize,
+  StreamTotals,
+} from '../coordinator.ts';
 import { applyFilterSliced, distinctIds, isByName, isConfigured } from '../select-streams.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
@@ -163,6 +172,28 @@ export function streamTotals(state: State, stream: StreamRow): StreamTotals {
     lastTimestamp: last === -Infinity ? undefined : last,
     heldBytes: stream.heldBytes,
   };
+}
+
+export function* streamSizes(state: State, streamIds: readonly number[]): Sliced<StreamSize[]> {
+  const sizes: StreamSize[] = [];
+  for (const streamId of streamIds) {
+    const stream = state.streams.get(streamId);
+    if (stream === undefined) continue;
+    const { nextOffset, epoch, storedBytes, heldBytes } = stream;
+    sizes.push({ streamId, firstOffset: logStartOf(stream), nextOffset, epoch, storedBytes, heldBytes });
+    yield 0.5;
+  }
+  return sizes;
+}
+
+export function findManyRuns(state: State, questions: readonly RunsQuestion[], limits: FindLimits): RunsAnswer[] {
+  return questions.map(({ streamId, fromOffset, unless }) => {
+    const stream = state.streams.get(streamId);
+    if (stream === undefined) return 'gone';
+    const found = findRuns(state, stream, fromOffset, limits);
+    const isKnown = found.firstOffset === unless?.firstOffset && found.epoch === unless.epoch;
+    return isKnown && found.nextOffset === fromOffset ? 'unchanged' : found;
+  });
 }
 
 /** The latest one of each stream that has any, by stream id. */

@@ -8,13 +8,8 @@ export function noteReconfigured(state: State, streamId: number): void {
   if (state.reconfigured.push(streamId) > REMEMBERED_MAX) state.reconfigured.shift();
 }
 
-/** Between two counts of reconfigurations; `undefined` if some are forgotten. */
-export function reconfiguredStreams(
-  { reconfigurations, reconfigured }: State,
-  from: number,
-  to: number,
-): number[] | undefined {
+/** Since a count of reconfigurations; `all` if some are forgotten. */
+export function reconfiguredSince({ reconfigurations, reconfigured }: State, since: number): Set<number> | 'all' {
   const forgotten = reconfigurations - reconfigured.length;
-  const isKnown = forgotten <= from && from <= to && to <= reconfigurations;
-  return isKnown ? reconfigured.slice(from - forgotten, to - forgotten) : undefined;
+  return forgotten <= since && since <= reconfigurations ? new Set(reconfigured.slice(since - forgotten)) : 'all';
 }

@@ -1,7 +1,7 @@
 /** What recovery, both writers and compaction need to run jobs on the pool. */
 import type { Background } from '../../base/background.ts';
 import type { Announcer } from '../../base/channels.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { type FlushOptions, FlushScheduler } from '../../flush/scheduler.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { JobPool, StoreEnvironment } from './environment.ts';
@@ -15,7 +15,7 @@ export interface JobContext {
   readonly storeId: Uint8Array;
   readonly announcer: Announcer;
   readonly background: Background;
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   readonly pool: JobPool;
   readonly objects: ObjectStoreDescriptor;
   readonly admit?: FlushOptions['admit'];

@@ -4,10 +4,10 @@ import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { readFileAtSync, TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { SharedCoordinator } from '../../coordinator/coordinator.ts';
 import { OPTIONS_FILE, type StorePaths } from './paths.ts';
 
-export type OptionsPlace = Pick<CompleteCoordinator, 'storedOptions' | 'storeOptions'>;
+export type OptionsPlace = Pick<SharedCoordinator, 'storedOptions' | 'storeOptions'>;
 
 export function optionsFile(fileSystem: FileSystem, { manifest: directory }: StorePaths): OptionsPlace {
   const path = join(directory, OPTIONS_FILE);

@@ -1,9 +1,8 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
 import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { type Deletable, isKept } from '../../coordinator/complete/garbage-survey.ts';
-import { COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
+import { type Deletable, isKept } from '../../coordinator/garbage-survey.ts';
+import { type Coordinator, COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
@@ -60,7 +59,7 @@ export class Collector {
   onDeadline: () => void = () => undefined;
   /** Called when objects that were due have not gone. They are tried again in the next round. */
   onFailure: (error: unknown) => void = () => undefined;
-  readonly #coordinator: CompleteCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #objects: ObjectStore;
   readonly #allowanceBytes: (() => number) | undefined;
   readonly #restriction: Restriction | undefined;
@@ -90,7 +89,7 @@ export class Collector {
    * `keepsDumps`: the grace is `DUMP_GRACE` instead, which only deadlines shorten.
    */
   constructor(
-    coordinator: CompleteCoordinator,
+    coordinator: Coordinator,
     objects: ObjectStore,
     allowanceBytes?: () => number,
     restriction?: Restriction,
@@ -117,6 +116,11 @@ export class Collector {
   /** Why the latest deletion left objects that were due; `undefined` if it left none. */
   get undeleted(): MillraceError | undefined {
     return this.#undeleted ?? this.#whyKept();
+  }
+
+  /** Whether the disk is so full that less garbage than usual may wait. */
+  get isTight(): boolean {
+    return (this.#allowanceBytes?.() ?? Infinity) < ALLOWANCE_BYTES;
   }
 
   /** A stream has this configuration from now on. */
@@ -232,7 +236,7 @@ export class Collector {
       return [];
     }
     const heeded = this.#heeded;
-    const deadline = await this.#coordinator.shortestDeadline();
+    const deadline = (await this.#coordinator.streamRules()).shortestDeadline;
     const learn = (shortest: number): void =>
       this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
     if (this.#keepsDumps) {

@@ -1,6 +1,6 @@
 /** Applies `retention.deleteWhenEmpty`, in steps. */
 import { Slicer } from '../../base/slices.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { Trimming } from './trimming.ts';
@@ -9,7 +9,7 @@ import type { Trimming } from './trimming.ts';
 const STEP_STREAMS = 512;
 
 export interface EmptiedParts {
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   readonly trimming: Trimming;
   /** Deletes those that nothing was appended to meanwhile. */
   readonly deleteEmptied: (streams: readonly StreamDescription[]) => Promise<void>;

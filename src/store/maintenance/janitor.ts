@@ -1,7 +1,6 @@
 /** Keeps house: trims by retention, ends what has expired, and deletes objects whose grace has passed. */
 import type { Background, Task } from '../../base/background.ts';
 import type { SteadyTime } from '../../base/clock.ts';
-import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -112,7 +111,7 @@ export class Janitor {
   /** Processes that were killed in the middle of a write leave temporary files, or parts of uploads. */
   async #sweep(): Promise<void> {
     const { coordinator, objects, time, shared } = this.#parts;
-    const now = await nowOf(coordinator);
+    const now = await coordinator.coordinatorTime();
     // The coordinator's time is set back when a clock that was ahead has been corrected.
     if (Math.abs(now - this.#sweptAt) < SWEEP_INTERVAL) return;
     this.#sweptAt = now;

@@ -4,7 +4,6 @@
  * for hours and then went on, or metadata restored from a backup, may leave some.
  */
 import type { SteadyTime } from '../../base/clock.ts';
-import { nowOf } from '../../coordinator/complete/change-queries.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { flag, shown } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -86,7 +85,7 @@ export async function removeOrphans(search: OrphanSearch, options: OrphanOptions
   }
   const { coordinator, objects } = search;
   await coordinator.refresh();
-  const now = await nowOf(coordinator);
+  const now = await coordinator.coordinatorTime();
   const found = new Findings(search, dryRun, now - minAge);
   let batch: ObjectEntry[] = [];
   for await (const entry of objects.list()) {

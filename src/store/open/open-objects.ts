@@ -11,6 +11,7 @@ import type { StorePaths } from '../directory/paths.ts';
 import { isBlank } from '../ownership/blank-store.ts';
 import { isProbed, refuseForeignSegments } from '../ownership/foreign-segments.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
+import type { Opening } from './common.ts';
 import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseMisplacedShared, refuseOutdated } from './misplaced-objects.ts';
 import { closingOnFailure } from '../closing.ts';
@@ -33,8 +34,14 @@ export interface OpenedObjects {
   readonly chunkCacheBytes: number;
 }
 
+export async function openObjects(parts: GuardParts & Opening, paths: StorePaths | undefined): Promise<OpenedObjects> {
+  const location = await openLocation(parts, paths);
+  parts.opened.push(() => location.objects.close());
+  return location;
+}
+
 /** A directory is cached by the system; a remote store gets a block cache, which shares `cacheBytes` with chunks. */
-export async function openObjects(parts: GuardParts, paths: StorePaths | undefined): Promise<OpenedObjects> {
+async function openLocation(parts: GuardParts, paths: StorePaths | undefined): Promise<OpenedObjects> {
   const { objects: component, cacheBytes, isTemporary } = parts.settings;
   if (component !== undefined) {
     const { descriptor } = component;

@@ -1,6 +1,5 @@
 /** What a replica adds to opening. */
 import { resolve } from 'node:path';
-import { required } from '../../base/assert.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { ChangeGate } from '../../base/change-gate.ts';
 import type { Closer } from '../closing.ts';
@@ -8,7 +7,7 @@ import type { StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
-import type { StoreParts } from '../parts.ts';
+import type { LocalParts } from '../parts.ts';
 import { bystanderOf } from '../../backup/replica/bystander.ts';
 import { LEAVE_PATIENCE } from '../../backup/replica/departure.ts';
 import { Replica } from '../../backup/replica/replica.ts';
@@ -16,12 +15,10 @@ import { originOf, revive } from '../../backup/replica/revive.ts';
 import type { ReplicaSource } from '../../backup/replica/source.ts';
 import { checkTarget, Target } from '../../backup/replica/target.ts';
 import { Tenure } from '../../backup/replica/tenure.ts';
-import type { StoreDirectory } from './open-directory.ts';
-import type { OpenedManifest } from './open-manifest.ts';
 import type { OpenedObjects } from './open-objects.ts';
+import type { LocalStore } from './open-writer.ts';
 
-type LocalStore = StoreDirectory & OpenedManifest;
-type WorkingParts = Pick<StoreParts, 'writer' | 'wal' | 'collector'>;
+type WorkingParts = Pick<LocalParts, 'writer' | 'wal' | 'collector'>;
 
 export interface PreparedReplica {
   /** The directory was restored from the replica, and has not taken it over yet. */
@@ -31,7 +28,7 @@ export interface PreparedReplica {
     local: LocalStore,
     location: OpenedObjects,
     parts: WorkingParts,
-  ): Promise<Pick<StoreParts, 'replica' | 'bystander' | 'gate'>>;
+  ): Promise<Pick<LocalParts, 'replica' | 'bystander' | 'gate'>>;
 }
 
 /** Before the directory is opened, which would create a store in it. `opened` is for an opening that fails. */
@@ -77,14 +74,5 @@ function sourceOf(
   { wal, collector, writer }: WorkingParts,
   inheritance?: ReplicaSource['inheritance'],
 ): ReplicaSource {
-  return {
-    ...jobs,
-    paths,
-    wal,
-    collector,
-    writer: required(writer, 'a store with a replica is writable'),
-    ledger: required(ledger, 'a store with a replica is writable'),
-    gate: new ChangeGate(),
-    inheritance,
-  };
+  return { ...jobs, paths, wal, collector, writer, ledger, gate: new ChangeGate(), inheritance };
 }

@@ -2,34 +2,47 @@
  * A store remembers the compaction options that it was last given. They are lines of `name=value`, in a file beside the
  * manifest or with the coordinator.
  */
-import { resolve } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
-import { required } from '../../base/assert.ts';
-import type { FileSystem } from '../../base/file-system.ts';
-import { completeCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { openCoordinator } from '../../coordinator/component.ts';
+import { type CoordinatorComponent, type CoordinatorUse, openCoordinator } from '../../coordinator/component.ts';
+import type { SharedCoordinator } from '../../coordinator/coordinator.ts';
+import type { TimedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { warn } from '../../errors/warnings.ts';
 import { COMPACTION_OPTIONS, type CompactionOptions } from '../../limits/compaction-options.ts';
-import { closingOnFailure } from '../closing.ts';
+import type { Closer } from '../closing.ts';
+import type { StoreEnvironment } from '../config/environment.ts';
 import { compactionOf, type Settings } from '../config/options.ts';
-import { optionsFile, type OptionsPlace, removeUnfinishedOptions } from '../directory/options-file.ts';
-import { type StorePaths, storePaths } from '../directory/paths.ts';
+import type { OptionsPlace } from '../directory/options-file.ts';
 
-/** The settings with the store's options, unless they replace those. A connection that this takes is handed on. */
-export async function withStoredOptions(fileSystem: FileSystem, settings: Settings): Promise<Settings> {
+/** The settings with the store's options, unless they replace those. */
+export async function withStoredOptions(settings: Settings, place: OptionsPlace): Promise<Settings> {
   if (settings.replacesCompaction && settings.tuning === undefined) return settings;
-  if (settings.coordinator === undefined)
-    return tuned(settings, await optionsFile(fileSystem, pathsOf(settings)).storedOptions());
-  const { deleteGrace } = settings.compaction;
-  const connected = await openCoordinator(settings.coordinator, { deleteGrace }, { readOnly: settings.readOnly });
-  const result = await closingOnFailure(async (opened) => {
-    opened.push(() => connected.close());
-    return tuned(settings, await completeCoordinator(connected).storedOptions());
-  });
-  if (result.compaction.deleteGrace === deleteGrace) return { ...result, coordinator: { open: async () => connected } };
-  await connected.close();
-  return result;
+  return tuned(settings, await place.storedOptions());
+}
+
+/** Opens the coordinator of a shared store, and opens it again if the options that it remembers have another grace. */
+export async function connect(
+  { clock }: StoreEnvironment,
+  given: Settings,
+  component: CoordinatorComponent,
+  opened: Closer[],
+  onOutage?: CoordinatorUse['onOutage'],
+): Promise<TimedCoordinator<SharedCoordinator> & { readonly settings: Settings }> {
+  const open = async ({ readOnly, compaction }: Settings): Promise<TimedCoordinator<SharedCoordinator>> => {
+    const timed = await openCoordinator(
+      component,
+      clock,
+      { deleteGrace: compaction.deleteGrace },
+      { readOnly, onOutage },
+    );
+    opened.push(() => timed.coordinator.close());
+    return timed;
+  };
+  const first = await open(given);
+  const settings = await withStoredOptions(given, first.coordinator);
+  if (settings.compaction.deleteGrace === given.compaction.deleteGrace) return { ...first, settings };
+  await opened.pop()?.();
+  return { ...(await open(settings)), settings };
 }
 
 /** A command that is not there to compact goes on without compaction: the defaults could drop what should stay. */
@@ -48,16 +61,14 @@ function tuned(settings: Settings, stored: string): Settings {
 }
 
 /** Writes only if they have changed. A store opens even where that fails, as on a full disk. */
-export async function keepOptions(fileSystem: FileSystem, settings: Settings, shared: OptionsPlace): Promise<void> {
-  const { tuning, replacesCompaction, compactionGiven, readOnly, isTemporary } = settings;
+export async function keepOptions(settings: Settings, openPlace: () => OptionsPlace): Promise<void> {
+  const { tuning, replacesCompaction, compactionGiven, isTemporary } = settings;
   const isGiven = tuning === undefined ? replacesCompaction : tuning.changes !== undefined;
-  if (readOnly || isTemporary) return;
-  const paths = settings.coordinator === undefined ? pathsOf(settings) : undefined;
-  const place = paths === undefined ? shared : optionsFile(fileSystem, paths);
+  if (isTemporary) return;
   const lines = Object.entries(compactionGiven).map(([name, value]) => `${name}=${value}\n`);
   const text = lines.sort().join('');
   try {
-    if (paths !== undefined) removeUnfinishedOptions(fileSystem, paths);
+    const place = openPlace();
     if (isGiven && text !== (await place.storedOptions())) await place.storeOptions(text);
   } catch (error) {
     warn('MILLRACE_COMPACTION_OPTIONS', `the store cannot remember its compaction options: ${messageOf(error)}`);
@@ -71,8 +82,4 @@ function optionsIn(text: string): CompactionOptions {
     .map((line) => line.split('='))
     .filter(([name = '']) => Object.hasOwn(COMPACTION_OPTIONS, name));
   return Object.fromEntries(pairs.map(([name = '', value]) => [name, Number(value || NaN)]));
-}
-
-function pathsOf({ dir }: Settings): StorePaths {
-  return storePaths(resolve(required(dir, 'a store without a coordinator has a directory')));
 }

@@ -11,9 +11,8 @@ import type { Facts } from '../../base/facts.ts';
 import { isOnOneVolume, realPath } from '../../base/node-file-system.ts';
 import type { Timers } from '../../base/timers.ts';
 import { Turns } from '../../base/turns.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { isKept } from '../../coordinator/complete/garbage-survey.ts';
-import type { Reservation } from '../../coordinator/coordinator.ts';
+import { isKept } from '../../coordinator/garbage-survey.ts';
+import type { Coordinator, Reservation } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
@@ -41,14 +40,15 @@ interface GuardedDirectory {
   readonly paths: StorePaths;
   readonly storeId: Uint8Array;
   readonly isNew: boolean;
-  readonly lock: StoreLock | undefined;
-  readonly reserve: { lend(work: () => Promise<void>): Promise<void> } | undefined;
+  /** A reader has neither. */
+  readonly lock?: StoreLock;
+  readonly reserve?: { lend(work: () => Promise<void>): Promise<void> } | undefined;
 }
 
 export interface GuardParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   /** Absent in a shared store. */
   readonly directory: GuardedDirectory | undefined;
   /** It was restored from a replica, and leaves the location to its predecessor until `inherit`. */
@@ -131,7 +131,7 @@ export class OwnerGuard implements DeletionRights {
   readonly #ownership: Ownership;
   readonly #own: OwnObjects;
   readonly #objects: ObjectStore;
-  readonly #coordinator: CompleteCoordinator;
+  readonly #coordinator: Coordinator;
   readonly #timers: Timers;
   readonly #takesOver: boolean;
   readonly #mustOwn: boolean;
@@ -220,7 +220,7 @@ export class OwnerGuard implements DeletionRights {
 
   /** A deadline outlives its stream in the objects that held its records. */
   async #owesErasure(): Promise<boolean> {
-    if ((await this.#coordinator.shortestDeadline()) < Infinity) return true;
+    if ((await this.#coordinator.streamRules()).shortestDeadline < Infinity) return true;
     const { keptBelow } = this;
     if ((await this.#coordinator.surveyGarbage(Infinity, keptBelow)).kept.overdue > -Infinity) return true;
     const objects = await this.#coordinator.listObjects({ state: 'committed' });

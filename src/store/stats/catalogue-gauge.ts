@@ -3,8 +3,7 @@
  * cannot.
  */
 import type { Background } from '../../base/background.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import type { CoordinatorStats } from '../../coordinator/coordinator.ts';
+import type { Coordinator, CoordinatorStats, SharedCoordinator } from '../../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import type { StoreStats } from './stats.ts';
 
@@ -23,14 +22,15 @@ const NOTHING: CoordinatorStats = {
 };
 
 export class CatalogueGauge {
-  readonly #coordinator: CompleteCoordinator;
-  readonly #countsInline: boolean;
+  readonly #coordinator: Coordinator;
+  /** The same one, where the store writes inline objects. */
+  readonly #inlining: SharedCoordinator | undefined;
   #latest: CoordinatorStats = NOTHING;
   #inline: StoreStats['inline'];
   #lostCommits: MillraceError | undefined;
 
-  constructor(coordinator: CompleteCoordinator, countsInline: boolean) {
-    this.#countsInline = countsInline;
+  constructor(coordinator: Coordinator, inlining: SharedCoordinator | undefined) {
+    this.#inlining = inlining;
     this.#coordinator = coordinator;
   }
 
@@ -60,8 +60,8 @@ export class CatalogueGauge {
   async refresh(): Promise<void> {
     this.#latest = await this.#coordinator.stats();
     this.#lostCommits = undefined;
-    if (!this.#countsInline) return;
-    const { objects, bytes } = await this.#coordinator.inlineTotals();
+    if (this.#inlining === undefined) return;
+    const { objects, bytes } = await this.#inlining.inlineTotals();
     this.#inline = { objects, bytes };
   }
 }

@@ -5,7 +5,7 @@ import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
 import { type ConsumerOffset, consumerOffsets, lagOf, type LogRange } from '../../tracking/consumers.ts';
-import { unlessCoded } from '../../coordinator/complete/expiry-markers.ts';
+import { unlessCoded } from '../../coordinator/expiry-markers.ts';
 
 /** Milliseconds that a list waits for the reads that count records. */
 const PATIENCE = 2_000;

@@ -1,7 +1,6 @@
 /** The streams of a diskless or read-only store: they hold what the coordinator has committed, and nothing else. */
 import type { ChangeGate } from '../../base/change-gate.ts';
-import type { CompleteCoordinator } from '../../coordinator/complete/complete-coordinator.ts';
-import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
 import type { UnflushedRecords } from '../../read/batch-cursor.ts';
@@ -12,7 +11,7 @@ import type { Trimming } from '../maintenance/trimming.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 
 export interface CommittedTailParts {
-  readonly coordinator: CompleteCoordinator;
+  readonly coordinator: Coordinator;
   /** Holds the appends that wait for their commit. Absent in a read-only store. */
   readonly writer: Pick<StoreWriter, 'lane' | 'hurry'> | undefined;
   /** Throws in a read-only store. */

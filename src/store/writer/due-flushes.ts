@@ -7,7 +7,7 @@ import type { Background, Task } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import type { CompactionSettings } from '../../compaction/common/settings.ts';
-import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
 import type { ConfiguredStream } from '../../coordinator/queries/due-queries.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
@@ -28,7 +28,7 @@ export interface WaitingLane {
 
 export interface DueFlushesHost {
   readonly background: Background;
-  readonly manifest: Pick<EmbeddedCoordinator, 'someConfigured'>;
+  readonly manifest: Pick<LocalCoordinator, 'someConfigured'>;
   readonly flushInterval: FlushInterval;
   readonly compaction: CompactionSettings;
   lanes(): readonly WaitingLane[];

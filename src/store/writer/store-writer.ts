@@ -2,7 +2,7 @@
 import type { ChangeGate } from '../../base/change-gate.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
-import type { EmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
@@ -56,7 +56,7 @@ export interface OpenLane extends FlushLane {
 /** What only a writer with a WAL has. */
 export interface WalStoreWriter extends StoreWriter {
   /** The store's coordinator, which is always the embedded one. */
-  readonly manifest: Pick<EmbeddedCoordinator, 'findRuns' | 'trimUnflushed' | 'someConfigured'>;
+  readonly manifest: Pick<LocalCoordinator, 'findRuns' | 'trimUnflushed' | 'someConfigured'>;
   /** The rings of all lanes that were in use since the opening, by lane. */
   readonly rings: ReadonlyMap<number, SharedArrayBuffer>;
   /** The same lanes, the store's own first. */

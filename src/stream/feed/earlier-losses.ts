@@ -3,7 +3,7 @@
  * lie all over a feed. The store keeps no time of a removal, so each stream counts from a log start that the reader
  * knows to be older than its first record, and a gap in the index is old while it is in the object where it was.
  */
-import { PAGE_RUNS } from '../../coordinator/complete/run-pages.ts';
+import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { StreamContext } from '../context.ts';
 import type { Strand } from './strand.ts';

@@ -1,6 +1,6 @@
 /** Tells a reader of a feed what it has missed: one range for all that was lost between two of its records. */
 import { sideBySide } from '../../base/side-by-side.ts';
-import { markStart, readExpiries } from '../../coordinator/complete/expiry-markers.ts';
+import { markStart, readExpiries } from '../../coordinator/expiry-markers.ts';
 import { termsOf } from '../../errors/feed-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';

@@ -1,11 +1,11 @@
 /** What the tests of a coordinator are given, and under which rules of time. */
 import type { ManualClock } from '../../base/clock.ts';
-import type { Coordinator, CoordinatorTimes } from '../../coordinator/coordinator.ts';
+import type { CoordinatorTimes, SharedCoordinator } from '../../coordinator/coordinator.ts';
 
 /** A coordinator that the contract suite may use until it closes it. */
 export interface OpenedCoordinator {
   /** What is tested. */
-  readonly coordinator: Coordinator;
+  readonly coordinator: SharedCoordinator;
   /** Ends this coordinator and opens another one on the same state. */
   reopen(): Promise<OpenedCoordinator>;
   /** Closes it and removes its state. */
@@ -18,7 +18,7 @@ export type OpenCoordinator = (clock: ManualClock, times: CoordinatorTimes) => P
 /** What the tests work with. */
 export interface Bench {
   readonly clock: ManualClock;
-  readonly coordinator: Coordinator;
+  readonly coordinator: SharedCoordinator;
   readonly reopen: () => Promise<void>;
 }
 

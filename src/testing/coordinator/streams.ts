@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { openCoordinator } from '../../coordinator/component.ts';
+import { missingMethods } from '../../coordinator/component.ts';
 import type { StreamFilter } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { allRuns, commitRuns, makeStream, PLAIN, reserveKey, sampleCommit, sampleRun } from './samples.ts';
@@ -16,7 +16,7 @@ const FULL: StreamConfig = {
 
 export function streams(bench: () => Bench, { test }: TestFunctions): void {
   test('the coordinator has every method that a store asks for', async () => {
-    await assert.doesNotReject(openCoordinator({ open: async () => bench().coordinator }));
+    assert.deepEqual(missingMethods(bench().coordinator), []);
   });
 
   test('a listing has only the streams that pass its filter', async () => {

@@ -1,9 +1,9 @@
 /** What it costs the server to expire and delete streams beside idle ones. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
+import { watchConfigs } from '../../../src/coordinator/configs.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
@@ -20,10 +20,10 @@ test('emptied streams are found by an index, and share transactions', { skip }, 
   const { mock: transactions } = t.mock.method(Session.prototype, 'beginWrite');
   for (const idle of [1_000, 10_000]) {
     const schema = newSchema();
-    const coordinator = completeCoordinator(await openOn(server, { schema }));
+    const coordinator = await openOn(server, { schema });
     atEnd(t, () => coordinator.close());
     const emptied = async (): Promise<number[]> => {
-      await coordinator.watchConfigs()();
+      await watchConfigs(coordinator)();
       lists.resetCalls();
       return coordinator.emptiedStreams();
     };

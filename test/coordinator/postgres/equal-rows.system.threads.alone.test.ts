@@ -6,7 +6,6 @@ import { ALL_STREAMS } from '../../../src/backends/postgres/loader.ts';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import { STATE_TABLES } from '../../../src/backends/postgres/tables.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { CommitRun } from '../../../src/coordinator/coordinator.ts';
 import { isMillraceError } from '../../../src/errors/millrace-error.ts';
 import type { StreamConfig } from '../../../src/record/stream-config.ts';
@@ -50,7 +49,7 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
     const schema = newSchema();
     const random = new SeededRandom(seed);
     const open = async (number: number) =>
-      completeCoordinator(await openOn(server, { schema }, { reservationTtl: DAY / 2 }, new SeededRandom(number)));
+      await openOn(server, { schema }, { reservationTtl: DAY / 2 }, new SeededRandom(number));
     const [usual, other] = [await open(1), await open(2)];
     const client = await server.connect();
     let now = 1_000_000;

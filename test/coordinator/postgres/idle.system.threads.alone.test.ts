@@ -3,11 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import type pg from 'pg';
 import { systemTimers, type Timers } from '../../../src/base/timers.ts';
-import {
-  type CompleteCoordinator,
-  completeCoordinator,
-} from '../../../src/coordinator/complete/complete-coordinator.ts';
-import { ONE_RUN } from '../../../src/coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN } from '../../../src/coordinator/coordinator.ts';
 import { BLOCK, NOTE_BLOCKS_MAX } from '../../../src/backends/postgres/change-notes.ts';
 import { Session } from '../../../src/backends/postgres/session.ts';
 import type { OpenOptions, Store, StreamOptions } from '../../../src/index.ts';
@@ -66,8 +62,8 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
       return (await total()) - earlier;
     };
   };
-  const openCoordinator = async (t: TestContext, schema: string): Promise<CompleteCoordinator> => {
-    const coordinator = completeCoordinator(await openOn(server, { schema }));
+  const openCoordinator = async (t: TestContext, schema: string): Promise<Coordinator> => {
+    const coordinator = await openOn(server, { schema });
     atEnd(t, () => coordinator.close());
     return coordinator;
   };
@@ -167,14 +163,14 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
     const questions = ids
       .slice(100)
       .map((streamId) => ({ streamId, fromOffset: 0, unless: { firstOffset: 0, epoch: 0 } }));
-    const poll = async (coordinator: CompleteCoordinator): Promise<unknown> => [
+    const poll = async (coordinator: Coordinator): Promise<unknown> => [
       { ...(await coordinator.stats()), now: 0 },
       await coordinator.listObjects({ state: 'committed' }),
       await coordinator.dueStreams('runs'),
       await coordinator.dueStreams('records'),
       await coordinator.oversizedStreams(),
       (await coordinator.cutStamps()).map(({ from, stamp }) => [from, stamp]),
-      await coordinator.shortestDeadline(),
+      (await coordinator.streamRules()).shortestDeadline,
       await coordinator.findManyRuns(questions, ONE_RUN),
     ];
     assert.ok((await rowsOf(() => poll(watcher))) > 10_000);

@@ -1,7 +1,6 @@
 /** A database that has lost commits refuses the processes that have seen them, and no others. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { SIGHTINGS_MAX } from '../../../src/backends/postgres/history.ts';
 import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
@@ -227,7 +226,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
     test(`the loss of ${lost} shows after inline objects have given up their rows`, async (t) => {
       const { schema, join, first, backUp } = await prepare(t);
       const [other, reader, innocent] = [await join(), await join(), await join()];
-      const reserve = async (): Promise<readonly string[]> => (await completeCoordinator(first).reserveInline(4)).keys;
+      const reserve = async (): Promise<readonly string[]> => (await first.reserveInline(4)).keys;
       const commit = async (writer: Coordinator, keys: readonly string[]): Promise<void> => {
         for (const [index, key] of keys.entries()) {
           const content = { inline: { content: Uint8Array.of(1), answeredKey: keys[index - 1] } };
@@ -235,7 +234,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
           if (key === early[0]) await innocent.streamTotals(1);
         }
       };
-      await completeCoordinator(first).enableInline();
+      await first.enableInline();
       const early = await reserve();
       await commit(first, early.slice(0, 2));
       const kept = lost === 'an inline commit' ? await reserve() : undefined;

@@ -5,7 +5,6 @@ import pg from 'pg';
 import { KNOWN_REFERENCES_MAX, KNOWN_ROWS_MAX, QUIET_COMMITS } from '../../../src/backends/postgres/known-streams.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { Session } from '../../../src/backends/postgres/session.ts';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { CommitRun } from '../../../src/coordinator/coordinator.ts';
 import {
   allRuns,
@@ -48,7 +47,7 @@ describe('the round trips of a commit', { skip: 'missing' in found && found.miss
 
   /** A process. Each of its commits returns how many round trips it took. */
   async function join(t: TestContext, schema: string, options?: PostgresOptions) {
-    const coordinator = completeCoordinator(await openOn(server, { schema, ...options }));
+    const coordinator = await openOn(server, { schema, ...options });
     atEnd(t, () => coordinator.close());
     const counted = async (commit: (key: string) => Promise<unknown>): Promise<number> => {
       const key = await reserveKey(coordinator);

@@ -6,6 +6,7 @@ import type { Store } from '../../../src/index.ts';
 import { CODES } from '../../../src/products/kafka/errors.ts';
 import { Topics } from '../../../src/products/kafka/topics/topics.ts';
 import { SimulatedDisk } from '../../../src/testing/index.ts';
+import { asShared } from '../../../src/testing/memory-coordinator.ts';
 import { brokerContext } from '../../support/kafka.ts';
 import { openStreamsOf } from '../../support/open-streams.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
@@ -31,7 +32,7 @@ async function names(store: Store): Promise<string[]> {
 
 async function sharedStore(t: TestContext, heapBytes = 2 ** 30) {
   const place = { fileSystem: new SimulatedDisk(), directory: '/manifest', storeId: new Uint8Array(16).fill(1) };
-  const coordinator = await openEmbeddedCoordinator({ ...place, heapBytes });
+  const coordinator = await openEmbeddedCoordinator({ ...place, heapBytes }).then(asShared);
   const { options } = await sharedStores();
   return { coordinator, store: await openStore(t, { ...options, coordinator: { open: async () => coordinator } }) };
 }

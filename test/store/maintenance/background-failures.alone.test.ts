@@ -127,7 +127,7 @@ test('a job that cannot be divided into steps is a failure of compaction', async
   let isRefused = false;
   const coordinator = new Proxy(world.coordinator, {
     get: (target, name): unknown =>
-      isRefused && name === 'runPages' ? () => assert.fail(refusal) : Reflect.get(target, name),
+      isRefused && name === 'objectRunsFrom' ? () => assert.fail(refusal) : Reflect.get(target, name),
   });
   const agent = world.agent({}, { coordinator, limits: { stepRuns: 2 } });
   await agent.compact();

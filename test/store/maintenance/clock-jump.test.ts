@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, SteadyTime } from '../../../src/base/clock.ts';
 import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import { janitorOf } from './janitor-of.ts';
@@ -21,7 +20,7 @@ test('a jump of the clock ahead takes no object from its writer, and what nobody
   const time = new SteadyTime(clock);
   const fileSystem = new NodeFileSystem();
   const place = { fileSystem, directory: directory.path };
-  const coordinator = completeCoordinator(await openEmbeddedCoordinator({ ...place, storeId: STORE_ID, clock }));
+  const coordinator = await openEmbeddedCoordinator({ ...place, storeId: STORE_ID, clock });
   const objects = new DirectoryObjectStore({ root: `${directory.path}/objects`, fileSystem });
   const nothing = (): Promise<void> => Promise.resolve();
   const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });

@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { attachProducer, type OpenOptions, type Store, type Stream } from '../../../src/index.ts';
 import { openIn, SimulatedDisk, SimulatedEnvironment, SimulatedTime } from '../../../src/testing/index.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { storeBehindOutages } from '../../support/full-ring.ts';
 import { openStreamsOf } from '../../support/open-streams.ts';
-import { sharedStores } from '../../support/shared-stores.ts';
+import { overriding, sharedStores } from '../../support/shared-stores.ts';
 import { useThreads } from '../../support/single-thread.ts';
 import { coded, numbered, openStore, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -267,16 +266,13 @@ test('deletions go in steps that share a write, and describe no idle stream', as
 
 test('a deletion by another process refuses an append under way, but no opening', async (t) => {
   let onLookup = (): Promise<void> => Promise.resolve();
-  const findRuns = Reflect.get(EmbeddedCoordinator.prototype, 'findRuns');
-  t.mock.method(
-    EmbeddedCoordinator.prototype,
-    'findRuns',
-    async function (this: EmbeddedCoordinator, ...call: Parameters<typeof findRuns>) {
-      await onLookup();
-      return findRuns.apply(this, call);
-    },
-  );
-  const { options } = await sharedStores();
+  const shared = (await sharedStores()).options;
+  const options = {
+    ...shared,
+    coordinator: overriding(shared.coordinator!, (inner) => ({
+      findRuns: (...call) => onLookup().then(() => inner.findRuns(...call)),
+    })),
+  };
   const folder = new StoreFolder(t);
   const [one, other] = [await folder.open(options), await folder.open(options)];
   const first = await dueStream(one, 'first');

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { Background } from '../../../src/base/background.ts';
@@ -18,7 +17,7 @@ const START = 1_700_000_000_000;
 test("records expire while the coordinator's time is ahead, as on a disk too full to correct it", async () => {
   const clock = new ManualClock(START + 1_000 * HOUR);
   const fileSystem = new SimulatedDisk({ directories: ['/store'] });
-  const coordinator = completeCoordinator(await openOver(fileSystem, { clock }));
+  const coordinator = await openOver(fileSystem, { clock });
   const streamId = await makeStream(coordinator, 's', { retention: { maxAge: HOUR } });
   const append = (offset: number): Promise<string> =>
     commitRuns(coordinator, [

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { MillraceError, type Store } from '../../../src/index.ts';
 import { describeDirectory } from '../../../src/object/directory-component.ts';
@@ -85,14 +84,10 @@ function collectorOf(garbage: Set<string>): Collector {
     objectsToDelete: async (limit: number) => [...garbage].slice(0, limit),
     confirmDeleted: async (keys: string[]) => keys.filter((key) => garbage.delete(key)).length,
     stats: async () => ({ now: 0, deletingBytes: garbage.size, objects: { deleting: 0 } }),
-    streamRules: async () => ({ shortestDeadline: Infinity, reconfigurations: 0 }),
+    streamRules: async () => ({ shortestDeadline: Infinity }),
   };
   const objects = { delete: async (keys: string[]) => keys.filter((key) => !key.startsWith('locked')) };
-  return new Collector(
-    completeCoordinator(coordinator as unknown as Coordinator),
-    objects as unknown as ObjectStore,
-    () => 0,
-  );
+  return new Collector(coordinator as unknown as Coordinator, objects as unknown as ObjectStore, () => 0);
 }
 
 test('more objects that never go than fit in a step hold back no newer garbage, and stay reported', async () => {

@@ -1,7 +1,7 @@
 /** What a store asks of its coordinator does not grow with the number of idle streams. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
+import { WritingLedger } from '../../../src/coordinator/writing-ledger.ts';
 import type { OpenOptions, StreamOptions } from '../../../src/index.ts';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import { InProcessPool } from '../../../src/testing/in-process-pool.ts';
@@ -16,11 +16,10 @@ type Method = (...given: unknown[]) => Promise<unknown>;
 
 /** Counts every call of a coordinator, and every row in its answer. Returns what takes the count and resets it. */
 function countRows(t: TestContext): () => number {
-  const methods = EmbeddedCoordinator.prototype as unknown as Record<string, Method>;
+  const methods = WritingLedger.prototype as unknown as Record<string, Method>;
   let rows = 0;
-  for (const name of Object.getOwnPropertyNames(methods)) {
-    const method = methods[name];
-    if (name === 'constructor' || typeof method !== 'function') continue;
+  for (const name of ['change', 'create', 'read', 'scan']) {
+    const method = methods[name]!;
     methods[name] = async function counted(this: unknown, ...given) {
       const answer = await method.apply(this, given);
       rows += 1 + (Array.isArray(answer) ? answer.length : 0) + (answer instanceof Map ? answer.size : 0);

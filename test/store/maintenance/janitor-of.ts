@@ -1,6 +1,6 @@
 import { Background } from '../../../src/base/background.ts';
 import type { SteadyTime } from '../../../src/base/clock.ts';
-import type { CompleteCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
+import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import type { ObjectStore } from '../../../src/object/object-store.ts';
 import { Collector } from '../../../src/store/maintenance/collector.ts';
 import { Janitor } from '../../../src/store/maintenance/janitor.ts';
@@ -9,7 +9,7 @@ import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 
 /** A janitor that gives every object its whole grace. */
 export function janitorOf(
-  coordinator: CompleteCoordinator,
+  coordinator: Coordinator,
   objects: ObjectStore,
   trimming: Trimming,
   time: SteadyTime,

@@ -1,8 +1,7 @@
 /** Tables lose no live key to `retention.maxBytes`, and no deletion or compaction in silence. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { markExpiry, markStart } from '../../../src/coordinator/complete/expiry-markers.ts';
-import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
+import { markExpiry, markStart } from '../../../src/coordinator/expiry-markers.ts';
 import type { Store, Stream } from '../../../src/index.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { LiveBytes } from '../../../src/store/maintenance/live-bytes.ts';
@@ -199,7 +198,6 @@ test('a truncation takes the markers of the offsets that it frees', async (t) =>
 });
 
 test('start markers go with their offsets and are bounded, and markers are replaced without room', async (t) => {
-  const room = t.mock.method(EmbeddedCoordinator.prototype, 'hasRoomForDates');
   const host = new SimulatedHost(t);
   const store = await host.open();
   const table = await expire(host, store);
@@ -211,7 +209,7 @@ test('start markers go with their offsets and are bounded, and markers are repla
   assert.deepEqual(await steps(table, 'new'), ['4-7', 7]);
   for (const name of numbered(1_010)) await markStart(coordinator, table.streamId, name, 5);
   assert.equal((await markers()).length, 1_001);
-  room.mock.mockImplementation(() => Promise.resolve(false));
+  t.mock.method(coordinator, 'hasRoomForDates', () => Promise.resolve(false));
   await table.appendMany([{ key: 'a', value: null }, ...rows(['f'])]);
   await outliveTombstones(host, store);
   assert.deepEqual(await markers(), [8]);
@@ -245,9 +243,6 @@ test('a table that minLag holds above its limit is not read again for trims, or 
 
 test('idle tables above their limit cost no request each', async (t) => {
   const host = new SimulatedHost(t);
-  const spies = (['streamTotals', 'enforceRetention'] as const).map((name) =>
-    t.mock.method(EmbeddedCoordinator.prototype, name),
-  );
   const store = await host.open();
   store.pauseCompaction();
   for (const [name, later] of [
@@ -261,7 +256,8 @@ test('idle tables above their limit cost no request each', async (t) => {
     }
   }
   await host.pass(MINUTE, 6);
-  const counts = () => spies.map(({ mock }) => mock.callCount());
+  const counts = () =>
+    ['streamTotals', 'enforceRetention'].map((name) => store.stats().coordinator[name]?.durations.count ?? 0);
   const before = counts();
   assert.notEqual(before[0], 0);
   await host.pass(2 * MINUTE, 12);

@@ -4,8 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
-import { type EmbeddedCoordinator, openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
+import { type LocalCoordinator, openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import type { Retention } from '../../../src/record/stream-config.ts';
 import { ClockTrust } from '../../../src/store/maintenance/clock-trust.ts';
 import { Trimming } from '../../../src/store/maintenance/trimming.ts';
@@ -20,7 +19,7 @@ class Bench {
   readonly cut = new Set<number>();
   readonly trimmed: [number, number][] = [];
   readonly trimming: Trimming;
-  readonly coordinator: EmbeddedCoordinator;
+  readonly coordinator: LocalCoordinator;
 
   static async open(): Promise<Bench> {
     const clock = new ManualClock(START);
@@ -34,11 +33,11 @@ class Bench {
     return new Bench(coordinator, clock);
   }
 
-  private constructor(coordinator: EmbeddedCoordinator, clock: ManualClock) {
+  private constructor(coordinator: LocalCoordinator, clock: ManualClock) {
     this.coordinator = coordinator;
     this.clock = clock;
     this.trimming = new Trimming({
-      coordinator: completeCoordinator(coordinator),
+      coordinator,
       clock,
       hasTruncations: (streamId) => (streamId === undefined ? this.cut.size > 0 : this.cut.has(streamId)),
       trimmed: async (streamId, firstOffset) => {

@@ -5,7 +5,6 @@ import { cpSync, existsSync, linkSync, readdirSync, renameSync, rmSync, writeFil
 import { join } from 'node:path';
 import { suite, test, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
-import { completeCoordinator } from '../../../src/coordinator/complete/complete-coordinator.ts';
 import { formatObjectKey } from '../../../src/coordinator/object-key.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { SEGMENTS_PROBED_MAX } from '../../../src/store/ownership/blank-store.ts';
@@ -197,7 +196,7 @@ test('any amount of kept garbage holds back no other, hastens no round and is no
   } as unknown as Coordinator;
   const doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', 'a copy');
   const restriction = { doubt, keptBelow: garbage.length, review: () => Promise.resolve() };
-  const collector = new Collector(completeCoordinator(coordinator), new MemoryObjectStore(), () => 10, restriction);
+  const collector = new Collector(coordinator, new MemoryObjectStore(), () => 10, restriction);
   assert.equal(await collector.collect(1_000, false), 1);
   await collector.prompt();
   assert.deepEqual([listings, collector.deadline, collector.ownership.keptBytes], [1, Infinity, 30_000]);

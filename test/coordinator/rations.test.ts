@@ -1,13 +1,11 @@
 /** On a full disk, a change to the manifest is either refused or written with room from the reserve. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../src/base/clock.ts';
-import { EmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
-import { timedCoordinator } from '../../../src/coordinator/timed-coordinator.ts';
-import { MIB } from '../../../src/limits/limits.ts';
-import { keepReserve, RESERVE_FILE } from '../../../src/store/directory/reserve-file.ts';
-import { rationed } from '../../../src/store/space/rationed-manifest.ts';
-import { Reserve } from '../../../src/store/space/reserve.ts';
+import { ManualClock } from '../../src/base/clock.ts';
+import { embeddedCoordinator, type LocalCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { MIB } from '../../src/limits/limits.ts';
+import { keepReserve, RESERVE_FILE } from '../../src/store/directory/reserve-file.ts';
+import { Reserve } from '../../src/store/space/reserve.ts';
 import {
   commitRuns,
   makeStream,
@@ -17,10 +15,10 @@ import {
   sampleBatches,
   sampleCommit,
   sampleRun,
-} from '../../../src/testing/coordinator/samples.ts';
-import { openOver } from '../../coordinator/fixture.ts';
-import { SmallDisk } from '../../support/small-disk.ts';
-import { coded } from '../../support/test-store.ts';
+} from '../../src/testing/coordinator/samples.ts';
+import { openOver } from './fixture.ts';
+import { SmallDisk } from '../support/small-disk.ts';
+import { coded } from '../support/test-store.ts';
 
 const START = 1_000_000;
 
@@ -31,22 +29,21 @@ async function fullManifest() {
   disk.makeDirectorySync('/store');
   keepReserve(disk, '/store');
   const clock = new ManualClock(START);
-  const inner = await openOver(disk, { clock });
-  for (const name of ['plain', 'ahead']) await makeStream(inner, name);
-  await makeStream(inner, 'bounded', { retention: { maxAge: 1 } });
-  await makeStream(inner, 'emptied', { retention: { maxAge: 1, deleteWhenEmpty: true } });
-  await commitRuns(inner, [sampleRun(4, 0, 10)]);
-  await inner.enforceRetention();
-  const taken = await commitRuns(inner, [sampleRun(1, 0, 10)]);
-  const free = await commitRuns(inner, [sampleRun(1, 10, 10), sampleRun(3, 0, 10)]);
-  await inner.trimUnflushed(2, 5, 0);
-  const [key, garbage] = [await reserveKey(inner), await reserveKey(inner)];
-  await inner.abortObject(garbage);
-  const job = await inner.claimJob('w', { kind: 'rewrite', inputKeys: [taken], hints: {} }, 5_000);
+  const reserve = new Reserve(disk, '/store', () => small.freeBytes());
+  const manifest = await openOver(disk, { clock, reserve });
+  for (const name of ['plain', 'ahead']) await makeStream(manifest, name);
+  await makeStream(manifest, 'bounded', { retention: { maxAge: 1 } });
+  await makeStream(manifest, 'emptied', { retention: { maxAge: 1, deleteWhenEmpty: true } });
+  await commitRuns(manifest, [sampleRun(4, 0, 10)]);
+  await manifest.enforceRetention();
+  const taken = await commitRuns(manifest, [sampleRun(1, 0, 10)]);
+  const free = await commitRuns(manifest, [sampleRun(1, 10, 10), sampleRun(3, 0, 10)]);
+  await manifest.trimUnflushed(2, 5, 0);
+  const [key, garbage] = [await reserveKey(manifest), await reserveKey(manifest)];
+  await manifest.abortObject(garbage);
+  const job = await manifest.claimJob('w', { kind: 'rewrite', inputKeys: [taken], hints: {} }, 5_000);
   assert.ok(job);
   small.fill();
-  const reserve = new Reserve(disk, '/store', () => small.freeBytes());
-  const manifest = rationed(timedCoordinator(inner, clock).coordinator, reserve, '/store');
   /** For each write to the manifest, whether room was lent for it. */
   const writes: boolean[] = [];
   const { onCall } = disk;
@@ -59,7 +56,7 @@ async function fullManifest() {
 }
 
 type Scene = Awaited<ReturnType<typeof fullManifest>>;
-type Calls = Record<string, (manifest: EmbeddedCoordinator, scene: Scene) => Promise<unknown>>;
+type Calls = Record<string, (manifest: LocalCoordinator, scene: Scene) => Promise<unknown>>;
 
 const BORROWING: Calls = {
   createStream: (manifest) => manifest.createStream('new', PLAIN),
@@ -121,8 +118,8 @@ for (const [name, call] of Object.entries(POSTPONED)) {
 }
 
 test('the cases above cover every method that changes the ledger', () => {
-  const methods = Object.entries(Object.getOwnPropertyDescriptors(EmbeddedCoordinator.prototype));
-  const changing = methods.filter(([, { value }]) => /^(?!class).*#ledger\.(change|correctClock)/s.test(String(value)));
+  const methods = Object.entries(embeddedCoordinator({} as never, {} as never));
+  const changing = methods.filter(([, method]) => /ledger\.(change|create|correctClock)/.test(String(method)));
   assert.deepEqual(
     changing.map(([name]) => name).sort(),
     Object.keys({ ...BORROWING, ...REFUSED, ...POSTPONED }).sort(),

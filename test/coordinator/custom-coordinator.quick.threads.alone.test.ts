@@ -3,22 +3,17 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test, type TestContext } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { completeCoordinator } from '../../src/coordinator/complete/complete-coordinator.ts';
-import { openCoordinator } from '../../src/coordinator/component.ts';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
-import { EmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { missingMethods } from '../../src/coordinator/component.ts';
+import type { SharedCoordinator as Coordinator } from '../../src/coordinator/coordinator.ts';
 import { timedCoordinator } from '../../src/coordinator/timed-coordinator.ts';
-import { type MillraceError, open, type Store } from '../../src/index.ts';
+import { open, type Store } from '../../src/index.ts';
 import { consume } from '../../src/products/consume/index.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { coded, collect, StoreFolder } from '../support/test-store.ts';
 import { openOver } from './fixture.ts';
 
 /** What `open` asks for. */
-const METHODS = await openCoordinator({ open: async () => ({}) as Coordinator }).then(
-  () => assert.fail('an empty object is no coordinator'),
-  (error: unknown) => String((error as MillraceError).details['missing']).split(','),
-);
+const METHODS = missingMethods({});
 
 const embedded = () => openOver(new SimulatedDisk({ directories: ['/store'] }), { clock: new ManualClock(Date.now()) });
 const call = (inner: Coordinator, name: string, given: unknown[]): unknown =>
@@ -128,17 +123,24 @@ test('a store claims its object location only if its coordinator has an identity
   }
 });
 
-test('without inline objects, their listing is empty and their other calls are refused', async () => {
-  const complete = completeCoordinator(plainObject(await embedded()));
-  assert.deepEqual(await complete.listInline(), []);
-  const calls = [complete.enableInline(), complete.reserveInline(1), complete.readInline([]), complete.inlineTotals()];
-  await Promise.all(calls.map((call) => assert.rejects(call, coded('ERR_MILLRACE_UNSUPPORTED', 'inline objects'))));
-  await complete.close();
+test('diskless.inline is refused where the coordinator holds no inline objects', async (t) => {
+  const folder = new StoreFolder(t);
+  const options = { wal: false, diskless: { inline: true }, objects: folder.path('shared') } as const;
+  const opening = folder.open({ ...options, coordinator: { open: embedded } });
+  await assert.rejects(opening, coded('ERR_MILLRACE_UNSUPPORTED', 'inline objects'));
 });
 
-test('a completed coordinator keeps its class and its own methods', async () => {
-  const complete = completeCoordinator(timedCoordinator(await embedded(), new ManualClock(0)).coordinator);
-  assert.ok(complete instanceof EmbeddedCoordinator);
-  assert.deepEqual(await complete.pendingTrims(), new Map());
-  await complete.close();
+test('a round of housekeeping lists no garbage', async (t) => {
+  const inner = await embedded();
+  const store = await storeOn(t, plainObject(inner));
+  const stream = await store.stream('s');
+  await stream.append('a');
+  await stream.trim(1);
+  const listings = t.mock.method(inner, 'listObjects').mock;
+  await store.compact();
+  assert.equal((await inner.stats()).objects.deleting, 1);
+  assert.deepEqual(
+    new Set(listings.calls.map((call) => call.arguments[0].state ?? 'committed')),
+    new Set(['committed']),
+  );
 });

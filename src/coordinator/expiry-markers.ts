@@ -4,13 +4,11 @@
  * and so never had the values that they deleted: on a stream, after those up to its offset; on the index of a feed,
  * after those up to its time. Both are kept like date markers.
  */
-import { crypto } from '../../base/built-ins.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
-import { DATE_MARKER_PREFIX } from '../../record/tracking-eviction.ts';
-import { type Coordinator, ONE_RUN } from '../coordinator.ts';
-import { unlessGone } from '../unless-gone.ts';
-import { nowOf } from './change-queries.ts';
-import type { CompleteCoordinator } from './complete-coordinator.ts';
+import { crypto } from '../base/built-ins.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { DATE_MARKER_PREFIX } from '../record/tracking-eviction.ts';
+import { type Coordinator, ONE_RUN } from './coordinator.ts';
+import { unlessGone } from './unless-gone.ts';
 
 const EXPIRY = `${DATE_MARKER_PREFIX}x`;
 const START = `${DATE_MARKER_PREFIX}s`;
@@ -47,7 +45,7 @@ export async function readExpiries(
  * Returns what to call after the commit: the marker then stands for all below it.
  */
 export async function markExpiry(
-  coordinator: CompleteCoordinator,
+  coordinator: Coordinator,
   streamId: number,
   offset: number,
   inputKeys: ReadonlySet<string>,
@@ -57,7 +55,7 @@ export async function markExpiry(
   // Truncated since the claim: the offset may be that of a newer record.
   if (found?.runs[0] === undefined || !inputKeys.has(found.runs[0].objectKey)) return undefined;
   const mark = async (replaced: readonly Marker[]): Promise<void> =>
-    store(coordinator, streamId, replaced, [`${EXPIRY}${offset}:${await nowOf(coordinator)}`, offset]);
+    store(coordinator, streamId, replaced, [`${EXPIRY}${offset}:${await coordinator.coordinatorTime()}`, offset]);
   await mark([]).catch((error: unknown) => {
     if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_UNAVAILABLE') throw error;
   });
@@ -73,12 +71,12 @@ export async function markExpiry(
 
 /** Returns the time of the start, also if the marker is refused. */
 export async function markStart(
-  coordinator: CompleteCoordinator,
+  coordinator: Coordinator,
   streamId: number,
   consumer: string,
   offset: number,
 ): Promise<number> {
-  const [name, time] = [startOf(consumer), await nowOf(coordinator)];
+  const [name, time] = [startOf(consumer), await coordinator.coordinatorTime()];
   const starts = named(await markersOf(coordinator, streamId), START).sort((left, right) => right.time - left.time);
   const others = starts.filter(({ reference }) => !reference.startsWith(name));
   const replaced = [...named(starts, name), ...others.slice(STARTS_MAX - 1)];
@@ -86,7 +84,7 @@ export async function markStart(
   return time;
 }
 
-export async function forgetStart(coordinator: CompleteCoordinator, streamId: number, consumer: string): Promise<void> {
+export async function forgetStart(coordinator: Coordinator, streamId: number, consumer: string): Promise<void> {
   await store(coordinator, streamId, named(await markersOf(coordinator, streamId), startOf(consumer)));
 }
 
@@ -108,7 +106,7 @@ function named(markers: readonly Marker[], prefix: string): Marker[] {
 
 /** Only a marker that replaces none needs room. */
 async function store(
-  coordinator: CompleteCoordinator,
+  coordinator: Coordinator,
   streamId: number,
   replaced: readonly Marker[],
   added?: readonly [reference: string, offset: number],

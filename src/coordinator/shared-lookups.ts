@@ -2,10 +2,10 @@
  * Lookups that followers make together. A caller joins only a request that has not been sent yet, so no answer is older
  * than its call, and it shows every append that was acknowledged before.
  */
-import { required } from '../../base/assert.ts';
-import { Turns } from '../../base/turns.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
-import type { Coordinator, FindLimits, FoundRuns, RunsAnswer, RunsQuestion } from '../coordinator.ts';
+import { required } from '../base/assert.ts';
+import { Turns } from '../base/turns.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import type { Coordinator, FindLimits, FoundRuns, RunsAnswer, RunsQuestion } from './coordinator.ts';
 
 /** Bounds the runs that one request returns. */
 const QUESTIONS_MAX = 512;

@@ -1,6 +1,6 @@
 /** The runs of an object in pages: a segment can hold a million, which would exhaust the heap as one answer. */
-import type { Slicer } from '../../base/slices.ts';
-import type { Coordinator, FoundRun } from '../coordinator.ts';
+import type { Slicer } from '../base/slices.ts';
+import type { Coordinator, FoundRun } from './coordinator.ts';
 
 export const PAGE_RUNS = 2048;
 /** Of making a run's description and looking at it. */

@@ -1,8 +1,5 @@
 /** What a collector must know of garbage that may wait for a long time, and so is too much to list in each round. */
-import type { Coordinator, ObjectDescription } from '../coordinator.ts';
-import { timeLeft } from '../object-deadline.ts';
-import { parseObjectKey } from '../object-key.ts';
-import { nowOf } from './change-queries.ts';
+import { parseObjectKey } from './object-key.ts';
 
 /** The garbage that a store may delete. */
 export interface Deletable {
@@ -12,13 +9,14 @@ export interface Deletable {
   readonly since: number;
 }
 
+/** A summary of all objects in the state `deleting`. */
 export interface GarbageSurvey extends Deletable {
   /** The least `timeLeft` of what was committed; `Infinity` without any under a deadline. */
   readonly timeLeft: number;
   /** Keys of what was never committed, and has waited for the age that was asked for. */
   readonly abandoned: readonly string[];
   /** The size of the rest, and the milliseconds since its earliest deadline: `-Infinity` without one. */
-  readonly kept: { readonly bytes: number; readonly overdue: number };
+  readonly kept: Readonly<Record<'bytes' | 'overdue', number>>;
 }
 
 /** One object or several, with their size in all and the least of their times. */
@@ -30,13 +28,6 @@ export interface GarbagePart {
   readonly stateAt: number;
   readonly rewriteBy: number | null;
   readonly timeLeft: number | null;
-}
-
-/** Ages are milliseconds since an object became garbage. */
-export interface GarbageQueries {
-  surveyGarbage(abandonedAge: number, keptBelow: number): Promise<GarbageSurvey>;
-  /** As `objectsToDelete`, with `age` in place of the grace. */
-  oldestGarbage(age: number, limit: number, deletable: Deletable): Promise<string[]>;
 }
 
 /** Whether a store that does not own its location must keep the object. */
@@ -66,29 +57,4 @@ export function surveyOf(parts: readonly GarbagePart[], now: number, age: number
     abandoned: others.flatMap(({ abandoned, stateAt }) => (now - stateAt >= age ? (abandoned ?? []) : [])),
     kept: { bytes: kept.bytes, overdue: now - (kept.rewriteBy ?? Infinity) },
   };
-}
-
-/** The PostgreSQL coordinator answers without a listing. */
-export function garbageQueriesOf(inner: Coordinator & Partial<GarbageQueries>): GarbageQueries {
-  const list = (): Promise<ObjectDescription[]> => inner.listObjects({ state: 'deleting' });
-  return {
-    async surveyGarbage(abandonedAge, keptBelow) {
-      if (inner.surveyGarbage !== undefined) return inner.surveyGarbage(abandonedAge, keptBelow);
-      const parts = (await list()).map((object) => partOf(object, isKept(object.key, keptBelow)));
-      return surveyOf(parts, await nowOf(inner), abandonedAge, keptBelow);
-    },
-    async oldestGarbage(age, limit, deletable) {
-      if (inner.oldestGarbage !== undefined) return inner.oldestGarbage(age, limit, deletable);
-      const [garbage, now] = [await list(), await nowOf(inner)];
-      const due = garbage.filter(({ key, stateAt }) => now - stateAt >= age && !isKept(key, deletable.keptBelow));
-      const oldest = due.sort((left, right) => left.stateAt - right.stateAt).slice(0, limit);
-      return oldest.map(({ key }) => key);
-    },
-  };
-}
-
-function partOf(object: ObjectDescription, isKept: boolean): GarbagePart {
-  const { key, committedAt, bytes, stateAt, rewriteBy = null } = object;
-  const abandoned = committedAt > 0 || isKept ? null : key;
-  return { isKept, abandoned, bytes, stateAt, rewriteBy, timeLeft: timeLeft(object) };
 }

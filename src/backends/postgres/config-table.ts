@@ -1,7 +1,8 @@
 /** The settings of all streams at one moment, at two bytes per stream. Tables share the blocks that are equal. */
-import { type Sliced, Slicer } from '../../base/slices.ts';
+import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
+import { CHANGED_STREAMS_MAX } from '../../coordinator/configs.ts';
+import type { StreamRules } from '../../coordinator/coordinator.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
-import type { StreamRules } from '../coordinator.ts';
 
 export const CONFIG_BLOCK_STREAMS = 2048;
 
@@ -17,30 +18,33 @@ export interface ConfigBlock {
 /** By first stream id. */
 export type ConfigTable = ReadonlyMap<number, ConfigBlock>;
 
-export function configIn(table: ConfigTable, streamId: number): StreamConfig | undefined {
+function configIn(table: ConfigTable, streamId: number): StreamConfig | undefined {
   const place = streamId % CONFIG_BLOCK_STREAMS;
   const block = table.get(streamId - place);
   return block?.configs[block.places[place] as number];
 }
 
-export async function rulesOf(table: ConfigTable): Promise<StreamRules> {
+/** A stamp is the table itself. */
+export async function rulesOf(table: ConfigTable, before: ConfigTable | undefined): Promise<StreamRules> {
   const slicer = new Slicer();
   let model: StreamConfig | undefined;
-  let [shortestDeadline, isShared, hashes] = [Infinity, true, 0n];
-  for (const { configs, hash } of table.values()) {
+  let shortestDeadline = Infinity;
+  let isShared = true;
+  for (const { configs } of table.values()) {
     for (const config of configs) {
       shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
       isShared &&= haveSameSettings((model ??= config), config);
     }
-    hashes += BigInt(hash);
     await slicer.spend(configs.length);
   }
   const sharedConfig = isShared ? (model ?? STREAM_CONFIG_DEFAULT) : undefined;
-  return { shortestDeadline, sharedConfig, reconfigurations: Number(BigInt.asUintN(53, hashes)) };
+  const changed = before === undefined ? 'all' : await inSlices(changedBetween(before, table));
+  const known = { get: (streamId: number) => configIn(table, streamId) };
+  return { shortestDeadline, sharedConfig, changed, known, stamp: table };
 }
 
 /** The streams of `before` that have other settings `now`, or were deleted and may have had. */
-export function* changedBetween(before: ConfigTable, now: ConfigTable, max: number): Sliced<Set<number> | 'all'> {
+function* changedBetween(before: ConfigTable, now: ConfigTable): Sliced<Set<number> | 'all'> {
   const changed = new Set<number>();
   for (const [firstId, { hash }] of before) {
     if (hash === now.get(firstId)?.hash) continue;
@@ -48,7 +52,7 @@ export function* changedBetween(before: ConfigTable, now: ConfigTable, max: numb
       const [old, config] = [configIn(before, streamId), configIn(now, streamId)];
       if (old !== undefined && (config === undefined || !haveSameSettings(old, config))) changed.add(streamId);
     }
-    if (changed.size > max) return 'all';
+    if (changed.size > CHANGED_STREAMS_MAX) return 'all';
     yield CONFIG_BLOCK_STREAMS / 4;
   }
   return changed;
