@@ -53,13 +53,15 @@ suite('npm run bench', () => {
 
   test('fails on a missed target that is enforced, unless the run is quick', async () => {
     const exitCodeOf = async (value: number, quick: boolean): Promise<unknown> => {
+      const before = process.exitCode;
+      process.exitCode = 0;
       const rows: Row[] = [{ what: 'time', unit: 'ms', value, target: atMost(1) }];
       await benchmark({ about: '', place: 'nowhere', flags: {}, run: (_, { enforce }) => enforce(rows) }).run(
         { quick },
         '',
       );
-      const { exitCode = 0 } = process;
-      process.exitCode = 0;
+      const { exitCode } = process;
+      process.exitCode = before;
       return exitCode;
     };
     assert.deepEqual([await exitCodeOf(1, false), await exitCodeOf(2, false), await exitCodeOf(2, true)], [0, 1, 0]);
