@@ -2,7 +2,7 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { queueMicrotask } from '../base/event-loop.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { readAborted } from './batch-cursor.ts';
+import { readAborted } from './cursor.ts';
 import { Halt } from './halt.ts';
 import { Reading } from './reading.ts';
 import { isPromise, resume, type Soon, type Steps } from './steps.ts';

@@ -7,9 +7,17 @@ import type { Removals } from './removals.ts';
 /** Coordinates asked for at once. */
 export const FIND_LIMITS: FindLimits = { maxRuns: 64, maxBytes: 64 * MIB };
 
+/** A backward read may want one record, so its first lookup asks for one run. Returns what the next one asks for. */
+export function moreRuns(runs: number): number {
+  return Math.min(FIND_LIMITS.maxRuns, 8 * runs);
+}
+
 export interface Locator {
-  /** The runs from `offset` on. They are read for as long as the reader takes: their records may be removed by then. */
-  find(offset: number): Promise<FoundRuns>;
+  /**
+   * The runs from `offset` on, or with `reverse`, which no follower has, those with records below it, newest first.
+   * They are read for as long as the reader takes: their records may be removed by then.
+   */
+  find(offset: number, reverse?: boolean): Promise<FoundRuns>;
   /** Whether the record at `offset` was removed, or cut, since `find`. */
   isOvertaken(offset: number): Promise<boolean>;
   /** Whether to look again at once, after a step that went from `before` to `offset`. */
@@ -28,7 +36,10 @@ export class DirectLocator implements Locator {
   #steppedAt: number;
   #lookedAt = 0;
   #epoch = 0;
+  /** The log start at the last lookup. */
+  #firstOffset = 0;
   #known: FoundRuns | undefined;
+  #runsBefore = 1;
 
   /** `known` answers the first `find`. */
   constructor(coordinator: Coordinator, removals: Removals, streamId: number, follower: Follower, known?: FoundRuns) {
@@ -40,21 +51,27 @@ export class DirectLocator implements Locator {
     this.#steppedAt = removals.count;
   }
 
-  async find(offset: number): Promise<FoundRuns> {
+  async find(offset: number, reverse = false): Promise<FoundRuns> {
     this.#steppedAt = this.#lookedAt = this.#removals.count;
-    const found = this.#known ?? (await this.#coordinator.findRuns(this.#streamId, offset, FIND_LIMITS));
+    const found = reverse
+      ? await this.#coordinator.findRunsBefore(this.#streamId, offset, this.#runsBefore)
+      : (this.#known ?? (await this.#coordinator.findRuns(this.#streamId, offset, FIND_LIMITS)));
+    this.#runsBefore = moreRuns(this.#runsBefore);
     this.#known = undefined;
     this.#epoch = found.epoch;
+    this.#firstOffset = found.firstOffset;
     return found;
   }
 
   /** Looks it up only when something was removed since the last lookup. */
   async isOvertaken(offset: number): Promise<boolean> {
-    const { count } = this.#removals;
-    if (count === this.#lookedAt) return false;
-    this.#lookedAt = count;
-    const { epoch, firstOffset } = await this.#coordinator.findRuns(this.#streamId, offset, ONE_RUN);
-    return epoch !== this.#epoch || firstOffset > offset;
+    if (this.#lookedAt !== this.#removals.count) {
+      this.#lookedAt = this.#removals.count;
+      const { epoch, firstOffset } = await this.#coordinator.findRuns(this.#streamId, offset, ONE_RUN);
+      if (epoch !== this.#epoch) return true;
+      this.#firstOffset = firstOffset;
+    }
+    return this.#firstOffset > offset;
   }
 
   hasMore(before: number, offset: number): boolean {

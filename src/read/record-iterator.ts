@@ -1,6 +1,6 @@
 /** Records one by one out of batches. */
 import type { StreamRecord } from '../record/record-batch.ts';
-import { readAborted } from './batch-cursor.ts';
+import { readAborted } from './cursor.ts';
 import { Reading } from './reading.ts';
 import { isPromise, type Soon } from './steps.ts';
 

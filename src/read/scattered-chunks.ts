@@ -6,31 +6,34 @@ import { sideBySide } from '../base/side-by-side.ts';
 import { inSlices, Slicer, sorted, visit } from '../base/slices.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { KIB, MIB } from '../limits/limits.ts';
+import { MIB } from '../limits/limits.ts';
 import type { StoredChunk } from '../segment/chunk-reader.ts';
-import { type RunChunks, visitChunks } from '../segment/chunk-stream.ts';
-import { objectKeyHash } from '../segment/format.ts';
-import { type ChunkSpan, type LocatedRun, wholeSpan } from './segment-access.ts';
-import { isSpilled, spillBlocks, type SpillingSource } from './spill-blocks.ts';
+import type { Fetcher } from './fetch.ts';
+import {
+  type ChunkSpan,
+  isSmall,
+  type Request,
+  REQUEST_BYTES_MAX,
+  requestsOf,
+  type RunPart,
+  wholeSpan,
+} from './plan.ts';
 import { type RecordTaker, rowsOf } from './spill-rows.ts';
-import { SPAN_OFFSETS_MAX } from './spill.ts';
+import { BLOCK_BYTES, blocksOf, SPAN_OFFSETS_MAX, type Spill } from './spill.ts';
 
-/** Of one request, unless a single chunk is larger. */
-const REQUEST_BYTES_MAX: number = MIB;
 /** The unwanted bytes that a read of a file may have for each wanted one. A remote request is worth any gap. */
 const LOCAL_GAP_SHARE = 0.25;
 const UNDER_WAY_BYTES: number = 4 * MIB;
 const UNDER_WAY_MAX = 32;
-/** A run up to this size is not worth its segment's footer. */
-const WHOLE_RUN_BYTES: number = 32 * KIB;
-/** A whole run is decoded without a pause. */
-const WHOLE_RUN_CHUNKS = 32;
+/** A piece is decoded without a pause. */
+const PIECE_CHUNKS_MAX = 32;
+/** Blocks of which this share is wanted at once are not worth a copy. */
+const DENSE_SHARE = 0.75;
 
-/** The offsets [`from`, `to`) of a run. */
-export interface RunPart {
-  readonly run: FoundRun;
-  readonly from: number;
-  readonly to: number;
+interface SpillingSource {
+  readonly segments: Fetcher;
+  readonly spill: Spill;
+  objectSize(key: string): Promise<number | undefined>;
 }
 
 export interface ChunkTaker<Part> {
@@ -47,13 +50,6 @@ export interface ChunkTaker<Part> {
 interface Piece<Part> {
   readonly part: Part;
   readonly span: ChunkSpan;
-}
-
-interface Request<Part> {
-  readonly run: FoundRun;
-  readonly position: number;
-  end: number;
-  readonly pieces: Piece<Part>[];
 }
 
 export class ScatteredChunks<Part extends RunPart> {
@@ -109,13 +105,13 @@ export class ScatteredChunks<Part extends RunPart> {
     for (const part of parts) {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
-      const isWhole = from <= run.firstOffset && to >= run.nextOffset;
-      const isSmall = run.byteLength <= (isWhole ? REQUEST_BYTES_MAX : WHOLE_RUN_BYTES);
-      if (run.chunks === 1 || (isSmall && run.chunks <= WHOLE_RUN_CHUNKS)) {
+      const isWanted = from <= run.firstOffset && to >= run.nextOffset && run.byteLength <= REQUEST_BYTES_MAX;
+      // Scattered parts of a bucket's runs come from the spill's copy, which is a file.
+      if ((isWanted || isSmall(run, 'directory')) && run.chunks <= PIECE_CHUNKS_MAX) {
         pieces.push({ part, span: wholeSpan(run) });
         continue;
       }
-      const spans = chunksOf(part, await this.#source.segments.locate(run));
+      const spans = (await this.#source.segments.index(run)).chunks(part);
       await inSlices(
         visit(spans, 1, (span) => this.#wants({ part, span }) && pieces.push({ part, span })),
         this.#slicer,
@@ -147,25 +143,60 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 
   /** For pieces of one object. */
-  async #plan(unsorted: readonly Piece<Part>[]): Promise<Request<Part>[]> {
+  async #plan(unsorted: readonly Piece<Part>[]): Promise<Request<Piece<Part>>[]> {
     const { segments, spill } = this.#source;
     const pieces = await inSlices(
       sorted(unsorted, (left, right) => left.span.position - right.span.position),
       this.#slicer,
     );
     const run = pieces[0]?.part.run;
-    if (run === undefined || segments.prefetchBytes === 0) return requestsOf(pieces, LOCAL_GAP_SHARE);
-    const spans = pieces.map(({ span }) => span);
-    await spillBlocks(this.#source, run, spans, () => this.#taker.check());
-    const local: Piece<Part>[] = [];
-    const remote: Piece<Part>[] = [];
-    for (const piece of pieces) (isSpilled(spill, run.objectKey, piece.span) ? local : remote).push(piece);
+    if (run === undefined || segments.place === 'directory') return requestsOf(pieces, LOCAL_GAP_SHARE);
+    await this.#copyBlocks(run, pieces);
+    const { local = [], remote = [] } = Object.groupBy(pieces, ({ span }) =>
+      blocksOf(span).every((block) => spill.hasBlock(run.objectKey, block)) ? 'local' : 'remote',
+    );
     return [...requestsOf(remote, Infinity), ...requestsOf(local, LOCAL_GAP_SHARE)];
   }
 
-  async #fetch(request: Request<Part>): Promise<void> {
+  /**
+   * Copies blocks of a remote object into the spill, if only scattered parts of them are wanted for now. The reader
+   * would otherwise take a request for each part, or fetch the same gaps for each window.
+   */
+  async #copyBlocks(run: FoundRun, pieces: readonly Piece<Part>[]): Promise<void> {
     const { segments, spill } = this.#source;
-    const { run, position, end } = request;
+    const missing = new Set<number>();
+    let wantedBytes = 0;
+    let end = 0;
+    for (const { span } of pieces) {
+      for (const block of blocksOf(span).filter((each) => !spill.hasBlock(run.objectKey, each))) {
+        missing.add(block);
+        end = Math.min(span.position + span.length, (block + 1) * BLOCK_BYTES);
+        wantedBytes += end - Math.max(span.position, block * BLOCK_BYTES);
+      }
+    }
+    // A small object stays in the block cache, and is not worth a request for its size.
+    if (end <= BLOCK_BYTES) return;
+    if (wantedBytes >= DENSE_SHARE * ((missing.size - 1) * BLOCK_BYTES + ((end - 1) % BLOCK_BYTES))) return;
+    const size = await this.#source.objectSize(run.objectKey);
+    // The read itself reports an object that is missing or too short.
+    if (size === undefined || size < end) return;
+    const blocks = [...missing].map((block) => ({ span: { position: block * BLOCK_BYTES, length: BLOCK_BYTES } }));
+    const copy = async ({ position, end: limit }: Request<unknown>): Promise<void> => {
+      this.#taker.check();
+      const length = Math.min(limit, size) - position;
+      if (!spill.admits(length)) return;
+      await segments.withBytes(run, position, length, async (bytes) => {
+        spill.keepBlocks(run.objectKey, position, bytes);
+        await spill.written;
+      });
+    };
+    await sideBySide(requestsOf(blocks, 0), copy, UNDER_WAY_BYTES / REQUEST_BYTES_MAX);
+  }
+
+  async #fetch(request: Request<Piece<Part>>): Promise<void> {
+    const { segments, spill } = this.#source;
+    const { position, end } = request;
+    const { run } = request.pieces[0].part;
     const decode = (bytes: Uint8Array): Promise<void> => this.#decode(request, bytes);
     const copy = await spill.readBlocks(run.objectKey, position, end);
     try {
@@ -180,87 +211,48 @@ export class ScatteredChunks<Part extends RunPart> {
     return segments.withBytes(run, position, end - position, decode);
   }
 
-  async #decode(request: Request<Part>, bytes: Uint8Array): Promise<void> {
-    const { spill } = this.#source;
-    const { objectKey } = request.run;
-    const keyHash = objectKeyHash(objectKey);
-    for (const piece of request.pieces) {
+  async #decode({ position, pieces }: Request<Piece<Part>>, bytes: Uint8Array): Promise<void> {
+    for (const piece of pieces) {
       if (!this.#wants(piece)) continue;
-      const { part, span } = piece;
-      const { position, length, firstOffset, nextOffset } = span;
-      const { streamId, firstOffset: base } = part.run;
-      const range = { objectKey, keyHash, position, length, streamId, firstOffset, nextOffset, base };
-      const stored = bytes.subarray(position - request.position, position - request.position + length);
-      let work = isWorthSpilling(piece) ? this.#spill(piece, stored, range) : undefined;
-      if (work === undefined) work = this.#take(part, stored, range);
-      else await spill.written;
+      const start = piece.span.position - position;
+      const stored = bytes.subarray(start, start + piece.span.length);
+      let work = isWorthSpilling(piece) ? this.#spill(piece, stored) : undefined;
+      if (work === undefined) work = this.#take(piece, stored);
+      else await this.#source.spill.written;
       await this.#pause(work);
     }
   }
 
   /** Returns the work done. */
-  #take(part: Part, stored: Uint8Array, range: RunChunks): number {
+  #take({ part, span }: Piece<Part>, stored: Uint8Array): number {
     let work = 4;
-    visitChunks(stored, range, (chunk) => {
+    for (const chunk of this.#source.segments.chunksIn(part.run, span, stored)) {
       const { header } = chunk;
       const end = header.firstOffset + header.offsetSpan;
       if (header.recordCount > 0 && this.#taker.wants(part, header.firstOffset, end)) this.#taker.take(part, chunk);
       work += header.rawBytes / 512;
-      return end < part.to;
-    });
+      if (end >= part.to) break;
+    }
     return work;
   }
 
   /** As `#take`, and keeps all the records; `undefined` if it cannot. */
-  #spill({ part, span }: Piece<Part>, stored: Uint8Array, range: RunChunks): number | undefined {
-    const { spill } = this.#source;
-    if (spill.hasRows(range.objectKey, span) || !spill.admits(span.length)) return undefined;
-    const chunks: StoredChunk[] = [];
+  #spill({ part, span }: Piece<Part>, stored: Uint8Array): number | undefined {
+    const { segments, spill } = this.#source;
+    if (spill.hasRows(part.run.objectKey, span) || !spill.admits(span.length)) return undefined;
     try {
-      visitChunks(stored, range, (chunk) => chunk.header.recordCount === 0 || chunks.push(chunk) > 0);
-      spill.keepRows(range.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
+      const chunks = [...segments.chunksIn(part.run, span, stored)].filter(({ header }) => header.recordCount > 0);
+      spill.keepRows(part.run.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
+      return chunks.reduce((work, { header }) => work + header.rawBytes / 256, 8);
     } catch (error) {
       // The corruption may lie behind the records that are wanted.
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return undefined;
       throw error;
     }
-    return chunks.reduce((work, { header }) => work + header.rawBytes / 256, 8);
   }
 }
 
 /** Whether a reader that goes on at this pace would come back to the span more than once. */
 function isWorthSpilling({ part, span }: Piece<RunPart>): boolean {
   return span.nextOffset - part.to > part.to - part.from && span.nextOffset - span.firstOffset <= SPAN_OFFSETS_MAX;
-}
-
-/** `pieces` ascend. */
-function requestsOf<Part extends RunPart>(pieces: readonly Piece<Part>[], gapShare: number): Request<Part>[] {
-  const requests: Request<Part>[] = [];
-  let wantedBytes = 0;
-  for (const piece of pieces) {
-    const { position, length } = piece.span;
-    const end = position + length;
-    const last = requests.at(-1);
-    wantedBytes += length;
-    if (last === undefined || end - last.position > Math.min(REQUEST_BYTES_MAX, (1 + gapShare) * wantedBytes)) {
-      requests.push({ run: piece.part.run, position, end, pieces: [piece] });
-      wantedBytes = length;
-    } else {
-      last.end = Math.max(last.end, end);
-      last.pieces.push(piece);
-    }
-  }
-  return requests;
-}
-
-function* chunksOf({ run, from, to }: RunPart, { reader: { footer }, entry }: LocatedRun): Generator<ChunkSpan> {
-  const base = entry.relative ? run.firstOffset : 0;
-  const last = entry.firstChunk + entry.chunks - 1;
-  for (let index = footer.chunkForOffset(entry, from - base) ?? entry.firstChunk; index <= last; index += 1) {
-    const position = footer.chunkPosition(index);
-    const end = index === last ? run.byteOffset + run.byteLength : footer.chunkPosition(index + 1);
-    const nextOffset = index === last ? run.nextOffset : base + footer.chunkFirstOffset(index + 1);
-    yield { position, length: end - position, firstOffset: base + footer.chunkFirstOffset(index), nextOffset };
-    if (nextOffset >= to) return;
-  }
 }

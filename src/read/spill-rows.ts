@@ -6,7 +6,8 @@ import { walkFrames } from '../record/frame-reader.ts';
 import { segmentFramesCorrupt } from '../record/record-batch.ts';
 import { contentBytes, type RecordContent, walkRecords } from '../record/record-walk.ts';
 import { chunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
-import { type ChunkSpan, originOf } from './segment-access.ts';
+import { originOf } from './fetch.ts';
+import type { ChunkSpan } from './plan.ts';
 
 /** The content is the key field and the value. It is compressed if it is shorter than they are. */
 const ROW = { checksum: 0, epoch: 4, timestamp: 8, keyWord: 16, valueBytes: 20, content: 24 } as const;

@@ -9,7 +9,7 @@ import type { SpillPlace } from '../base/nameless-file.ts';
 import type { Timers } from '../base/timers.ts';
 import { warn } from '../errors/warnings.ts';
 import { GIB, KIB } from '../limits/limits.ts';
-import type { ChunkSpan } from './segment-access.ts';
+import type { ByteRange, ChunkSpan } from './plan.ts';
 import { SpillFile } from './spill-file.ts';
 import { type RecordTaker, type Rows, TOO_LONG, visitRows } from './spill-rows.ts';
 
@@ -131,10 +131,13 @@ export class Spill {
     return this.#content?.objects.get(objectKey)?.blocks.has(block) === true;
   }
 
-  keepBlock(objectKey: string, block: number, bytes: Uint8Array): void {
+  /** `position` is that of a block. */
+  keepBlocks(objectKey: string, position: number, bytes: Uint8Array): void {
     const content = this.#content;
-    if (content === undefined || this.hasBlock(objectKey, block)) return;
-    objectOf(content, objectKey).blocks.set(block, content.file.append(bytes));
+    for (let at = 0, block = position / BLOCK_BYTES; at < bytes.length; at += BLOCK_BYTES, block += 1) {
+      if (content === undefined || this.hasBlock(objectKey, block)) continue;
+      objectOf(content, objectKey).blocks.set(block, content.file.append(bytes.subarray(at, at + BLOCK_BYTES)));
+    }
   }
 
   /** A range of the object, unchecked; `undefined` unless all its blocks are here. */
@@ -202,6 +205,14 @@ export class Spill {
     this.#failedAt = clock.monotonic();
     this.drop();
   }
+}
+
+/** The numbers of the blocks that a range touches. */
+export function blocksOf({ position, length }: ByteRange): number[] {
+  const blocks: number[] = [];
+  for (let block = Math.floor(position / BLOCK_BYTES); block * BLOCK_BYTES < position + length; block += 1)
+    blocks.push(block);
+  return blocks;
 }
 
 function objectOf(content: Content, objectKey: string): KeptObject {

@@ -33,8 +33,9 @@ export class TimeFilter {
     );
   }
 
-  includes(timestamp: number): boolean {
-    return timestamp >= this.since && timestamp < this.until;
+  /** Whether it wants every time within these bounds. */
+  covers({ firstTimestamp, lastTimestamp }: TimeRange): boolean {
+    return firstTimestamp >= this.since && lastTimestamp < this.until;
   }
 
   /** Whether records within these bounds have to be read. */

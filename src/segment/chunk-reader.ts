@@ -1,7 +1,14 @@
 /** Reads one chunk that lies in memory. Nothing is believed before its lengths and its checksum were checked. */
 import { messageOf } from '../base/any-error.ts';
 import { viewOf } from '../base/bytes.ts';
-import { type Codec, decompress, decompressLazily, type LazyBytes } from '../codec/compression.ts';
+import {
+  type Codec,
+  copyOut,
+  decompress,
+  decompressForNow,
+  decompressLazily,
+  type LazyBytes,
+} from '../codec/compression.ts';
 import { xxh64InPlace } from '../codec/in-place.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
 import {
@@ -104,6 +111,11 @@ export function readStoredChunk(bytes: Uint8Array, at: number, place: ChunkPlace
  */
 export function chunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Array {
   return restored(chunk, (codec, stored, rawBytes) => decompress(codec, stored, rawBytes, target));
+}
+
+/** The same, but never a view: for a chunk whose memory is shared or used again. */
+export function ownChunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Array {
+  return copyOut(restored(chunk, decompressForNow), target);
 }
 
 /** The same, only as far as it is reached: a view that is valid until this thread decodes another chunk. */

@@ -60,43 +60,36 @@ export async function* streamChunks(source: SegmentSource, range: ChunkRange): A
   const cursor = new ChunkCursor(source, range);
   let nextOffset = range.firstOffset;
   for (let chunk = await cursor.next(); chunk !== undefined; chunk = await cursor.next()) {
-    if (range.streamId !== undefined) {
-      const problem = orderProblem(chunk.header, range.streamId, nextOffset);
-      if (problem !== undefined) throw segmentCorrupt(range.objectKey, chunk.position, problem);
-      nextOffset = chunk.header.firstOffset + chunk.header.offsetSpan;
-      // Before it is passed on: a reader must never have seen a record of another run.
-      checkEnd(range, chunk, nextOffset, cursor.atEnd);
-    }
+    if (range.streamId !== undefined) nextOffset = checkOrder(range, chunk, nextOffset);
     yield chunk;
   }
 }
 
-/** The same for a range that is in memory, until `visit` answers `false`. */
-export function visitChunks(bytes: Uint8Array, range: RunChunks, visit: (chunk: StoredChunk) => boolean): void {
+/** The same for a range that is in memory. */
+export function* chunksIn(bytes: Uint8Array, range: RunChunks): Generator<StoredChunk> {
   const { objectKey, keyHash, base } = range;
   for (let at = 0, nextOffset = range.firstOffset; at < bytes.length;) {
     const chunk = readStoredChunk(bytes, at, { objectKey, keyHash, position: range.position + at, base });
-    const problem = orderProblem(chunk.header, range.streamId, nextOffset);
-    if (problem !== undefined) throw segmentCorrupt(objectKey, chunk.position, problem);
-    nextOffset = chunk.header.firstOffset + chunk.header.offsetSpan;
+    nextOffset = checkOrder(range, chunk, nextOffset);
     at += chunk.bytes.length;
-    checkEnd(range, chunk, nextOffset, at === bytes.length);
-    if (!visit(chunk)) return;
+    yield chunk;
   }
 }
 
-function checkEnd(range: ChunkRange, chunk: StoredChunk, nextOffset: number, last: boolean): void {
-  if (range.nextOffset === undefined) return;
-  if (last ? nextOffset === range.nextOffset : nextOffset <= range.nextOffset) return;
-  const what = last ? 'the last chunk' : 'a chunk';
-  const problem = `expected ${what} up to offset ${range.nextOffset}, found one up to ${nextOffset}`;
-  throw segmentCorrupt(range.objectKey, chunk.position, problem);
-}
-
-function orderProblem(header: ChunkHeader, streamId: number, nextOffset: number | undefined): string | undefined {
-  if (header.streamId !== streamId) return `expected a chunk of stream ${streamId}, found one of ${header.streamId}`;
-  if (nextOffset === undefined || header.firstOffset === nextOffset) return undefined;
-  return `expected a chunk from offset ${nextOffset}, found one from ${header.firstOffset}`;
+/** A reader must never see a record of another run. Returns the offset at which the next chunk must begin. */
+function checkOrder(range: ChunkRange, { header, position, bytes }: StoredChunk, expected: number | undefined): number {
+  const end = header.firstOffset + header.offsetSpan;
+  const isLast = position + bytes.length === range.position + range.length;
+  let problem: string | undefined;
+  if (header.streamId !== range.streamId) {
+    problem = `expected a chunk of stream ${range.streamId as number}, found one of ${header.streamId}`;
+  } else if (expected !== undefined && header.firstOffset !== expected) {
+    problem = `expected a chunk from offset ${expected}, found one from ${header.firstOffset}`;
+  } else if (range.nextOffset !== undefined && (isLast ? end !== range.nextOffset : end > range.nextOffset)) {
+    problem = `expected ${isLast ? 'the last chunk' : 'a chunk'} up to offset ${range.nextOffset}, found one up to ${end}`;
+  }
+  if (problem !== undefined) throw segmentCorrupt(range.objectKey, position, problem);
+  return end;
 }
 
 /** Cuts chunks out of consecutive reads; only a chunk that spans reads is copied. */
@@ -121,11 +114,6 @@ class ChunkCursor {
     this.#position = range.position;
     this.#end = range.position + range.length;
     this.#keyHash = range.keyHash ?? objectKeyHash(range.objectKey);
-  }
-
-  /** Whether no chunk is left. */
-  get atEnd(): boolean {
-    return this.#position === this.#end;
   }
 
   async next(): Promise<StoredChunk | undefined> {

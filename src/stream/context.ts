@@ -3,7 +3,7 @@ import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
-import type { BatchSource } from '../read/batch-cursor.ts';
+import type { BatchSource } from '../read/cursor.ts';
 import type { Lane } from '../append/lane.ts';
 import type { Spill } from '../read/spill.ts';
 import type { InfoSource } from '../read/stream-info.ts';

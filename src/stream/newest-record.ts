@@ -1,7 +1,6 @@
 /** Finds the newest record of a stream, behind which key compaction may have taken others away. */
 import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { readBatchesBefore } from '../read/backward-cursor.ts';
-import type { BatchSource, CursorStart, CursorTarget } from '../read/batch-cursor.ts';
+import { type BatchSource, type CursorStart, type CursorTarget, readBatchesFrom } from '../read/cursor.ts';
 import type { Halt } from '../read/halt.ts';
 import type { BatchReadOptions } from '../read/read-options.ts';
 import { isDense } from '../read/run-counts.ts';
@@ -26,8 +25,8 @@ export async function newestRecord(
   const [run] = (await source.coordinator.findRuns(target.streamId, newest, ONE_RUN)).runs;
   // Records that are in no run yet are without gaps, as those of most runs.
   if (run === undefined || isDense(run)) return newest;
-  const options = { reuse: true, ...(signal === undefined ? {} : { signal }) };
-  for await (const batch of readBatchesBefore(source, target, { ...oldest, offset: next }, options, halt)) {
+  const options = { reverse: true, reuse: true, ...(signal === undefined ? {} : { signal }) };
+  for await (const batch of readBatchesFrom(source, target, { ...oldest, offset: next }, options, halt)) {
     return batch.firstOffset;
   }
   return undefined;

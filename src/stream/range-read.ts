@@ -1,7 +1,8 @@
 /** Reads from a range that the caller has looked up, with memory that the caller accounts for. */
 import { alignUp } from '../base/bytes.ts';
 import { FRAME_BYTES_TARGET, MIB } from '../limits/limits.ts';
-import { readBatchesFrom } from '../read/batch-cursor.ts';
+import { readBatchesFrom } from '../read/cursor.ts';
+import { WINDOW_BYTES } from '../read/fetch.ts';
 import { Halt } from '../read/halt.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { StreamRange } from './stream-range.ts';
@@ -29,7 +30,7 @@ export function readSizesOf({ stream, range }: RangePlace, maxBytes: number): Re
   const wanted = Math.min(MIB, maxBytes, isFar ? Infinity : (runs[0]?.byteLength ?? MIB / 4));
   return {
     readBytes: alignUp(Math.max(1, wanted), FRAME_BYTES_TARGET),
-    prefetchBytes: isFar ? stream.readParts().context.segments.prefetchBytes : 0,
+    prefetchBytes: isFar && stream.readParts().context.segments.place === 'bucket' ? WINDOW_BYTES : 0,
   };
 }
 

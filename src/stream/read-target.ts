@@ -1,6 +1,6 @@
 /** A stream as one reading sees it. It is a class for the reason in docs/internals/decisions/reads.md. */
 import type { SharedLookups } from '../coordinator/shared-lookups.ts';
-import type { CursorStart, CursorTarget } from '../read/batch-cursor.ts';
+import type { CursorStart, CursorTarget } from '../read/cursor.ts';
 import type { StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamState, StreamTail } from './tail.ts';
 

@@ -1,7 +1,7 @@
 /** Where a stream starts and ends, without the counting that `info` does. */
 import { onAbort } from '../base/abort-listeners.ts';
 import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
-import { NOTHING_STORED } from '../read/batch-cursor.ts';
+import { NOTHING_STORED } from '../read/cursor.ts';
 import { Follower } from '../read/followers.ts';
 import { type Sighting, sightingOf } from '../read/watch.ts';
 import type { Watched } from '../read/watcher.ts';

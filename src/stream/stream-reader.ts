@@ -2,8 +2,7 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { stepsBefore } from '../read/backward-cursor.ts';
-import { countTruncations, type CursorStart, type CursorTarget, readAborted, stepsFrom } from '../read/batch-cursor.ts';
+import { countTruncations, type CursorStart, type CursorTarget, readAborted, stepsFrom } from '../read/cursor.ts';
 import { ExpiredTombstones } from '../read/expired-tombstones.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
@@ -74,8 +73,7 @@ function cursorAt(
   const { from } = options;
   if (typeof from === 'object' && 'reference' in from)
     return resume(context, stream, from.reference, start, options, halt);
-  const steps = options.reverse === true ? stepsBefore : stepsFrom;
-  return steps(context, targetOf(context, stream, options), start, options, halt);
+  return stepsFrom(context, targetOf(context, stream, options), start, options, halt);
 }
 
 function targetOf(context: StreamContext, stream: ReadStream, options: BatchReadOptions): CursorTarget {

@@ -2,8 +2,7 @@
 import { assert } from '../base/assert.ts';
 import type { SharedLookups } from '../coordinator/shared-lookups.ts';
 import { CLOCK_LEAD_MAX, ONE_RUN } from '../coordinator/coordinator.ts';
-import { readBatchesBefore } from '../read/backward-cursor.ts';
-import { type CursorStart, type CursorTarget, readBatchesFrom, trimmed } from '../read/batch-cursor.ts';
+import { type CursorStart, type CursorTarget, readBatchesFrom, trimmed } from '../read/cursor.ts';
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { type ReadFrom, type ReadOptions, skipsTrimmed } from '../read/read-options.ts';
@@ -179,7 +178,13 @@ async function searchBackwards(
   const batches =
     from === 'first'
       ? readBatchesFrom(context, stream, await forwards({ timestamp: -Number.MAX_VALUE }), search, halt)
-      : readBatchesBefore(context, searched(stream), end, { ...search, until: justAfter(from.timestamp) }, halt);
+      : readBatchesFrom(
+          context,
+          searched(stream),
+          end,
+          { ...search, reverse: true, until: justAfter(from.timestamp) },
+          halt,
+        );
   for await (const batch of batches) return below(batch.offset(0) + 1);
   return below(0);
 }

@@ -2,7 +2,7 @@
  * Everything about a stream that depends on the store's mode. With a WAL, this process assigns offsets and holds the
  * newest records in memory. Without one, and in a read-only store, a stream is what the coordinator has committed.
  */
-import type { UnflushedRecords } from '../read/batch-cursor.ts';
+import type { UnflushedRecords } from '../read/cursor.ts';
 import type { DurableEnds, StoredEnd, StoredRange } from '../read/stream-info.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { TrackedStream } from '../tracking/trackers.ts';

@@ -9,9 +9,8 @@ import type { Timers } from '../base/timers.ts';
 import type { Coordinator, PublisherMark } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';
-import { BackwardScan } from '../read/backward-scan.ts';
+import { moreRuns } from '../read/locator.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import { RunsBefore } from '../read/runs-before.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { IdBound } from '../record/published-position.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
@@ -102,14 +101,12 @@ export class OriginalsSearch {
   }
 
   async #run({ coordinator, segments }: OriginalsSource): Promise<void> {
-    const lookups = new RunsBefore(coordinator, this.streamId);
-    const scan = new BackwardScan(segments, undefined);
-    while (!this.#isOver) {
+    for (let maxRuns = 1; !this.#isOver; maxRuns = moreRuns(maxRuns)) {
       const to = this.#end;
-      const { runs, firstOffset: from } = await lookups.find(to);
+      const { runs, firstOffset: from } = await coordinator.findRunsBefore(this.streamId, to, maxRuns);
       const prefetch = segments.prefetch(runs, { from, to, limit: Infinity });
       for (const run of runs) {
-        for await (const batch of scan.batches(run, from, Math.min(to, run.endOffset), prefetch)) {
+        for await (const batch of segments.scan(run, from, { to, reverse: true, readBytes: this.#bytes, prefetch })) {
           if (!this.#take(batch)) return;
         }
       }

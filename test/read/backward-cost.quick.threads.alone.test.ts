@@ -5,7 +5,9 @@ import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordina
 import type { ReadOptions, Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
-import { RunsBefore } from '../../src/read/runs-before.ts';
+import { Follower } from '../../src/read/followers.ts';
+import { DirectLocator } from '../../src/read/locator.ts';
+import { Removals } from '../../src/read/removals.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { type Coordinator, SimulatedDisk } from '../../src/testing/index.ts';
@@ -109,10 +111,10 @@ async function walk(inner: Coordinator, end: number, wanted: number): Promise<[n
     calls += 1;
     return inner.findRunsBefore(...given);
   };
-  const before = new RunsBefore({ findRunsBefore } as Coordinator, 1);
+  const before = new DirectLocator({ findRunsBefore } as Coordinator, new Removals(), 1, new Follower());
   const found: number[] = [];
   while (found.length < wanted) {
-    const { runs } = await before.find(found.at(-1) ?? end);
+    const { runs } = await before.find(found.at(-1) ?? end, true);
     if (runs.length === 0) break;
     found.push(...runs.map(({ firstOffset }) => firstOffset));
   }

@@ -3,18 +3,20 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { FETCHES_MAX, Prefetch, RunFetches, WINDOW_BYTES } from '../../src/read/prefetch.ts';
+import type { ObjectStore } from '../../src/object/object-store.ts';
+import { Fetcher, FETCHES_MAX, WINDOW_BYTES } from '../../src/read/fetch.ts';
 
 function start(answer: () => Promise<Uint8Array> = () => new Promise(() => undefined)) {
   const asked: string[] = [];
-  const fetches = new RunFetches({ read: (key) => (asked.push(key), answer()) });
+  const objects: Pick<ObjectStore, 'read'> = { read: (key) => (asked.push(key), answer()) };
+  const fetcher = new Fetcher(objects as ObjectStore, new Uint8Array(16), 'bucket');
   const reader = (name: string, byteLength = 100) => {
     const runs = Array.from({ length: 64 }, (_, firstOffset) => {
       const place = { objectKey: `${name}/${firstOffset}`, byteOffset: 0, byteLength };
       return { ...place, firstOffset, endOffset: firstOffset + 1, records: 1 } as FoundRun;
     });
-    const prefetch = new Prefetch(fetches, runs, { from: 0, to: Infinity, limit: Infinity });
-    return (index: number): boolean => prefetch.take(runs[index]!) !== undefined;
+    const prefetch = fetcher.prefetch(runs, { from: 0, to: Infinity, limit: Infinity })!;
+    return (index: number): boolean => prefetch.take(runs[index]!, MIB) !== undefined;
   };
   return { asked, reader };
 }

@@ -7,7 +7,7 @@ import { test, type TestContext } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import type { OpenOptions, ReadOptions, Store } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
-import { WINDOW_RUNS } from '../../src/read/prefetch.ts';
+import { WINDOW_RUNS } from '../../src/read/fetch.ts';
 import { until } from '../support/child-processes.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { steered } from '../support/steered-object-store.ts';

@@ -110,7 +110,7 @@ suite('ranks', () => {
   test('the internal interface hands on operations, but no coordinator or cursor', () => {
     const found = (name: string): number =>
       boundaryViolations([parseSource('src/internal.ts', `export { a } from './${name}.ts';`)]).length;
-    const names = ['stream/range-read', 'coordinator/coordinator', 'read/batch-cursor', 'segment/reader'];
+    const names = ['stream/range-read', 'coordinator/coordinator', 'read/cursor', 'segment/reader'];
     assert.deepEqual(names.map(found), [0, 1, 1, 1]);
   });
 

@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { MillraceError, type Stream } from '../../src/index.ts';
-import { RunsBefore } from '../../src/read/runs-before.ts';
+import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { withRival } from '../support/rival-writers.ts';
 import { coded, openStore, texts } from '../support/test-store.ts';
 
@@ -157,7 +157,9 @@ for (const fate of ['trimmed', 'unreadable']) {
 test('a resend whose original cannot be read in an outage is told to retry, and then gets the true answer', async (t) => {
   const { stream } = await behind(t, [(rival) => send(rival, [0]).then(() => send(rival, [2]))]);
   const down = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'down');
-  const { mock } = t.mock.method(RunsBefore.prototype, 'find', () => Promise.reject(down));
+  const { mock } = t.mock.method(SegmentAccess.prototype, 'scan', () => {
+    throw down;
+  });
   await assert.rejects(send(stream, [0, 1]), CONFLICT);
   await assert.rejects(send(stream, [1]), coded(down.code, 'cannot be confirmed'));
   mock.restore();

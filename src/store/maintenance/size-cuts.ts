@@ -5,7 +5,6 @@
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
-import { BackwardScan } from '../../read/backward-scan.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import { BatchMemory } from '../../record/record-index.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -66,9 +65,8 @@ export class SizeCuts {
 
   /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */
   async #suffix(run: FoundRun, from: number, bytes: number): Promise<{ offset?: number; behindBytes: number }> {
-    const scan = new BackwardScan(this.#source.segments, new BatchMemory());
     let behindBytes = 0;
-    for await (const batch of scan.batches(run, from, run.endOffset)) {
+    for await (const batch of this.#source.segments.scan(run, from, { reverse: true, memory: new BatchMemory() })) {
       for (let index = batch.length - 1; index >= 0; index -= 1) {
         const withRecord = behindBytes + userBytesOf(batch, index);
         if (withRecord >= bytes) return { offset: batch.offset(index), behindBytes };

@@ -9,7 +9,6 @@ import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts
 import { CUT_ABOVE } from '../../coordinator/oversized.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
-import { BackwardScan } from '../../read/backward-scan.ts';
 import { BatchMemory } from '../../record/record-index.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { LiveBytes } from './live-bytes.ts';
@@ -130,7 +129,7 @@ export class TableCuts {
     const { coordinator, segments } = this.#source;
     const [object] = await coordinator.listObjects({ after: run.objectKey.slice(0, -1), limit: 1 });
     const isClean = object?.key === run.objectKey && isCompacted(object);
-    for await (const batch of new BackwardScan(segments, new BatchMemory()).batches(run, from, run.endOffset)) {
+    for await (const batch of segments.scan(run, from, { reverse: true, memory: new BatchMemory() })) {
       for (let index = batch.length - 1; index >= 0; index -= 1) {
         live.add(batch, index, isClean);
         if (live.bytes >= maxBytes) return;

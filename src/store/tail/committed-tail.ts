@@ -3,7 +3,7 @@ import type { ChangeGate } from '../../base/change-gate.ts';
 import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
-import type { UnflushedRecords } from '../../read/batch-cursor.ts';
+import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { StoredEnd, UnflushedTotals } from '../../read/stream-info.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import type { StreamState, StreamTail } from '../../stream/tail.ts';

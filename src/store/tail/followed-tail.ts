@@ -1,5 +1,5 @@
 /** The streams of a read-only store with a WAL: what the manifest has, and what the writer's WAL adds to it. */
-import type { UnflushedRecords } from '../../read/batch-cursor.ts';
+import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { StreamState, StreamTail } from '../../stream/tail.ts';
 import type { FollowedStreams } from './followed-streams.ts';
 

@@ -2,7 +2,7 @@
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
-import type { UnflushedRecords } from '../../read/batch-cursor.ts';
+import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { StoredEnd, StoredRange, UnflushedTotals } from '../../read/stream-info.ts';
 import type { StreamMarks } from '../../read/stream-marks.ts';

@@ -2,7 +2,7 @@
 import { required } from '../../base/assert.ts';
 import { alignUp } from '../../base/bytes.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
-import { readBatchesFrom } from '../../read/batch-cursor.ts';
+import { readBatchesFrom } from '../../read/cursor.ts';
 import { Halt } from '../../read/halt.ts';
 import type { FeedPage } from '../../record/feed-page.ts';
 import { rangeOf, RangeWatch } from '../stream-range.ts';

@@ -5,8 +5,9 @@
 import { readUint64, viewOf } from '../../base/bytes.ts';
 import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import type { FoundRuns } from '../../coordinator/coordinator.ts';
-import { type ChunkTaker, type RunPart, ScatteredChunks } from '../../read/scattered-chunks.ts';
-import { originOf } from '../../read/segment-access.ts';
+import { originOf } from '../../read/fetch.ts';
+import type { RunPart } from '../../read/plan.ts';
+import { type ChunkTaker, ScatteredChunks } from '../../read/scattered-chunks.ts';
 import type { RecordTaker } from '../../read/spill-rows.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../record/frame-format.ts';
 import { type FrameHeader, readFrameHeader, walkFrames } from '../../record/frame-reader.ts';

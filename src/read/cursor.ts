@@ -1,16 +1,18 @@
 /**
- * Reads a stream in batches, seamlessly across segments and memtable. Each step asks anew where the next offset lies,
- * so flushes, merges and deletions may happen between any two steps: an offset is in the memtable until the coordinator
- * has its run, and an object that was replaced meanwhile is looked up again.
+ * Reads a stream in batches, in either direction, across segments and memtable. Each step asks anew where the next
+ * offset lies, so flushes, merges and deletions may happen between any two steps: an offset is in the memtable until
+ * the coordinator has its run, and an object that was replaced meanwhile is looked up again.
  */
 import { onAbort } from '../base/abort-listeners.ts';
 import { assert } from '../base/assert.ts';
+import { viewOf } from '../base/bytes.ts';
 import { type LoopShare, READ_COST } from '../base/loop-share.ts';
-import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
+import { type Coordinator, type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { FRAME_BYTES_TARGET, MIB } from '../limits/limits.ts';
+import { FRAME_BYTES_TARGET, KIB, MIB } from '../limits/limits.ts';
 import type { FrameVisitor } from '../memtable/memtable.ts';
+import { readFrameHeader } from '../record/frame-reader.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { BatchMemory } from '../record/record-index.ts';
 import { CutWatch } from './cut-watch.ts';
@@ -20,13 +22,13 @@ import type { Halt } from './halt.ts';
 import { DirectLocator, type Locator } from './locator.ts';
 import { LostObjects } from './lost-objects.ts';
 import { type Outages, Patience } from './outages.ts';
+import { isUncut } from './plan.ts';
 import { type BatchReadOptions, skipsTrimmed } from './read-options.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
 import { batchesOf, close, type Steps, wait } from './steps.ts';
 import type { StoredRange } from './stream-info.ts';
 import { TimeFilter } from './time-filter.ts';
-import { TimeScan } from './time-scan.ts';
 import type { Watcher } from './watcher.ts';
 
 /** Bytes taken from the memtable or from segments at once. */
@@ -35,6 +37,8 @@ const READ_BYTES: number = MIB;
 const READ_BYTES_FEW: number = FRAME_BYTES_TARGET;
 /** No reader of more is one of few. */
 const FEW_RECORDS_MAX = 1_024;
+/** In reverse, each read takes about as many bytes as all before it, beginning with these. */
+const READ_BYTES_REVERSE: number = 4 * KIB;
 
 export const NOTHING_STORED: StoredRange = { firstOffset: 0, nextOffset: 0, epoch: 0 };
 
@@ -111,50 +115,49 @@ export interface CursorStart {
   readonly found?: FoundRuns | undefined;
 }
 
-/** Yields every record from `start` on, in batches that are never empty. */
-export function stepsFrom(
-  source: BatchSource,
-  target: CursorTarget,
-  start: CursorStart,
-  options: BatchReadOptions,
-  halt: Halt,
-): Steps<RecordBatch> {
-  return new ForwardCursor(source, target, start, options, halt).batches();
+/** Yields every record from `start` on, or with `reverse` below it and newest first, in batches that are never empty. */
+export function stepsFrom(...given: ConstructorParameters<typeof Cursor>): Steps<RecordBatch> {
+  return new Cursor(...given).batches();
 }
 
-export function readBatchesFrom(...given: Parameters<typeof stepsFrom>): AsyncGenerator<RecordBatch> {
+export function readBatchesFrom(...given: ConstructorParameters<typeof Cursor>): AsyncGenerator<RecordBatch> {
   return batchesOf(stepsFrom(...given));
 }
 
 type RunBatches = AsyncGenerator<RecordBatch, undefined>;
 
-class ForwardCursor {
+class Cursor {
   readonly #source: BatchSource;
   readonly #target: CursorTarget;
   readonly #start: CursorStart;
   readonly #options: BatchReadOptions;
   readonly #halt: Halt;
+  readonly #reverse: boolean;
   readonly #cutWatch: CutWatch;
   readonly #memory: BatchMemory | undefined;
   readonly #filter: TimeFilter | undefined;
-  readonly #timeScan: TimeScan | undefined;
   /** A filtered follower holds a batch back until it knows whether that is the last, and so is `caughtUp`. */
   readonly #holdsBack: boolean;
   #held: RecordBatch | undefined;
   /** The time of the start, until its record is found. */
   #startTimestamp: number | undefined;
-  #offset: number;
-  readonly #endOffset: number;
+  /** What is left to read is [`#from`, `#to`). The reading moves the one, or in reverse the other. */
+  #from: number;
+  #to: number;
+  /** A truncation below it takes what the reader has had. In reverse it lies behind the first record delivered. */
+  #passedEnd: number;
   /** Who has received a record wants the next one; who has not still begins wherever the stream does by then. */
   #hasDelivered: boolean = false;
-  /** Where the stream ended at the last look. */
+  /** Where the stream ended at the last look of a forward reading. */
   #seenEnd: number = Infinity;
   /** Whether `onCaughtUp` was called since the last record. */
   #hasToldCaughtUp: boolean = false;
   /** Records that are still wanted. */
   #left: number;
-  /** The truncations that cut nothing which was delivered: what is read from now on lies behind them. */
+  #takenBytes = 0;
+  /** The truncations of this process, and in reverse the epoch of the stream, that cut nothing which was delivered. */
   #truncations: number;
+  #epoch: number;
 
   constructor(source: BatchSource, target: CursorTarget, start: CursorStart, options: BatchReadOptions, halt: Halt) {
     this.#source = source;
@@ -162,20 +165,22 @@ class ForwardCursor {
     this.#start = start;
     this.#options = options;
     this.#halt = halt;
+    this.#reverse = options.reverse === true;
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
     this.#filter = TimeFilter.of(options);
     this.#holdsBack = this.#filter !== undefined && options.follow === true;
     this.#memory = (options.reuse === true || halt.reusesMemory) && !this.#holdsBack ? new BatchMemory() : undefined;
-    this.#timeScan = this.#filter && new TimeScan(source.segments, this.#filter, this.#memory, false);
-    this.#seek(start.timestamp);
-    this.#offset = start.offset;
-    this.#endOffset = start.endOffset ?? Infinity;
+    this.#seek(this.#reverse ? undefined : start.timestamp);
+    this.#from = this.#reverse ? (start.endOffset ?? -1) + 1 : start.offset;
+    this.#to = this.#reverse ? start.offset : (start.endOffset ?? Infinity);
+    this.#passedEnd = this.#reverse ? 0 : start.offset;
     this.#left = options.limit ?? Infinity;
     this.#truncations = countTruncations(source, target);
+    this.#epoch = start.epoch;
   }
 
   *batches(): Steps<RecordBatch> {
-    const { coordinator, removals, outages, watcher, loopShare, tail } = this.#source;
+    const { coordinator, removals, outages, watcher, loopShare } = this.#source;
     const { streamId } = this.#target;
     const { follower } = this.#halt;
     const { signal, follow, onCaughtUp } = this.#options;
@@ -188,13 +193,13 @@ class ForwardCursor {
     try {
       const pause = loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
-      while (this.#offset < this.#endOffset) {
-        const before = this.#offset;
+      while (this.#reverse || this.#from < this.#to) {
+        const before = this.#from;
         let runs: RunBatches | undefined;
         try {
           if (this.#endsHere()) return;
           follower.look();
-          if (before < (tail.unflushed.firstOffset(streamId) ?? Infinity)) runs = this.#readRuns(locator);
+          if (!this.#isInMemory()) runs = this.#readRuns(locator);
           if (yield* this.#pass(runs, lostObjects, patience)) return;
         } catch (error) {
           yield* this.#release(false);
@@ -203,16 +208,17 @@ class ForwardCursor {
         } finally {
           close(runs);
         }
+        if (this.#reverse) continue;
         patience.succeeded();
         if (this.#holdsBack) yield* this.#hold(undefined, false);
-        if (follow === true && onCaughtUp !== undefined && !this.#hasToldCaughtUp && this.#offset >= this.#seenEnd) {
+        if (follow === true && onCaughtUp !== undefined && !this.#hasToldCaughtUp && this.#from >= this.#seenEnd) {
           this.#hasToldCaughtUp = true;
           yield Promise.resolve(onCaughtUp());
         }
         // A removal adds no record. If one came during every slow lookup, the reading would never end.
-        const isDone = follow !== true && this.#offset === before && before >= this.#seenEnd;
-        if ((!isDone && locator.hasMore(before, this.#offset)) || this.#wasTruncated(this.#truncations)) continue;
-        if (follow !== true) return this.#target.ended?.(this.#offset);
+        const isDone = follow !== true && this.#from === before && before >= this.#seenEnd;
+        if ((!isDone && locator.hasMore(before, this.#from)) || this.#wasTruncated(this.#truncations)) continue;
+        if (follow !== true) return this.#target.ended?.(this.#from);
         if (this.#holdsBack) yield* this.#release(true);
         yield locator.sleep();
       }
@@ -233,11 +239,11 @@ class ForwardCursor {
     for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
       lostObjects.found();
       patience.succeeded();
-      const isGap = batch.nextOffset === this.#offset;
+      const isGap = batch.nextOffset === this.#from;
       const asked = this.#take(batch);
       if (this.#holdsBack) yield* this.#hold(asked, isGap);
       else if (asked !== undefined) yield asked;
-      if (this.#offset >= this.#endOffset || this.#givesUp()) return true;
+      if ((this.#from > 0 && this.#from >= this.#to) || this.#givesUp()) return true;
       const pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.#filter && loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
       if (this.#endsHere()) return true;
@@ -245,19 +251,18 @@ class ForwardCursor {
     return false;
   }
 
-  /** Throws when the reading cannot go on. */
-  #check(): void {
+  /** Whether the end is known without a lookup. Throws when the reading cannot go on. */
+  #endsHere(): boolean {
     checkReadable(this.#source, this.#options.signal, this.#halt);
     const { count, lowest } = this.#source.tail.unflushed.truncations(this.#target.streamId, this.#truncations);
-    if (lowest < this.#offset) throw truncated(this.#target, this.#offset);
+    if (lowest < this.#passedEnd) throw truncated(this.#target, this.#passedEnd);
     this.#truncations = count;
-  }
-
-  /** Whether the end is known without a lookup. Throws as `#check`. */
-  #endsHere(): boolean {
-    this.#check();
-    if (this.#options.follow === true || this.#target.endsAt?.(this.#offset) !== true) return false;
-    this.#target.ended?.(this.#offset);
+    if (this.#reverse) {
+      this.#to = Math.min(this.#to, lowest);
+      return this.#to <= this.#from;
+    }
+    if (this.#options.follow === true || this.#target.endsAt?.(this.#from) !== true) return false;
+    this.#target.ended?.(this.#from);
     return true;
   }
 
@@ -265,24 +270,41 @@ class ForwardCursor {
     return countTruncations(this.#source, this.#target) !== since;
   }
 
-  /** Moves behind the batch, and returns those of its records that were asked for. */
+  /** Moves past a batch, which is in forward order, and returns those of its records that were asked for. */
   #take(batch: RecordBatch): RecordBatch | undefined {
+    const inRange = this.#reverse ? this.#moveBelow(batch) : this.#moveBehind(batch);
+    const asked = inRange && (this.#filter?.apply(inRange) ?? inRange);
+    if (asked === undefined || asked.length === 0) return undefined;
+    asked.forbidTransfer();
+    if (this.#reverse && !this.#hasDelivered) {
+      this.#passedEnd = asked.offset(asked.length - 1) + 1;
+      this.#cutWatch.delivered(asked);
+    }
+    this.#hasDelivered = true;
+    this.#hasToldCaughtUp = false;
+    this.#left -= asked.length;
+    this.#target.reached?.(this.#passedEnd);
+    if (this.#reverse) return asked.reversed();
+    return asked.nextOffset >= this.#seenEnd ? asked.atEnd() : asked;
+  }
+
+  #moveBelow(batch: RecordBatch): RecordBatch {
+    this.#to = batch.firstOffset;
+    if (batch.length > 0) this.#takenBytes += batch.frameBytes;
+    return batch.rest(batch.countBefore(this.#from));
+  }
+
+  /** `undefined` while the time of the start is not reached. */
+  #moveBehind(batch: RecordBatch): RecordBatch | undefined {
     const timestamp = this.#startTimestamp;
-    this.#offset = batch.nextOffset;
+    this.#from = this.#passedEnd = batch.nextOffset;
     const index = timestamp === undefined ? 0 : batch.indexOfTimestamp(timestamp);
     if (index < 0) return undefined;
     if (timestamp !== undefined) this.#seek(undefined);
     const rest = batch.rest(index);
-    const inRange = this.#offset > this.#endOffset ? rest.first(rest.countBefore(this.#endOffset)) : rest;
+    const inRange = this.#from > this.#to ? rest.first(rest.countBefore(this.#to)) : rest;
     if (inRange.length > 0) this.#cutWatch.delivered(inRange);
-    const asked = this.#filter?.apply(inRange) ?? inRange;
-    if (asked.length === 0) return undefined;
-    asked.forbidTransfer();
-    this.#hasDelivered = true;
-    this.#hasToldCaughtUp = false;
-    this.#left -= asked.length;
-    this.#target.reached?.(this.#offset);
-    return asked.nextOffset >= this.#seenEnd ? asked.atEnd() : asked;
+    return inRange;
   }
 
   #seek(timestamp: number | undefined): void {
@@ -291,8 +313,8 @@ class ForwardCursor {
   }
 
   #givesUp(): boolean {
-    if (this.#filter === undefined || this.#startTimestamp !== undefined || this.#offset >= this.#seenEnd) return false;
-    return this.#target.givesUp?.(this.#offset, this.#filter.passedBytes) === true;
+    if (this.#filter === undefined || this.#startTimestamp !== undefined || this.#from >= this.#seenEnd) return false;
+    return this.#target.givesUp?.(this.#reverse ? this.#to : this.#from, this.#filter.passedBytes) === true;
   }
 
   /** `isGap`: the reader is about to be told of removed records, and must have the earlier ones first. */
@@ -301,11 +323,10 @@ class ForwardCursor {
       yield* this.#release(false);
       this.#held = asked;
     }
-    const isCaughtUp = Math.min(this.#offset, this.#endOffset) >= this.#seenEnd;
+    const isCaughtUp = Math.min(this.#from, this.#to) >= this.#seenEnd;
     // Who has kept up with records that did not match wants the next one too.
-    if (isCaughtUp && this.#startTimestamp === undefined && this.#offset > this.#start.offset)
-      this.#hasDelivered = true;
-    if (isCaughtUp || isGap || this.#offset >= this.#endOffset || this.#left <= 0) yield* this.#release(isCaughtUp);
+    if (isCaughtUp && this.#startTimestamp === undefined && this.#from > this.#start.offset) this.#hasDelivered = true;
+    if (isCaughtUp || isGap || this.#from >= this.#to || this.#left <= 0) yield* this.#release(isCaughtUp);
   }
 
   *#release(isCaughtUp: boolean): Steps<RecordBatch> {
@@ -315,76 +336,132 @@ class ForwardCursor {
   }
 
   #readBytes(): number {
-    const records = Math.min(this.#options.limit ?? Infinity, this.#endOffset - this.#offset);
+    if (this.#reverse) return Math.max(READ_BYTES_REVERSE, Math.min(READ_BYTES, this.#takenBytes));
+    const records = Math.min(this.#options.limit ?? Infinity, this.#to - this.#from);
     return this.#target.readBytes ?? (records <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
+  }
+
+  #isInMemory(): boolean {
+    const first = this.#source.tail.unflushed.firstOffset(this.#target.streamId) ?? Infinity;
+    return (this.#reverse ? this.#to - 1 : this.#from) >= first;
   }
 
   /** `undefined` at the end. */
   #readMemory(): RecordBatch | undefined {
     const { streamId, name } = this.#target;
-    this.#seenEnd = this.#source.tail.durableNextOffset(streamId, NOTHING_STORED);
-    const frames = this.#source.tail.unflushed.read(streamId, this.#offset, this.#readBytes());
-    if (frames === undefined) return undefined;
+    const { tail } = this.#source;
     const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
-    return RecordBatch.decode(frames, origin, this.#offset, Infinity, this.#memory);
+    if (!this.#reverse) {
+      this.#seenEnd = tail.durableNextOffset(streamId, NOTHING_STORED);
+      const frames = tail.unflushed.read(streamId, this.#from, this.#readBytes());
+      return frames && RecordBatch.decode(frames, origin, this.#from, Infinity, this.#memory);
+    }
+    const first = tail.unflushed.firstOffset(streamId) as number;
+    // One record takes one frame, which is the least that is returned.
+    const maxBytes = this.#left === 1 && this.#filter === undefined ? 1 : this.#readBytes();
+    const frames = tail.unflushed.readBefore(streamId, this.#to, maxBytes);
+    if (frames === undefined) return RecordBatch.empty(first);
+    const batch = RecordBatch.decode(frames, origin, first, this.#to, this.#memory);
+    // Offsets that a salvage found lost have a frame without records.
+    return batch.length > 0
+      ? batch
+      : RecordBatch.empty(Math.max(first, readFrameHeader(viewOf(frames), 0).firstOffset));
   }
 
-  /** The batches of the runs that one lookup finds. */
+  /** The batches of the runs that one lookup finds. It ends early when a removal has made that answer stale. */
   async *#readRuns(locator: Locator): RunBatches {
     const { segments, watcher, tail } = this.#source;
-    const options = this.#options;
-    const readBytes = this.#readBytes();
-    // A truncation voids what is found: where the next record lies has to be asked anew.
+    const { streamId, expired } = this.#target;
+    const reverse = this.#reverse;
+    const filter = this.#filter;
     const truncations = this.#truncations;
-    // Memory first: a flush may empty it after the coordinator has answered.
-    const inMemory = tail.durableNextOffset(this.#target.streamId, NOTHING_STORED);
-    const found = await locator.find(this.#offset);
-    this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(this.#target.streamId, found));
-    if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#offset);
-    const { expired } = this.#target;
-    if (expired !== undefined) await expired.look(found, !this.#start.exact && !this.#hasDelivered);
-    if (options.signal?.aborted === true) throw readAborted(options.signal);
-    if (this.#offset < found.firstOffset) {
-      if (this.#held !== undefined) yield RecordBatch.empty(this.#offset);
+    const found = await (reverse ? this.#findBelow(locator) : this.#findFrom(locator));
+    if (!reverse && this.#from < found.firstOffset) {
+      if (this.#held !== undefined) yield RecordBatch.empty(this.#from);
       yield this.#skipTo(found.firstOffset);
     }
-    const wanted = { from: this.#offset, to: this.#endOffset, limit: this.#left };
-    const prefetch = segments.prefetch(this.#timeScan?.wholeRuns(found.runs) ?? found.runs, wanted);
+    const lowest = Math.max(this.#from, found.firstOffset);
+    const prefetch = segments.prefetch(found.runs, { from: lowest, to: this.#to, limit: this.#left, filter });
     for (const held of found.runs) {
-      const voidFrom = tail.unflushed.voidFrom(this.#target.streamId, found.epoch);
+      const voidFrom = reverse ? Infinity : tail.unflushed.voidFrom(streamId, found.epoch);
       const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;
-      if (run.endOffset <= this.#offset) return;
+      if (!reverse && run.endOffset <= this.#from) return;
+      const from = Math.max(this.#from, lowest);
+      // A plain forward batch covers its chunk, also where that ends in a gap behind the reading's end.
+      const to = reverse || filter !== undefined ? this.#to : Infinity;
       const batches =
-        this.#timeScan?.batches(run, this.#offset, Math.min(run.endOffset, this.#endOffset)) ??
-        (options.follow === true ? watcher?.scan(run, this.#offset, prefetch) : undefined) ??
-        segments.scan(run, this.#offset, { memory: this.#memory, readBytes, prefetch });
+        (this.#options.follow === true && isUncut(run, filter) ? watcher?.scan(run, from, prefetch) : undefined) ??
+        segments.scan(run, from, { to, reverse, filter, memory: this.#memory, readBytes: this.#readBytes(), prefetch });
       for await (const batch of batches) {
-        if (await locator.isOvertaken(Math.max(this.#offset, batch.firstOffset))) return;
+        if (await locator.isOvertaken(Math.max(this.#from, batch.firstOffset))) return;
         if (this.#wasTruncated(truncations)) return;
-        assert(batch.nextOffset > this.#offset, 'a batch moves on');
-        if (this.#filter !== undefined && batch.length === 0) this.#cutWatch.skipped(batch.nextOffset, found.epoch);
-        if (expired?.isIn(batch, this.#offset) === true) yield* this.#around(expired, batch);
+        assert(reverse || batch.nextOffset > this.#from, 'a batch moves on');
+        if (!reverse && filter !== undefined && batch.length === 0)
+          this.#cutWatch.skipped(batch.nextOffset, found.epoch);
+        if (expired?.isIn(batch, this.#from) === true) yield* this.#around(expired, batch);
         else yield batch;
       }
       if (this.#wasTruncated(truncations)) return;
       // The rest of a run may hold no records, after key compaction or a salvage.
-      if (run.endOffset <= this.#offset) continue;
-      if (expired === undefined) yield RecordBatch.empty(run.endOffset);
-      else yield* this.#around(expired, RecordBatch.empty(run.endOffset));
+      if (reverse) {
+        if (run.firstOffset <= found.firstOffset) this.#endAt(found.firstOffset);
+        else this.#to = run.firstOffset;
+        if (this.#to <= this.#from) return;
+      } else if (run.endOffset > this.#from) {
+        const rest = RecordBatch.empty(run.endOffset);
+        yield* expired === undefined ? [rest] : this.#around(expired, rest);
+      }
     }
+    if (reverse && found.runs.length === 0) this.#endAt(found.firstOffset);
+  }
+
+  async #findFrom(locator: Locator): Promise<FoundRuns> {
+    const { tail } = this.#source;
+    const { streamId, expired } = this.#target;
+    const { signal } = this.#options;
+    // Memory first: a flush may empty it after the coordinator has answered.
+    const inMemory = tail.durableNextOffset(streamId, NOTHING_STORED);
+    const found = await locator.find(this.#from);
+    this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(streamId, found));
+    if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#passedEnd);
+    if (expired !== undefined) await expired.look(found, !this.#start.exact && !this.#hasDelivered);
+    if (signal?.aborted === true) throw readAborted(signal);
+    return found;
+  }
+
+  async #findBelow(locator: Locator): Promise<FoundRuns> {
+    const found = await locator.find(this.#to, true);
+    // Only the epoch tells of a truncation by another process.
+    if (found.epoch > this.#epoch && this.#hasDelivered) {
+      const above = await this.#source.coordinator.findRuns(this.#target.streamId, this.#passedEnd - 1, ONE_RUN);
+      if (await this.#cutWatch.wasCut(above)) throw truncated(this.#target, this.#passedEnd);
+    }
+    this.#epoch = Math.max(this.#epoch, found.epoch);
+    checkReadable(this.#source, this.#options.signal, this.#halt);
+    return found;
   }
 
   #around(expired: ExpiredTombstones, batch: RecordBatch): Iterable<RecordBatch> {
-    return expired.around(batch, this.#offset, this.#endOffset, this.#filter !== undefined);
+    return expired.around(batch, this.#from, this.#to, this.#filter !== undefined);
   }
 
   /** The reader goes on at the log start, also where that is in no segment yet: it is looked for in memory then. */
   #skipTo(firstOffset: number): RecordBatch {
     if (this.#start.exact || this.#hasDelivered) {
-      if (!skipsTrimmed(this.#options)) throw trimmed(this.#target, this.#offset, firstOffset);
-      this.#options.skipped?.(this.#offset, Math.min(firstOffset, this.#endOffset));
+      if (!skipsTrimmed(this.#options)) throw trimmed(this.#target, this.#from, firstOffset);
+      this.#options.skipped?.(this.#from, Math.min(firstOffset, this.#to));
     }
     return RecordBatch.empty(firstOffset);
+  }
+
+  /** Ends a backward reading at the log start. What it began with below that was removed. */
+  #endAt(firstOffset: number): void {
+    const from = Math.max(this.#start.firstOffset, this.#from);
+    const to = Math.min(this.#to, firstOffset);
+    this.#to = 0;
+    if (to <= from) return;
+    if (this.#options.onTrimmed === 'error') throw overtaken(this.#target.name, from, to, firstOffset);
+    this.#options.skipped?.(from, to);
   }
 }
 
@@ -401,7 +478,7 @@ export function countTruncations({ tail }: BatchSource, { streamId }: CursorTarg
   return tail.unflushed.truncations(streamId, Infinity).count;
 }
 
-export function truncated(target: CursorTarget, offset: number): MillraceError {
+function truncated(target: CursorTarget, offset: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_STREAM_TRUNCATED',
     `${target.name}: records below ${offset} were truncated after they were read: resume at the truncation point`,
@@ -416,5 +493,13 @@ export function trimmed(target: CursorTarget, offset: number, firstOffset: numbe
     'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
     `${subject}: offset ${offset} was removed, the stream starts at ${firstOffset}: ` + ADVICE.offsetRemoved,
     { details: { stream: target.name, offset, firstOffset, ...(reference !== undefined && { reference }) } },
+  );
+}
+
+function overtaken(stream: string, from: number, to: number, firstOffset: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
+    `${stream}: offsets ${from} to ${to - 1} were removed before the backward read reached them: read again`,
+    { details: { stream, offset: to - 1, firstOffset } },
   );
 }

@@ -1,0 +1,379 @@
+/** Reads the bytes that `plan.ts` asks for, ahead of the reader, and verifies them. It caches only footers. */
+import { youngBuffers } from '../base/garbage-limit.ts';
+import { lru } from '../base/lru.ts';
+import { SpareMemory } from '../base/spare-memory.ts';
+import type { FoundRun } from '../coordinator/coordinator.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { KIB, MIB } from '../limits/limits.ts';
+import type { ObjectStore } from '../object/object-store.ts';
+import { type BatchOrigin, RecordBatch } from '../record/record-batch.ts';
+import type { BatchMemory } from '../record/record-index.ts';
+import type { Mutable } from '../record/run-columns.ts';
+import { chunkBody, ownChunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
+import { chunksIn, type RunChunks, streamChunks } from '../segment/chunk-stream.ts';
+import type { SegmentFooter } from '../segment/footer.ts';
+import { objectKeyHash, SEGMENT_HEADER_BYTES } from '../segment/format.ts';
+import { parseSegmentHeader } from '../segment/header.ts';
+import { SegmentReader } from '../segment/reader.ts';
+import { readRange, type SegmentSource } from '../segment/source.ts';
+import {
+  type ByteRange,
+  ChunkIndex,
+  type ChunkSpan,
+  isShort,
+  isSmall,
+  isStreamed,
+  isUnwanted,
+  needsIndex,
+  type Place,
+  REQUEST_BYTES_MAX,
+  type RunPart,
+  runsAhead,
+  type ScanPart,
+  SHORT_READ_BYTES,
+  type WantedRecords,
+  wholeSpan,
+} from './plan.ts';
+import type { Soon } from './steps.ts';
+import type { TimeFilter } from './time-filter.ts';
+
+/** How far one reader of a bucket looks ahead. */
+export const WINDOW_RUNS = 32;
+export const WINDOW_BYTES: number = 4 * MIB;
+/** Under way for all readers of a store. Beyond it, each reads only the run that it has reached. */
+export const FETCHES_MAX = 128;
+/** Once a backward scan has taken this much, its next read is under way while the last one is consumed. */
+const READ_AHEAD_FROM: number = 256 * KIB;
+/** What passing a run counts as in `TimeFilter.passedBytes`. */
+const RUN_COST: number = KIB;
+const FOOTERS_MAX = 64;
+const KEY_HASHES_MAX = 4_096;
+
+/** All reads of short runs in the thread share it. */
+let shortRunMemory: ArrayBuffer | undefined;
+
+type Step = readonly [span: ChunkSpan, isRead: boolean];
+type StartedStep = readonly [span: ChunkSpan, chunks: Promise<Iterable<StoredChunk>> | undefined];
+
+interface ScanOptions {
+  /** The offset before which it ends. Default the run's end. */
+  readonly to?: number;
+  /** The last chunk comes first. Each batch is still in forward order. */
+  readonly reverse?: boolean;
+  /** An empty batch marks how far the scan has passed over chunks. The records of other chunks are not filtered. */
+  readonly filter?: TimeFilter | undefined;
+  /** With it, each batch is valid until the next one is asked for. */
+  readonly memory?: BatchMemory | undefined;
+  /** Bytes of one read. Default a MiB. In reverse, reads grow from this size, by default from one chunk. */
+  readonly readBytes?: number;
+  readonly prefetch?: Prefetch | undefined;
+}
+
+export class Fetcher {
+  readonly place: Place;
+  readonly #objects: ObjectStore;
+  readonly #storeId: Uint8Array;
+  readonly #readMemory = new SpareMemory();
+  readonly #readers = lru<string, SegmentReader | Promise<SegmentReader>>(FOOTERS_MAX);
+  readonly #keyHashes = lru<string, bigint>(KEY_HASHES_MAX);
+  /** Whole runs on their way. Their readers share the bytes, so none may change them or hand them out. */
+  readonly #underWay = new Map<string, Promise<Uint8Array>>();
+
+  constructor(objects: ObjectStore, storeId: Uint8Array, place: Place) {
+    this.place = place;
+    this.#objects = objects;
+    this.#storeId = storeId;
+  }
+
+  /** The batches with the run's records from `from` on, one for each chunk. */
+  scan(run: FoundRun, from: number, options: ScanOptions = {}): AsyncGenerator<RecordBatch> {
+    const part = partOf(run, from, options);
+    const fetched = options.prefetch?.take(run, part.readBytes);
+    return fetched === undefined && isStreamed(part)
+      ? this.#stream(part, options.memory)
+      : this.#inSteps(part, options.memory, fetched);
+  }
+
+  /** For a reader that goes through `runs` in their order; `undefined` where there is nothing to gain. */
+  prefetch(runs: readonly FoundRun[], wanted: WantedRecords): Prefetch | undefined {
+    if (this.place === 'directory' || runs.length <= 1) return undefined;
+    return new Prefetch(runsAhead(runs, wanted), (run) => this.#fetchShared(run));
+  }
+
+  /** The chunks of `span`, out of one read or out of `fetched`. */
+  async chunks(run: FoundRun, span: ChunkSpan, fetched?: Promise<Uint8Array>): Promise<Iterable<StoredChunk>> {
+    return this.chunksIn(run, span, await (fetched ?? this.#read(run, span)));
+  }
+
+  /** The chunks in the `bytes` of `span`. Each is verified when it is reached. */
+  chunksIn(run: FoundRun, span: ChunkSpan, bytes: Uint8Array): Iterable<StoredChunk> {
+    return chunksIn(bytes, this.#rangeOf(run, span, REQUEST_BYTES_MAX));
+  }
+
+  /** Lends `use` a range of the run's object, which may hold other runs too. */
+  async withBytes(
+    run: FoundRun,
+    position: number,
+    length: number,
+    use: (bytes: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    youngBuffers?.spent(length);
+    const into = length > REQUEST_BYTES_MAX ? undefined : this.#readMemory.buffer(length);
+    try {
+      await use(await this.#read(run, { position, length }, into));
+    } catch (error) {
+      throw await this.#explained(error, run);
+    }
+    if (into !== undefined) this.#readMemory.recycle(into);
+  }
+
+  /** At once if the footer is cached. */
+  index(run: FoundRun): Soon<ChunkIndex> {
+    const opened = this.#reader(run.objectKey);
+    return opened instanceof SegmentReader ? indexIn(opened, run) : opened.then((reader) => indexIn(reader, run));
+  }
+
+  /** Without `keep`, a footer that is not in the cache does not enter it. */
+  async footer(objectKey: string, keep = true): Promise<SegmentFooter> {
+    return (await (keep || this.#readers.has(objectKey) ? this.#reader(objectKey) : this.#open(objectKey))).footer;
+  }
+
+  /** Reads of one size, one ahead of the reader, into memory that is used again. They need not end with chunks. */
+  async *#stream(part: ScanPart, memory: BatchMemory | undefined): AsyncGenerator<RecordBatch> {
+    const { run } = part;
+    try {
+      const index = await this.#indexFor(part);
+      const range = this.#rangeOf(run, index?.span(...index.covering(part)) ?? wholeSpan(run), part.readBytes);
+      range.memory = this.#readMemory;
+      range.keepsUncompressed = memory === undefined;
+      for await (const chunk of streamChunks(this.#sourceOf(run.objectKey, run.byteOffset + run.byteLength), range)) {
+        if (chunk.header.firstOffset >= part.to) return;
+        if (holdsRecords(chunk, part)) yield batchOf(chunk, part, memory, chunkBody);
+      }
+    } catch (error) {
+      throw await this.#explained(error, run);
+    }
+  }
+
+  /** Reads of whole chunks. `fetched`: the bytes of the whole run. */
+  async *#inSteps(
+    part: ScanPart,
+    memory: BatchMemory | undefined,
+    fetched?: Promise<Uint8Array>,
+  ): AsyncGenerator<RecordBatch> {
+    const { run, reverse, filter } = part;
+    const whole = wholeSpan(run);
+    try {
+      if (isUnwanted(run, filter) || part.from >= part.to) return yield* passed(part, whole, RUN_COST);
+      if (isShort(run)) {
+        // Its one batch is made before anything else can use the shared memory.
+        const bytes = fetched === undefined ? (this.#readNow(run) ?? (await this.#read(run, whole))) : await fetched;
+        for (const chunk of this.chunksIn(run, whole, bytes)) {
+          if (holdsRecords(chunk, part)) yield batchOf(chunk, part, memory, ownChunkBody);
+        }
+        return;
+      }
+      const index = fetched === undefined ? await this.#indexFor(part) : undefined;
+      for (const [span, reading] of this.#started(part, index?.steps(part) ?? [[whole, true]], fetched)) {
+        if (reading === undefined) yield* passed(part, span, 0);
+        const chunks = (await reading) ?? [];
+        for (const chunk of reverse ? [...chunks].reverse() : chunks) {
+          const { header } = chunk;
+          if (filter !== undefined) index?.learn(chunk);
+          if (holdsRecords(chunk, part) && filter?.needs(header) !== false) {
+            yield batchOf(chunk, part, memory, fetched === undefined ? chunkBody : ownChunkBody);
+          } else if (filter !== undefined) {
+            const { firstOffset, offsetSpan } = header;
+            yield* passed(part, { firstOffset, nextOffset: firstOffset + offsetSpan }, chunk.bytes.length);
+          }
+        }
+      }
+    } catch (error) {
+      throw await this.#explained(error, run);
+    }
+  }
+
+  /** `undefined` if the run is to be read whole. */
+  async #indexFor(part: ScanPart): Promise<ChunkIndex | undefined> {
+    try {
+      return needsIndex(part, this.place) ? await this.index(part.run) : undefined;
+    } catch (error) {
+      // A damaged footer must not cost the records of a run that can be read whole.
+      if (isSmall(part.run, 'bucket') && isMillraceError(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Starts the read of each step when it is reached, and in a long backward scan one step earlier. */
+  *#started(part: ScanPart, steps: Iterable<Step>, fetched: Promise<Uint8Array> | undefined): Generator<StartedStep> {
+    const started: StartedStep[] = [];
+    let takenBytes = part.readBytes;
+    for (const [span, isRead] of steps) {
+      const reading = isRead ? this.chunks(part.run, span, fetched) : undefined;
+      // A consumer that stops early never looks at the last read: its failure must not end the process.
+      reading?.catch(() => undefined);
+      started.push([span, reading]);
+      takenBytes += span.length;
+      yield* started.splice(0, started.length - (part.filter === undefined && takenBytes >= READ_AHEAD_FROM ? 1 : 0));
+    }
+    yield* started;
+  }
+
+  /** `undefined` when too many are under way. */
+  #fetchShared(run: FoundRun): Promise<Uint8Array> | undefined {
+    const name = `${run.objectKey}:${run.byteOffset}`;
+    const joined = this.#underWay.get(name);
+    if (joined !== undefined || this.#underWay.size >= FETCHES_MAX) return joined;
+    const fetch = this.#read(run, wholeSpan(run));
+    const end = (): boolean => this.#underWay.delete(name);
+    this.#underWay.set(name, fetch);
+    fetch.then(end, end);
+    return fetch;
+  }
+
+  #read(run: FoundRun, { position, length }: ByteRange, into?: Uint8Array): Promise<Uint8Array> {
+    return readRange(this.#sourceOf(run.objectKey, position + length), run.objectKey, position, length, into);
+  }
+
+  /** The whole run, if that takes no waiting. */
+  #readNow({ objectKey, byteOffset, byteLength }: FoundRun): Uint8Array | undefined {
+    const into = new Uint8Array((shortRunMemory ??= new ArrayBuffer(SHORT_READ_BYTES)), 0, byteLength);
+    return this.#objects.readNow?.(objectKey, byteOffset, into) === true ? into : undefined;
+  }
+
+  #rangeOf(
+    { objectKey, streamId, firstOffset: base }: FoundRun,
+    span: ChunkSpan,
+    readBytes: number,
+  ): Mutable<RunChunks> {
+    const { position, length, firstOffset, nextOffset } = span;
+    let keyHash = this.#keyHashes.get(objectKey);
+    if (keyHash === undefined) this.#keyHashes.set(objectKey, (keyHash = objectKeyHash(objectKey)));
+    return { objectKey, keyHash, streamId, base, position, length, firstOffset, nextOffset, readBytes };
+  }
+
+  #sourceOf(objectKey: string, size: number): SegmentSource {
+    return { size, read: (position, length, into) => this.#objects.read(objectKey, position, length, undefined, into) };
+  }
+
+  /** Chunks of another object look damaged. Its header tells whether the whole object is another store's. */
+  async #explained(error: unknown, { objectKey }: FoundRun): Promise<unknown> {
+    if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return error;
+    try {
+      const header = await this.#objects.read(objectKey, 0, SEGMENT_HEADER_BYTES);
+      parseSegmentHeader(header, { objectKey, storeId: this.#storeId });
+    } catch (cause) {
+      if (isMillraceError(cause, 'ERR_MILLRACE_FOREIGN_FILE')) return cause;
+    }
+    return error;
+  }
+
+  #reader(objectKey: string): Soon<SegmentReader> {
+    const open = this.#readers.get(objectKey);
+    if (open !== undefined) return open;
+    const opening = this.#open(objectKey);
+    this.#readers.set(objectKey, opening);
+    opening.then(
+      (reader) => this.#readers.set(objectKey, reader),
+      () => this.#readers.delete(objectKey),
+    );
+    return opening;
+  }
+
+  async #open(objectKey: string): Promise<SegmentReader> {
+    const size = await this.#objects.size(objectKey);
+    if (size === undefined) {
+      throw new MillraceError('ERR_MILLRACE_OBJECT_NOT_FOUND', `${objectKey}: not found in the object store`, {
+        details: { objectKey },
+      });
+    }
+    const readNow = this.#objects.readNow?.bind(this.#objects, objectKey);
+    return SegmentReader.open({ ...this.#sourceOf(objectKey, size), readNow }, { objectKey, storeId: this.#storeId });
+  }
+}
+
+/** One reader's window over the runs of one lookup, which it fetches side by side. */
+export class Prefetch {
+  readonly #runs: readonly FoundRun[];
+  readonly #fetch: (run: FoundRun) => Promise<Uint8Array> | undefined;
+  /** By index in `#runs`. */
+  readonly #held = new Map<number, Promise<Uint8Array>>();
+  /** Runs below this index have had their turn to be fetched. */
+  #next = 0;
+
+  constructor(runs: readonly FoundRun[], fetch: (run: FoundRun) => Promise<Uint8Array> | undefined) {
+    this.#runs = runs;
+    this.#fetch = fetch;
+  }
+
+  /** Moves the window to `run` and returns all its bytes; `undefined` when the reader has to read them itself. */
+  take({ objectKey, byteOffset }: FoundRun, readBytes: number): Promise<Uint8Array> | undefined {
+    const first = this.#runs.findIndex((run) => run.byteOffset === byteOffset && run.objectKey === objectKey);
+    if (first === -1) return undefined;
+    for (let index = first, bytes = 0; index < Math.min(this.#runs.length, first + WINDOW_RUNS); index += 1) {
+      const run = this.#runs[index] as FoundRun;
+      bytes += run.byteLength;
+      if (bytes > WINDOW_BYTES) break;
+      // Of the first run, the reader may want no more than the two reads that it would have under way.
+      if (index < this.#next || run.byteLength > Math.min(REQUEST_BYTES_MAX, index === 0 ? 2 * readBytes : Infinity))
+        continue;
+      const fetch = this.#fetch(run);
+      if (fetch === undefined) break;
+      this.#held.set(index, fetch);
+      this.#next = index + 1;
+      // An outage may be over by the time that the reader gets there.
+      fetch.catch(() => this.#held.delete(index));
+    }
+    const fetched = this.#held.get(first);
+    for (const held of this.#held.keys()) if (held <= first) this.#held.delete(held);
+    return fetched;
+  }
+}
+
+function partOf(run: FoundRun, from: number, options: ScanOptions): ScanPart {
+  const { to = run.endOffset, reverse = false, filter, readBytes = reverse ? 0 : REQUEST_BYTES_MAX } = options;
+  return {
+    run,
+    from: Math.max(from, run.firstOffset),
+    to: Math.min(to, run.endOffset),
+    reverse,
+    filter: run.records > 0 && filter?.covers(run) === true ? undefined : filter,
+    readBytes: Math.min(readBytes, REQUEST_BYTES_MAX),
+  };
+}
+
+function indexIn(reader: SegmentReader, run: FoundRun): ChunkIndex {
+  const { objectKey, byteOffset: position, streamId } = run;
+  const entry = reader.footer.findRunAt(position);
+  if (entry !== undefined) return new ChunkIndex(run, reader, entry);
+  const message = `${objectKey}: no run at ${position}, where the manifest lists one of stream ${streamId}`;
+  throw new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', message, { details: { objectKey, position, streamId } });
+}
+
+/** Tells a filtered reader that the scan has passed over these offsets, at the cost of `bytes`. */
+function passed(part: ScanPart, span: Pick<ChunkSpan, 'firstOffset' | 'nextOffset'>, bytes: number): RecordBatch[] {
+  if (part.filter === undefined) return [];
+  part.filter.passedBytes += bytes;
+  const low = Math.max(part.from, span.firstOffset);
+  const high = Math.min(part.to, span.nextOffset);
+  return low < high ? [RecordBatch.empty(part.reverse ? low : high)] : [];
+}
+
+function holdsRecords({ header }: StoredChunk, { from, to }: RunPart): boolean {
+  return header.recordCount > 0 && header.firstOffset < to && header.firstOffset + header.offsetSpan > from;
+}
+
+function batchOf(
+  chunk: StoredChunk,
+  part: RunPart,
+  memory: BatchMemory | undefined,
+  bodyOf: typeof chunkBody,
+): RecordBatch {
+  const body = bodyOf(chunk, memory?.body(chunk.header.rawBytes));
+  return RecordBatch.decode(body, originOf(chunk), part.from, part.to, memory);
+}
+
+export function originOf({ objectKey, position, header }: StoredChunk): BatchOrigin {
+  const endOffset = header.firstOffset + header.offsetSpan;
+  return { name: objectKey, position, baseOffset: header.frameBase, endOffset };
+}
