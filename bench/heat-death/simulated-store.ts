@@ -25,13 +25,13 @@ import { allocateRing } from '../../src/ring/geometry.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
 import { Collector } from '../../src/store/maintenance/collector.ts';
 import { Janitor } from '../../src/store/maintenance/janitor.ts';
-import { Trimming } from '../../src/store/maintenance/trimming.ts';
 import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
 import type { TrackingSource } from '../../src/append/control-frames.ts';
 import { StreamTracker } from '../../src/tracking/tracker.ts';
 import { holdsBelow } from '../../src/tracking/tracking-loader.ts';
 import type { TrackingSettings } from '../../src/tracking/tracking-policy.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { type RetentionOf, retentionOf } from '../../test/support/retention.ts';
 import { Timers } from './timers.ts';
 
 /** What may be switched off. */
@@ -116,9 +116,16 @@ export class SimulatedStore {
     this.#appender = new FrameAppender(ring, this.#producer, this.#memtable);
     this.#flush = this.#makeFlush();
     this.tracker = this.#makeTracker();
-    const trimming = this.#makeTrimming();
+    const { retention, trimming } = this.#makeRetention();
     const background = new Background(clock, systemTimers);
-    const parts = { coordinator: this.coordinator, objects: this.#objects, trimming, background, shared: false };
+    const parts = {
+      coordinator: this.coordinator,
+      objects: this.#objects,
+      retention,
+      trimming,
+      background,
+      shared: false,
+    };
     const collector = new Collector(this.coordinator, this.#objects);
     this.#janitor = new Janitor({ ...parts, collector, time: new SteadyTime(clock) });
     this.#agent = this.#makeAgent(background);
@@ -213,11 +220,8 @@ export class SimulatedStore {
     });
   }
 
-  #makeTrimming(): Trimming {
-    return new Trimming({
-      coordinator: this.coordinator,
-      clock: this.clock,
-      hasTruncations: () => false,
+  #makeRetention(): RetentionOf {
+    return retentionOf(this.coordinator, this.clock, {
       trimmed: async (streamId, firstOffset) => {
         this.tracker.trimmed(firstOffset);
         if (holdsBelow(await this.coordinator.findTrackingRuns(streamId), firstOffset)) this.tracker.wantSnapshot();

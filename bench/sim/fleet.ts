@@ -17,7 +17,6 @@ import { commitObject } from '../../src/coordinator/commands/commit-object.ts';
 import type { Decision } from '../../src/coordinator/commands/decision.ts';
 import { claimJob } from '../../src/coordinator/commands/job-commands.ts';
 import { confirmDeleted, expire, reserveObjects } from '../../src/coordinator/commands/object-commands.ts';
-import { enforceRetention } from '../../src/coordinator/commands/retention.ts';
 import { createStream } from '../../src/coordinator/commands/create-streams.ts';
 import { trimStream } from '../../src/coordinator/commands/stream-commands.ts';
 import {
@@ -26,12 +25,14 @@ import {
   type RunReference,
 } from '../../src/coordinator/coordinator.ts';
 import type { Job, JobOutput, JobPlan } from '../../src/coordinator/job.ts';
+import { streamsWithExcessRuns } from '../../src/coordinator/queries/due-queries.ts';
 import { objectsToDelete, runsOfObject } from '../../src/coordinator/queries/object-queries.ts';
 import { findRuns } from '../../src/coordinator/queries/stream-queries.ts';
 import { advanceTime, apply } from '../../src/coordinator/state/apply.ts';
 import { violations } from '../../src/coordinator/state/invariants.ts';
 import type { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { State } from '../../src/coordinator/state/state.ts';
+import { firstKept } from '../../src/retention/whole-runs.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { EventQueue } from './event-queue.ts';
 import { FleetView } from './fleet-view.ts';
@@ -235,8 +236,12 @@ export class Fleet {
 
   #keepHouse(): void {
     this.#tick();
-    const { answer } = enforceRetention(this.#state, undefined, { maxRuns: 2 ** 31 });
-    for (const { streamId, firstOffset } of answer.streams) this.#die(streamId, firstOffset);
+    const { now } = this.#state;
+    for (const streamId of Array.from(atOnce(streamsWithExcessRuns(this.#state, now)))) {
+      const stream = this.#streamRow(streamId);
+      const front = findRuns(this.#state, stream, 0, EVERYTHING);
+      this.#die(streamId, firstKept(front, stream.userBytes, stream.config, now));
+    }
     this.#run(expire(this.#state, this.#times));
   }
 

@@ -17,7 +17,7 @@ import type { RecoveryReport } from '../wal/recovery.ts';
 import type { Followers } from '../read/followers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StoreLock } from './directory/lock.ts';
-import type { ClockTrust } from './maintenance/clock-trust.ts';
+import type { ClockTrust } from '../retention/clock-trust.ts';
 import type { Collector } from './maintenance/collector.ts';
 import type { StoreLog } from './tail/inspect-log.ts';
 import type { JournalMoves } from './maintenance/journal-moves.ts';

@@ -48,7 +48,7 @@ export function coordinatorContract(name: string, open: OpenCoordinator, functio
     describe('tracking', () => tracking(bench, functions));
     describe('references', () => references(bench, functions));
     describe('batches', () => batches(bench, functions));
-    describe('retention', () => retention(bench, functions));
+    describe('trims of retention', () => retention(bench, functions));
     describe('truncation', () => truncation(bench, functions));
     describe('jobs', () => jobs(bench, functions));
     describe('steps', () => steps(bench, functions));

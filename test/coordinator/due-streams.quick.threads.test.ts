@@ -16,6 +16,7 @@ import {
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { openOver } from './fixture.ts';
 import { shortOrLong } from '../support/length.ts';
+import { trimRuns } from '../support/retention.ts';
 
 const MINUTE = 60_000;
 const CONFIGS: readonly Partial<StreamConfig>[] = [
@@ -56,7 +57,7 @@ const STEPS: readonly ((turn: Turn) => unknown)[] = [
     await coordinator.deleteStream(streamId);
     await makeStream(coordinator, `after ${streamId}`, CONFIGS[choice % 4]);
   },
-  ({ coordinator }) => coordinator.enforceRetention(),
+  ({ coordinator, clock }) => trimRuns(coordinator, clock),
   ({ clock, choice }) => clock.advance(choice * MINUTE),
   async ({ coordinator, clock, choice }) => {
     clock.jump(clock.now() - (choice + 2) * MINUTE);

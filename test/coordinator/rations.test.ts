@@ -35,7 +35,7 @@ async function fullManifest() {
   await makeStream(manifest, 'bounded', { retention: { maxAge: 1 } });
   await makeStream(manifest, 'emptied', { retention: { maxAge: 1, deleteWhenEmpty: true } });
   await commitRuns(manifest, [sampleRun(4, 0, 10)]);
-  await manifest.enforceRetention();
+  await manifest.trim(4, 10);
   const taken = await commitRuns(manifest, [sampleRun(1, 0, 10)]);
   const free = await commitRuns(manifest, [sampleRun(1, 10, 10), sampleRun(3, 0, 10)]);
   await manifest.trimUnflushed(2, 5, 0);
@@ -67,7 +67,6 @@ const BORROWING: Calls = {
   trimUnflushed: (manifest) => manifest.trimUnflushed(1, 30, 0),
   dropPendingTrims: (manifest) => manifest.dropPendingTrims(),
   truncateStream: (manifest) => manifest.truncateStream({ streamId: 1, nextOffset: 5, epoch: 1 }),
-  enforceRetention: (manifest) => manifest.enforceRetention(),
   advanceFlushed: (manifest) => manifest.advanceFlushed({ lane: 0, slotSequence: 1, blockSequence: 1 }),
   abortObject: (manifest, { key }) => manifest.abortObject(key),
   releaseJob: (manifest, { job }) => manifest.releaseJob(job.jobId, job.token),

@@ -19,6 +19,7 @@ import {
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { CURRENT_PATH, DIRECTORY, openOver } from './fixture.ts';
+import { trimRuns } from '../support/retention.ts';
 
 const STREAMS = 8_192;
 const IDS = Array.from({ length: STREAMS }, (_, index) => index + 1);
@@ -105,7 +106,7 @@ test('questions about all streams are sliced, and no change comes between their 
   assert.equal((await sliced(() => writer.streams(), deleteLast)).length, STREAMS);
   assert.equal(streams, (await sliced(() => writer.image(1, 0), deleteLast)).records);
   assert.deepEqual(await sliced(() => writer.verify(), deleteLast), []);
-  assert.equal((await sliced(() => writer.enforceRetention())).streams.length, streams);
+  assert.equal((await sliced(() => trimRuns(writer))).length, streams);
   await writer.reserveObjects(STREAMS);
   await sliced(() => writer.listObjects({ state: 'reserved' }));
   await writer.close();

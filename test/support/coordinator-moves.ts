@@ -152,9 +152,15 @@ export class Moves {
   }
 
   async retention({ a, b }: Move): Promise<void> {
-    const maxRuns = 1 + (b % 4);
-    if (a % 3 === 0) await this.#pair.ask('enforceRetention');
-    else await this.#pair.ask('enforceRetention', await this.#streamId(a), { maxRuns: b % 13 === 0 ? 0 : maxRuns });
+    await this.#pair.ask('dueStreams', 'runs');
+    const streamId = await this.#streamId(a);
+    const found = await this.#pair.ask('findRuns', streamId, 0, { maxRuns: 1 + (b % 4), maxBytes: 2 ** 40 });
+    const [stream] = (await this.#pair.ask('streams', { streamIds: [streamId] })) ?? [];
+    const basis = {
+      epoch: b % 5 === 0 ? 0 : (found?.epoch ?? 0),
+      config: b % 7 === 0 ? PLAIN : (stream?.config ?? PLAIN),
+    };
+    await this.#pair.ask('trim', streamId, found?.runs.at(-1)?.endOffset ?? 0, basis);
   }
 
   async truncate({ a, b, c }: Move): Promise<void> {

@@ -105,8 +105,7 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
       for (const offset of [0, 10]) await commitRuns(coordinator, [sampleRun(streamId, offset, 10)]);
       ids.push(streamId);
     }
-    assert.deepEqual(await coordinator.dueStreams('runs'), ids);
-    assert.deepEqual(await coordinator.dueStreams('runs', { sparesTables: true }), [ids[0]]);
+    assert.deepEqual(await coordinator.dueStreams('runs'), [ids[0]]);
     assert.deepEqual(
       (await coordinator.oversizedStreams()).map(({ streamId }) => streamId),
       [ids[1]],

@@ -11,7 +11,7 @@ const RANKS: readonly (readonly string[])[] = [
   ['wal', 'memtable', 'segment', 'object', 'coordinator'],
   ['flush', 'compaction', 'backup/target'],
   ['append', 'read'],
-  ['text', 'tracking'],
+  ['retention', 'text', 'tracking'],
   ['stream'],
   ...['directory', 'threads', 'config', 'ownership', 'maintenance', 'producers'].map((name) => [`store/${name}`]),
   ...['recovery', 'writer', 'space', 'tail', 'stats'].map((name) => [`store/${name}`]),

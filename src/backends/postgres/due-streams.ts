@@ -1,5 +1,5 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
-import type { OversizedStream, RetentionLimits } from '../../coordinator/coordinator.ts';
+import type { OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../../coordinator/oversized.ts';
 import { BLOCK, blockOf } from './change-notes.ts';
 import type { Database } from './database.ts';
@@ -10,6 +10,7 @@ import { usesRetention } from './read-configs.ts';
 const MAX_AGE = `(config #>> '{retention,maxAge}')::bigint`;
 const MAX_BYTES = `(config #>> '{retention,maxBytes}')::bigint`;
 const IS_TABLE = `config ->> 'cleanup' = 'compact'`;
+const RUNS_MAX_BYTES = `CASE WHEN ${IS_TABLE} THEN NULL ELSE ${MAX_BYTES} END`;
 const IS_READABLE = 'run.stream_id = stream.stream_id AND end_offset > stream.first_offset';
 
 /**
@@ -20,10 +21,10 @@ const RULES = {
   runs: {
     candidates: 'end_offset > run.first_offset',
     // The newest run goes by age only.
-    dueAfter: (_runs: string, maxBytes: string): string => `CASE
+    dueAfter: (): string => `CASE
       WHEN oldest.end_offset < stream.next_offset
-        AND coalesce(${maxBytes}, ${MAX_AGE}) IS NOT NULL
-        AND (oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${maxBytes}) THEN 0
+        AND coalesce(${RUNS_MAX_BYTES}, ${MAX_AGE}) IS NOT NULL
+        AND (oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${RUNS_MAX_BYTES}) THEN 0
       WHEN oldest.records > 0 THEN last_timestamp + ${MAX_AGE} END`,
   },
   records: {
@@ -48,19 +49,14 @@ interface DueBlock extends BlockRow {
 }
 
 /** By ascending id. */
-export function dueStreams(
-  database: Database,
-  unit: 'runs' | 'records',
-  { sparesTables = false }: RetentionLimits = {},
-): Promise<number[]> {
-  const maxBytes = sparesTables ? `CASE WHEN ${IS_TABLE} THEN NULL ELSE ${MAX_BYTES} END` : MAX_BYTES;
+export function dueStreams(database: Database, unit: 'runs' | 'records'): Promise<number[]> {
   const { streams, runs } = database.tables;
   const { candidates, dueAfter } = RULES[unit];
   const text = (within: Within): string => `
     SELECT stream_id / ${BLOCK} AS block, json_agg(stream_id ORDER BY stream_id) FILTER (WHERE due_after < $1) AS ids,
       $1::bigint AS first, least(min(due_after) FILTER (WHERE due_after >= $1), ${FAR}) AS last
     FROM (
-      SELECT stream_id, ${dueAfter(runs, maxBytes)} AS due_after FROM ${streams} AS stream CROSS JOIN LATERAL (
+      SELECT stream_id, ${dueAfter(runs)} AS due_after FROM ${streams} AS stream CROSS JOIN LATERAL (
         SELECT run.records, run.user_bytes, end_offset, first_timestamp, last_timestamp FROM ${runs} AS run
         WHERE ${IS_READABLE} AND ${candidates} ORDER BY end_offset, position LIMIT 1
       ) AS oldest WHERE config ->> 'retention' <> '{}' AND ${within('stream_id')} OFFSET 0
@@ -68,7 +64,7 @@ export function dueStreams(
   return database.poll(async (poll) => {
     if (!(await usesRetention(poll, 'maxAge', 'maxBytes'))) return [];
     const blocks = await poll.blocks(
-      `due ${unit}${sparesTables ? ' sparing tables' : ''}`,
+      `due ${unit}`,
       ['streams'],
       (within) => poll.session.list(text(within), [poll.moment.now], (row: DueBlock) => row),
       ({ first, last }) => poll.moment.now < first || poll.moment.now > last,

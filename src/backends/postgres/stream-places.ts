@@ -1,33 +1,36 @@
 /** Finds the places in a locked stream's list at which a change begins or ends. */
 import { FAR, type Loader } from './loader.ts';
+import type { Span } from './window-query.ts';
 
-/** Runs that one transaction ends at most. */
-const STEP_RUNS = 10_000;
+/** Runs that one transaction ends at most, for it keeps the writers of its streams waiting. */
+const STEP_RUNS = 2_048;
 
 /**
- * The offset to trim before in one step: `beforeOffset`, or on the way to it. Where the command would refuse or has
- * nothing to do there is nothing to divide.
+ * Loads what trims of distinct streams end or cut, each up to its share of a step. Returns by stream id the offset to
+ * trim before in this step. Trims that the command would refuse, or that have nothing to do, are left out.
  */
-export async function stepTowards(loader: Loader, streamId: number, beforeOffset: number): Promise<number> {
-  const stream = loader.excerpt.state.streams.get(streamId);
-  if (stream === undefined || !Number.isSafeInteger(beforeOffset)) return beforeOffset;
-  if (beforeOffset <= stream.firstOffset || beforeOffset > stream.nextOffset) return beforeOffset;
-  const [row] = await loader.session.rows<{ end_offset: number }>(
-    `SELECT end_offset FROM ${loader.tables.runs} WHERE stream_id = $1 AND end_offset > $2 AND end_offset <= $3
-      ORDER BY end_offset, position OFFSET ${STEP_RUNS - 1} LIMIT 1`,
-    [streamId, stream.firstOffset, beforeOffset],
+export async function loadFronts(
+  loader: Loader,
+  trims: readonly { readonly streamId: number; readonly beforeOffset: number }[],
+): Promise<Map<number, number>> {
+  const wanted = trims.flatMap(({ streamId: id, beforeOffset: goal }) => {
+    const stream = loader.excerpt.state.streams.get(id);
+    if (stream === undefined || !Number.isSafeInteger(goal)) return [];
+    return goal > stream.firstOffset && goal <= stream.nextOffset ? [{ id, start: stream.firstOffset, goal }] : [];
+  });
+  if (wanted.length === 0) return new Map();
+  const runs = `FROM ${loader.tables.runs} WHERE stream_id = id`;
+  const steps = await loader.session.rows<Span & { readonly target: number }>(
+    `SELECT id AS stream_id, target, 0 AS first, coalesce((
+      SELECT position ${runs} AND end_offset <= target ORDER BY end_offset DESC, position DESC LIMIT 1
+    ), 0) AS last FROM json_to_recordset($1::json) AS wanted (id bigint, start bigint, goal bigint), coalesce((
+      SELECT end_offset ${runs} AND end_offset > start AND end_offset <= goal
+      ORDER BY end_offset, position OFFSET $2 LIMIT 1
+    ), goal) AS target`,
+    [JSON.stringify(wanted), Math.floor(STEP_RUNS / wanted.length) - 1],
   );
-  return row?.end_offset ?? beforeOffset;
-}
-
-/** Position of the last run that ends at or before `offset`; 0 when there is none. */
-export async function lastPositionUpTo(loader: Loader, streamId: number, offset: number): Promise<number> {
-  const [row] = await loader.session.rows<{ position: number }>(
-    `SELECT position FROM ${loader.tables.runs} WHERE stream_id = $1 AND end_offset <= $2
-      ORDER BY end_offset DESC, position DESC LIMIT 1`,
-    [streamId, offset],
-  );
-  return row?.position ?? 0;
+  await loader.loadLists(steps);
+  return new Map(steps.map(({ stream_id, target }) => [stream_id, target]));
 }
 
 /** Loads what a truncation at `nextOffset` ends or cuts: nothing without the stream, or for a wrong offset. */

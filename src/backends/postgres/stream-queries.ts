@@ -191,7 +191,7 @@ export async function streamTotals(database: Database, streamId: number): Promis
 export function streamSizes(database: Database, streamIds: readonly number[]): Promise<StreamSize[]> {
   const text = `
     SELECT stream_id AS "streamId", first_offset AS "firstOffset", next_offset AS "nextOffset", epoch,
-      stored_bytes AS "storedBytes", held_bytes AS "heldBytes"
+      user_bytes AS "userBytes", stored_bytes AS "storedBytes", held_bytes AS "heldBytes"
     FROM ${database.tables.streams} WHERE stream_id = ANY ($1::bigint[])`;
   return database.read((session) => session.rows<StreamSize>(text, [streamIds]));
 }

@@ -2,21 +2,21 @@
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Decision } from '../../coordinator/commands/decision.ts';
 import { trimStream } from '../../coordinator/commands/stream-commands.ts';
-import type { Trimmed } from '../../coordinator/coordinator.ts';
+import type { TrimBasis, Trimmed } from '../../coordinator/coordinator.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
 import type { Loader } from './loader.ts';
-import { lastPositionUpTo, stepTowards } from './stream-places.ts';
+import { loadFronts } from './stream-places.ts';
 
-/** A transaction keeps the writers of its streams waiting, so it takes no further stream beyond either limit. */
-const STREAMS_MAX = 64;
-const RUNS_ENOUGH = 1_000;
+/** A transaction keeps the writers of its streams waiting, so it takes no more than these. */
+const STREAMS_MAX = 128;
 
 interface Trim {
   readonly streamId: number;
   readonly beforeOffset: number;
+  readonly basis: TrimBasis | undefined;
   readonly resolve: (trimmed: Trimmed) => void;
   readonly reject: (error: unknown) => void;
   /** What its steps have ended so far: a long trim takes several transactions. */
@@ -34,9 +34,9 @@ export class TrimBatches {
     this.#database = database;
   }
 
-  trim(streamId: number, beforeOffset: number): Promise<Trimmed> {
+  trim(streamId: number, beforeOffset: number, basis?: TrimBasis): Promise<Trimmed> {
     const trimmed = new Promise<Trimmed>((resolve, reject) => {
-      this.#enqueue({ streamId, beforeOffset, resolve, reject, runs: 0, bytes: 0 });
+      this.#enqueue({ streamId, beforeOffset, basis, resolve, reject, runs: 0, bytes: 0 });
     });
     this.#unanswered.add(trimmed);
     return trimmed.finally(() => this.#unanswered.delete(trimmed));
@@ -69,14 +69,13 @@ export class TrimBatches {
         skipsLocked,
       );
       skipped = batch.filter(({ streamId }) => skipsLocked && !loader.excerpt.lockedStreams.has(streamId));
-      targets = await loadFronts(
-        loader,
-        batch.filter((trim) => !skipped.includes(trim)),
-      );
+      const taken = batch.filter((trim) => !skipped.includes(trim));
+      const steps = await loadFronts(loader, taken);
+      targets = new Map(taken.map((trim) => [trim, steps.get(trim.streamId) ?? trim.beforeOffset]));
+      await loader.lockObjects(loader.excerpt.objectNumbers());
     };
     try {
       const answers = await change(this.#database, load, (state) => this.#judge(state, targets));
-      for (const trim of batch) if (!targets.has(trim) && !skipped.includes(trim)) this.#enqueue(trim);
       for (const answer of answers) answer();
       if (skipped.length > 0) void this.#step(skipped, false);
     } catch (error) {
@@ -104,7 +103,7 @@ export class TrimBatches {
     const events: StateEvent[] = [];
     const answer = [...targets].map(([trim, target]) => {
       try {
-        const decision = trimStream(state, trim.streamId, target);
+        const decision = trimStream(state, trim.streamId, target, trim.basis);
         events.push(...decision.events);
         return () => this.#advance(trim, target, decision.answer);
       } catch (error) {
@@ -124,21 +123,4 @@ export class TrimBatches {
 
 function isSilence(error: unknown): boolean {
   return isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') && error.details['reason'] === 'no answer';
-}
-
-/** Returns how far each trim gets in this transaction. Those that are left out wait for the next. */
-async function loadFronts(loader: Loader, batch: readonly Trim[]): Promise<Map<Trim, number>> {
-  const { excerpt } = loader;
-  const targets = new Map<Trim, number>();
-  let runs = 0;
-  for (const trim of batch) {
-    const { streamId, beforeOffset } = trim;
-    const target = await stepTowards(loader, streamId, beforeOffset);
-    targets.set(trim, target);
-    if (!excerpt.lockedStreams.has(streamId) || !Number.isSafeInteger(target)) continue;
-    runs += await loader.loadList(streamId, 0, await lastPositionUpTo(loader, streamId, target));
-    if (runs >= RUNS_ENOUGH) break;
-  }
-  await loader.lockObjects(excerpt.objectNumbers());
-  return targets;
 }

@@ -10,7 +10,6 @@ import { RUN } from '../state/run-table.ts';
 import { keyOf, type State } from '../state/state.ts';
 import { checkInteger, checkLabel } from './checks.ts';
 import { decide, type Decision } from './decision.ts';
-import { coversOffsets } from './retention.ts';
 
 /** Inputs of one job: more would hold too much of the store in one lease. */
 const INPUTS_MAX = 10_000;
@@ -98,7 +97,8 @@ function hasEmptyRun(state: State, stream: StreamRow): boolean {
   // Only tracking and truncations make runs without offsets.
   if (stream.trackingRuns === 0 && stream.snapshotRuns === 0 && stream.epoch === 0) return false;
   for (let index = 0; index < stream.runs.length; index += 1) {
-    if (!coversOffsets(state, stream.runs.at(index))) return true;
+    const row = stream.runs.at(index);
+    if (state.runs.get(row, RUN.endOffset) === state.runs.get(row, RUN.firstOffset)) return true;
   }
   return false;
 }

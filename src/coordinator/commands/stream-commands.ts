@@ -7,7 +7,7 @@ import {
   type StreamDescription,
   withMetadata,
 } from '../../record/stream-config.ts';
-import type { Trimmed, Truncation } from '../coordinator.ts';
+import type { TrimBasis, Trimmed, Truncation } from '../coordinator.ts';
 import { describeStream } from '../queries/stream-queries.ts';
 import type { StateEvent, TrimsDropped } from '../state/event.ts';
 import { logStartOf, reaches } from '../state/pending-trims.ts';
@@ -53,9 +53,12 @@ export function deleteStream(state: State, streamId: number): Decision<boolean> 
   return decide(true, { type: 'streamDeleted', streamId });
 }
 
-export function trimStream(state: State, streamId: number, beforeOffset: number): Decision<Trimmed> {
+export function trimStream(state: State, streamId: number, beforeOffset: number, basis?: TrimBasis): Decision<Trimmed> {
   checkInteger(beforeOffset, 'the offset to trim before');
   const stream = findStreamRow(state, streamId);
+  if (basis !== undefined && (basis.epoch !== stream.epoch || !haveSameSettings(basis.config, stream.config))) {
+    throw conflict(`stream ${streamId} was truncated or configured after its trim was decided`, { streamId });
+  }
   if (beforeOffset > stream.nextOffset) {
     throw outOfRange(stream, `cannot trim before ${beforeOffset}`, beforeOffset);
   }
@@ -90,7 +93,7 @@ export function dropPendingTrims(state: State): Decision<void> {
 }
 
 /** What a log start at `firstOffset` would let die. */
-export function dyingRuns(state: State, stream: StreamRow, firstOffset: number): Trimmed {
+function dyingRuns(state: State, stream: StreamRow, firstOffset: number): Trimmed {
   const held = stream.heldRuns + countBelow(state, stream, firstOffset);
   const runs = Math.min(held, trackingAnchor(state, stream));
   let bytes = 0;

@@ -8,6 +8,7 @@ import { RUN } from '../state/run-table.ts';
 import { reconfiguredSince } from '../state/reconfigured.ts';
 import type { State } from '../state/state.ts';
 import { buildIndex } from '../state/stream-index.ts';
+import { indexBeyond } from '../state/stream-runs.ts';
 
 /** The config that all others are compared with: that of the first stream that was indexed. */
 const models = new WeakMap<State, StreamConfig>();
@@ -56,6 +57,26 @@ export function* someConfigured(
     if (stream !== undefined && isConfigured(stream.config)) isFound = test(stream);
   });
   return isFound;
+}
+
+/** Streams whose oldest run retention may let go. `postgres/due-streams.ts` has the same rules in SQL. */
+export function* streamsWithExcessRuns(state: State, now: number): Sliced<Iterable<number>> {
+  const isLimited = ({ retention }: StreamConfig): boolean => (retention.maxAge ?? retention.maxBytes) !== undefined;
+  return (yield* buildIndex(state, firstExcess, isLimited)).below(now);
+}
+
+function firstExcess(state: State, stream: StreamRow): number {
+  const { retention, cleanup } = stream.config;
+  const { maxAge = Infinity } = retention;
+  const maxBytes = cleanup === 'compact' ? Infinity : (retention.maxBytes ?? Infinity);
+  if ((maxAge === Infinity && maxBytes === Infinity) || stream.firstOffset === stream.nextOffset) return Infinity;
+  const { runs } = state;
+  const oldest = stream.runs.at(indexBeyond(state, stream, stream.firstOffset));
+  const hasRecords = runs.get(oldest, RUN.records) > 0;
+  const isExcess = !hasRecords || stream.userBytes - runs.get(oldest, RUN.userBytes) >= maxBytes;
+  // The newest run goes by age only.
+  if (isExcess && runs.get(oldest, RUN.endOffset) < stream.nextOffset) return -Infinity;
+  return hasRecords ? runs.get(oldest, RUN.lastTimestamp) + maxAge : Infinity;
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */

@@ -179,8 +179,8 @@ export function* streamSizes(state: State, streamIds: readonly number[]): Sliced
   for (const streamId of streamIds) {
     const stream = state.streams.get(streamId);
     if (stream === undefined) continue;
-    const { nextOffset, epoch, storedBytes, heldBytes } = stream;
-    sizes.push({ streamId, firstOffset: logStartOf(stream), nextOffset, epoch, storedBytes, heldBytes });
+    const { nextOffset, epoch, userBytes, storedBytes, heldBytes } = stream;
+    sizes.push({ streamId, firstOffset: logStartOf(stream), nextOffset, epoch, userBytes, storedBytes, heldBytes });
     yield 0.5;
   }
   return sizes;

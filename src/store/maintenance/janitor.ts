@@ -4,6 +4,7 @@ import type { SteadyTime } from '../../base/clock.ts';
 import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
+import type { Retention } from '../../retention/retention.ts';
 import { type Collector, type CollectorCounters, DELETE_AT_ONCE } from './collector.ts';
 import { DEADLINE_SHARE } from './garbage-plan.ts';
 import type { Trimming } from './trimming.ts';
@@ -34,6 +35,7 @@ export interface JanitorParts {
   readonly coordinator: Coordinator;
   readonly objects: ObjectStore;
   readonly trimming: Trimming;
+  readonly retention: Pick<Retention, 'trimRuns'>;
   readonly time: SteadyTime;
   readonly collector: Collector;
   readonly background: Background;
@@ -99,8 +101,8 @@ export class Janitor {
   }
 
   async #round(atOnce: number, hurried: boolean, over?: AbortSignal): Promise<void> {
-    const { trimming, coordinator, collector } = this.#parts;
-    const retention = trimming.enforce().then(() => coordinator.expire());
+    const { coordinator, collector } = this.#parts;
+    const retention = this.#parts.retention.trimRuns().then(() => coordinator.expire());
     await retention.catch(this.#task.failed);
     // Also when that failed: on a full disk only deletion makes room for what it writes.
     while (over?.aborted !== true) if ((await collector.collect(atOnce, hurried)) < atOnce) break;

@@ -3,9 +3,9 @@ import { Slicer } from '../../base/slices.ts';
 import { deadlineOf } from '../../compaction/view/deadlines.ts';
 import type { CompactionSettings } from '../../compaction/common/settings.ts';
 import { ViewLoader } from '../../compaction/view/view-loader.ts';
-import { describeStreams, expiredPrefixes, type RecordSource } from './retained.ts';
+import { pagesOfStreams } from '../../coordinator/select-streams.ts';
+import { expiredPrefixes, type RecordSource } from '../../retention/retained.ts';
 
-const STREAMS_AT_ONCE = 1024;
 const STREAM_WORK = 16;
 
 /** The size of the segments that may hold such records. Of expired records not yet trimmed, the oldest segment. */
@@ -25,9 +25,8 @@ export async function overdueBytes(source: RecordSource, settings: CompactionSet
 async function expiredObjects(source: RecordSource, now: number): Promise<Set<string>> {
   const { coordinator } = source;
   const [expired, slicer] = [new Set<string>(), new Slicer()];
-  const due = await coordinator.dueStreams('records');
-  for (let from = 0; from < due.length; from += STREAMS_AT_ONCE) {
-    for (const { streamId, config } of await describeStreams(coordinator, due.slice(from, from + STREAMS_AT_ONCE))) {
+  for await (const page of pagesOfStreams(coordinator, await coordinator.dueStreams('records'))) {
+    for (const { streamId, config } of page) {
       await slicer.spend(STREAM_WORK);
       const life = (config.retention.maxAge ?? Infinity) + (config.deletionDeadline ?? Infinity);
       if (life === Infinity) continue;

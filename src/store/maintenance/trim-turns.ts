@@ -3,7 +3,7 @@ import { Slicer } from '../../base/slices.ts';
 import { Turns } from '../../base/turns.ts';
 
 /** The commit of so many trims fits in the room that the manifest has on a disk that is almost full. */
-export const GROUP_MAX = 256;
+const GROUP_MAX = 256;
 /** What one stream's trim counts towards a slice. */
 export const TRIM_WORK = 16;
 

@@ -6,11 +6,9 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
-import { deleteEmptiedStreams, type EmptiedParts } from './emptied.ts';
-import { Expiry } from './expiry.ts';
+import { Retention, type RetentionParts } from '../../retention/retention.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
 import type { JournalMoves } from './journal-moves.ts';
-import type { RecordSource } from './retained.ts';
 
 const INTERVAL = 10_000;
 /** How long opening and closing work on what is due, and how long closing then waits for the jobs to give up. */
@@ -30,8 +28,8 @@ export interface RepairHost {
   failed(error: unknown): void;
 }
 
-export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorParts, 'coordinator'> {
-  readonly writer?: { readonly flush: { readonly grown: Set<number> } } | undefined;
+export interface UpkeepParts extends Omit<RetentionParts, 'trimming'>, Omit<JanitorParts, 'coordinator' | 'retention'> {
+  readonly writer?: { readonly flush: { readonly grown: Set<number> }; onCommitted: () => void } | undefined;
   readonly consumers: { readonly areKnown: boolean; repair(occasion: Occasion, host: RepairHost): Promise<void> };
   readonly replica?: { readonly isStandby: boolean; readonly gate: ChangeGate } | undefined;
   readonly room: Room;
@@ -42,22 +40,32 @@ export interface UpkeepParts extends RecordSource, EmptiedParts, Omit<JanitorPar
 export class Upkeep {
   readonly janitor: Janitor;
   readonly #parts: UpkeepParts;
-  readonly #expiry: Expiry;
+  readonly #retention: Retention;
   /** Frees space on a full disk, and keeps the reserve at its size. */
   readonly #space: Task;
 
   constructor(parts: UpkeepParts) {
     this.#parts = parts;
-    this.janitor = new Janitor(parts);
-    this.#expiry = new Expiry(parts, parts.trimming, parts.background, parts.compaction.overfull);
+    this.#retention = new Retention(parts, parts.compaction.overfull);
+    this.janitor = new Janitor({ ...parts, retention: this.#retention });
     this.#space = parts.background.task('space');
   }
 
   start(compactInBackground: boolean): void {
-    const { compaction, journals, room } = this.#parts;
+    const { background, compaction, journals, room, shared, writer } = this.#parts;
+    let requested: Promise<void> | undefined;
+    // Looking after all streams at each commit of each process is too much: in a shared store the janitors do.
+    if (writer !== undefined && !shared) {
+      writer.onCommitted = () => {
+        const trims = this.#retention.trimRuns();
+        // What fails now is tried again by the janitor.
+        if (trims !== requested) trims.catch(background.task('housekeeping').failed);
+        requested = trims;
+      };
+    }
     this.janitor.start();
     journals?.start();
-    this.#expiry.task.every(INTERVAL, (signal) => this.#expire(false, signal));
+    this.#retention.task.every(INTERVAL, (signal) => this.#expire(false, signal));
     this.#space.every(INTERVAL, async (signal) => {
       await compaction.reclaim(room).catch(this.#space.failed);
       if (!signal.aborted) await room.adjustReserve();
@@ -69,13 +77,13 @@ export class Upkeep {
   async repairConsumers(): Promise<void> {
     const { background, consumers } = this.#parts;
     if (consumers.areKnown)
-      await background.finish(() => this.#repair('opening').catch(this.#expiry.task.failed), CATCH_UP_TIME);
+      await background.finish(() => this.#repair('opening').catch(this.#retention.task.failed), CATCH_UP_TIME);
   }
 
   #repair(occasion: Occasion): Promise<void> {
     const { consumers, replica } = this.#parts;
     return consumers.repair(occasion, {
-      failed: this.#expiry.task.failed,
+      failed: this.#retention.task.failed,
       edit: async (change) => {
         // A standby would claim the replica's target for it.
         if (replica?.isStandby !== true) await change();
@@ -89,17 +97,14 @@ export class Upkeep {
     // A short process must not read the tables that others have filled.
     const onlyTables = isLast ? new Set(grown) : undefined;
     grown?.clear();
-    return this.#expiry.pass(all, onlyTables).finally(async () => {
-      await deleteEmptiedStreams(this.#parts, signal);
-      await this.#repair(all ? 'request' : 'round');
-    });
+    return this.#retention.pass(all, onlyTables, signal).finally(() => this.#repair(all ? 'request' : 'round'));
   }
 
   /** Does all that is due. */
   async compact(request: CompactRequest): Promise<CompactSummary> {
     const { compaction, room } = this.#parts;
     await this.janitor.round();
-    await this.#expiry.task.run(() => this.#expire(true));
+    await this.#retention.task.run(() => this.#expire(true));
     const reclaimed = await compaction.reclaim(room, undefined, request);
     // Compaction goes on if this fails, and is the one to refuse an invalid request.
     const [moved] = await Promise.allSettled([
@@ -117,15 +122,15 @@ export class Upkeep {
    * round, nothing would ever be erased or merged. `writerEnd` is why the writer stopped.
    */
   async stopCompaction(writerEnd: MillraceError | undefined): Promise<void> {
-    const { background, compaction, trimming, room } = this.#parts;
-    this.#expiry.task.stop();
+    const { background, compaction, room } = this.#parts;
+    this.#retention.task.stop();
     this.#space.stop();
     await compaction.stop();
     const isClosed = writerEnd?.code === 'ERR_MILLRACE_CLOSED';
     const lastPasses = async (late: AbortSignal): Promise<void> => {
       if (isClosed || isDiskFull(writerEnd)) await compaction.reclaim(room, late).catch(this.#space.failed);
       if (!isClosed || !compaction.isEnabled) return;
-      await this.#expiry.task.attempt(() => trimming.enforce().then(() => this.#expire(false, late, true)));
+      await this.#retention.task.attempt(() => this.#retention.trimRuns().then(() => this.#expire(false, late, true)));
       await compaction.catchUp(late);
     };
     await background.finish(lastPasses, CATCH_UP_TIME, GIVE_UP_TIME);

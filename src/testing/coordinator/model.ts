@@ -173,24 +173,6 @@ export class CoordinatorModel {
     this.#settle();
   }
 
-  enforceRetention(): void {
-    for (const stream of this.streams.values()) {
-      const { maxBytes = Infinity, maxAge = Infinity } = stream.config.retention;
-      const visible = stream.runs.filter((run) => isVisible(stream, run));
-      const newest = visible.findLastIndex((run) => run.endOffset > run.firstOffset);
-      const keep = visible.findIndex((run, index) => {
-        const expired = run.records > 0 && run.lastTimestamp < this.#now - maxAge;
-        if (index >= newest) return index > newest || !expired;
-        const rest = sum(visible.slice(index + 1), (other) => other.userBytes);
-        return run.records > 0 && rest < maxBytes && !expired;
-      });
-      const gone = keep < 0 ? visible.length : keep;
-      const unlimited = maxBytes === Infinity && maxAge === Infinity;
-      if (gone > 0 && !unlimited) stream.firstOffset = Math.max(stream.firstOffset, visible[gone - 1]!.endOffset);
-    }
-    this.#settle();
-  }
-
   /** Whether a claim of these objects would succeed. */
   claimable(keys: readonly string[]): boolean {
     return keys.every((key) => {

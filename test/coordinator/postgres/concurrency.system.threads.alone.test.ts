@@ -17,6 +17,7 @@ import {
 } from '../../../src/testing/coordinator/samples.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { trimRuns } from '../../support/retention.ts';
 
 const WRITERS = 8;
 const LEASE = 60_000;
@@ -54,7 +55,7 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
 
   test('concurrent trims share transactions, fail alone, and end before the coordinator closes', async (context) => {
     const ids: number[] = [];
-    for (let index = 0; index < 70; index += 1) ids.push(await makeStream(first(), `s${index}`));
+    for (let index = 0; index < 140; index += 1) ids.push(await makeStream(first(), `s${index}`));
     await commitRuns(
       first(),
       ids.map((id) => sampleRun(id, 0, 10)),
@@ -240,7 +241,7 @@ async function anything(coordinator: Coordinator, random: SeededRandom): Promise
     case 0:
       return coordinator.trim(streamId, firstOffset + random.below(nextOffset - firstOffset + 1));
     case 1:
-      return coordinator.enforceRetention();
+      return trimRuns(coordinator);
     case 2:
       return coordinator.expire();
     case 3:

@@ -7,6 +7,7 @@ import { watchConfigs } from '../../../src/coordinator/configs.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
+import { trimRuns } from '../../support/retention.ts';
 
 const found = findPostgres();
 const skip = 'missing' in found && found.missing;
@@ -37,17 +38,16 @@ test('emptied streams are found by an index, and share transactions', { skip }, 
         WHERE model.name = 'model';
       UPDATE counters SET next = 100000 WHERE name = 'stream'; ANALYZE streams`);
     const due = Array.from({ length: 128 }, (_, at) => 3 + at);
-    // One has more runs than a transaction takes.
+    // One has more runs than the first look shows.
     const runsOf = (id: number) => Array.from({ length: id === 10 ? 300 : 1 }, (_, at) => sampleRun(id, at, 1, OLD));
     await commitRuns(coordinator, due.flatMap(runsOf));
     transactions.resetCalls();
-    const { streams, more } = await coordinator.enforceRetention();
-    assert.deepEqual([streams.map(({ runs }) => runs), more], [due.map((id) => runsOf(id).length), false]);
+    assert.deepEqual(new Map(await trimRuns(coordinator)), new Map(due.map((id) => [id, runsOf(id).length])));
     assert.deepEqual(await emptied(), due);
     const plan = JSON.stringify(await server.query(`EXPLAIN ANALYZE ${lists.calls[0]?.arguments[0]}`));
     assert.match(plan, /streams_emptied[^"]*actual[^"]*rows=128\b/);
     assert.doesNotMatch(plan, /Rows Removed/);
     assert.deepEqual(await coordinator.deleteEmptied(due), due);
-    assert.equal(transactions.callCount(), 6);
+    assert.equal(transactions.callCount(), 3);
   }
 });

@@ -20,6 +20,7 @@ import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../../support/postgres-server.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 import { collect } from '../../support/test-store.ts';
+import { trimRuns } from '../../support/retention.ts';
 
 const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
@@ -146,7 +147,7 @@ describe('PostgreSQL with a synchronous standby', { skip }, () => {
     await requireStandby();
     const calls = prepared.map(({ ask }) => ask());
     for (const [index, { what, schema }] of prepared.entries()) await assertWaits(schema, calls[index]!, what);
-    await Promise.all([idle.expire(), idle.enforceRetention(streamId), idle.confirmDeleted([]), idle.findStream('a')]);
+    await Promise.all([idle.expire(), trimRuns(idle), idle.confirmDeleted([]), idle.findStream('a')]);
     await Promise.all([idle.objectsToDelete(10), idle.listObjects({ state: 'deleting' }), idle.correctClock()]);
     assert.equal(await idle.publisherMark(streamId, 'p'), undefined);
     await standby.restart();

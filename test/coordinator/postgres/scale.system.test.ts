@@ -12,6 +12,7 @@ import {
 } from '../../../src/testing/coordinator/samples.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
 import { findPostgres, fromVersion, PostgresServer } from '../../support/postgres-server.ts';
+import { trimRuns } from '../../support/retention.ts';
 
 const RUNS = 12_000;
 
@@ -84,17 +85,11 @@ describe('PostgreSQL coordinator with a long stream', { skip }, () => {
     assert.deepEqual(await coordinator.verify(), []);
   });
 
-  test('retention goes on over many transactions up to its limit, and says that there is more', async () => {
+  test('retention goes on over many transactions', async () => {
     await coordinator.configureStream(streamId, (config) => ({ ...config, retention: { maxBytes: 100 } }));
-    const limited = await coordinator.enforceRetention(undefined, { maxRuns: 1000 });
-    assert.deepEqual(limited, { streams: [{ streamId, firstOffset: 1000, runs: 1000, bytes: 100_000 }], more: true });
-    let firstOffset = 1000;
-    for (let more = true; more;) {
-      const result = await coordinator.enforceRetention();
-      more = result.more;
-      firstOffset = result.streams[0]?.firstOffset ?? firstOffset;
-    }
-    assert.equal(firstOffset, RUNS - 10);
+    const trimmed = await trimRuns(coordinator);
+    assert.equal(trimmed.length, 3);
+    assert.deepEqual(trimmed.at(-1), [streamId, RUNS - 10]);
     assert.deepEqual(await coordinator.verify(), []);
   });
 

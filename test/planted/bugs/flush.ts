@@ -135,9 +135,9 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'retention judged by a clock that went back',
-    file: 'src/store/maintenance/trimming.ts',
-    source: `return isTrusted && now - clock.now() <= CLOCK_TOLERANCE;`,
-    replacement: 'return isTrusted || now - clock.now() > CLOCK_TOLERANCE;',
+    file: 'src/retention/retention.ts',
+    source: `Math.min(await coordinator.coordinatorTime(), this.#clock.now())`,
+    replacement: 'await coordinator.coordinatorTime()',
     breaks: 'no record goes before its time by the coordinator, whatever the clock of the machine does',
     caughtBy: test(
       'store/maintenance/trimming',

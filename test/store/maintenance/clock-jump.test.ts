@@ -7,7 +7,6 @@ import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coord
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
 import { janitorOf } from './janitor-of.ts';
 import { removeOrphans } from '../../../src/store/maintenance/orphans.ts';
-import { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { temporaryDirectory } from '../../support/temporary-directory.ts';
 
 const HOUR = 3_600_000;
@@ -22,9 +21,7 @@ test('a jump of the clock ahead takes no object from its writer, and what nobody
   const place = { fileSystem, directory: directory.path };
   const coordinator = await openEmbeddedCoordinator({ ...place, storeId: STORE_ID, clock });
   const objects = new DirectoryObjectStore({ root: `${directory.path}/objects`, fileSystem });
-  const nothing = (): Promise<void> => Promise.resolve();
-  const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
-  const janitor = janitorOf(coordinator, objects, trimming, time);
+  const janitor = janitorOf(coordinator, objects, clock);
   const search = { coordinator, objects, storeId: STORE_ID, time };
 
   const writer = await objects.create('segments/0000000000000001-000000000000.seg');

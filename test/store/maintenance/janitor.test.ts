@@ -4,13 +4,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { suite, test } from 'node:test';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { SteadyTime } from '../../../src/base/clock.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { open } from '../../../src/index.ts';
 import type { ObjectStore } from '../../../src/object/object-store.ts';
 import type { Janitor } from '../../../src/store/maintenance/janitor.ts';
 import { Collector } from '../../../src/store/maintenance/collector.ts';
-import { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { HOUR, plain, World } from '../../compaction/world.ts';
 import { StoreFolder } from '../../support/test-store.ts';
@@ -42,10 +40,8 @@ async function house(time?: SimulatedTime): Promise<House> {
     removeUnfinished: () => Promise.resolve(0),
   } as unknown as ObjectStore;
   const { coordinator, clock } = world;
-  const nothing = (): Promise<void> => Promise.resolve();
-  const trimming = new Trimming({ coordinator, clock, hasTruncations: () => false, trimmed: nothing });
   const collector = new Collector(coordinator, objects);
-  const janitor = janitorOf(coordinator, objects, trimming, new SteadyTime(clock), time, collector);
+  const janitor = janitorOf(coordinator, objects, clock, time, collector);
   return { janitor, collector, world, deletions };
 }
 
@@ -176,10 +172,8 @@ test('an object store that refuses deletions does not stop retention', async (t)
 test("sweeps go on after the coordinator's time was set back", async (t) => {
   const { coordinator, clock, memory } = await World.open();
   const sweep = t.mock.method(memory, 'removeUnfinished');
-  const trimming = { enforce: () => Promise.resolve() } as unknown as Trimming;
-  const janitor = janitorOf(coordinator, memory, trimming, new SteadyTime(clock));
-  const stats = await coordinator.stats();
-  const ahead = t.mock.method(coordinator, 'stats', () => Promise.resolve({ ...stats, now: stats.now + 9_000 * HOUR }));
+  const janitor = janitorOf(coordinator, memory, clock);
+  const ahead = t.mock.method(coordinator, 'coordinatorTime', () => Promise.resolve(clock.now() + 9_000 * HOUR));
   await janitor.round();
   ahead.mock.restore();
   await janitor.round();
@@ -193,9 +187,8 @@ test('a round of the timer deletes all that is due, in steps', async () => {
   clock.advance(2 * HOUR);
   await coordinator.expire();
   clock.advance(HOUR);
-  const trimming = { enforce: () => Promise.resolve() } as unknown as Trimming;
   const time = new SimulatedTime();
-  const janitor = janitorOf(coordinator, memory, trimming, new SteadyTime(clock), time);
+  const janitor = janitorOf(coordinator, memory, clock, time);
   janitor.start();
   time.advance(10_000);
   while (janitor.counters.lastSuccessAt === undefined) await nextTurn();

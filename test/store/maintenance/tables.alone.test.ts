@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { markExpiry, markStart } from '../../../src/coordinator/expiry-markers.ts';
 import type { Store, Stream } from '../../../src/index.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
-import { LiveBytes } from '../../../src/store/maintenance/live-bytes.ts';
+import { LiveBytes } from '../../../src/retention/live-bytes.ts';
 import { warningsOf } from '../../support/coded-warnings.ts';
 import { noise, SimulatedHost } from '../../support/simulated-host.ts';
 import { collect, numbered } from '../../support/test-store.ts';
@@ -257,7 +257,7 @@ test('idle tables above their limit cost no request each', async (t) => {
   }
   await host.pass(MINUTE, 6);
   const counts = () =>
-    ['streamTotals', 'enforceRetention'].map((name) => store.stats().coordinator[name]?.durations.count ?? 0);
+    ['streamTotals', 'findManyRuns', 'trim'].map((name) => store.stats().coordinator[name]?.durations.count ?? 0);
   const before = counts();
   assert.notEqual(before[0], 0);
   await host.pass(2 * MINUTE, 12);

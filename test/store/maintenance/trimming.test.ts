@@ -6,9 +6,10 @@ import { ManualClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { type LocalCoordinator, openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import type { Retention } from '../../../src/record/stream-config.ts';
-import { ClockTrust } from '../../../src/store/maintenance/clock-trust.ts';
-import { Trimming } from '../../../src/store/maintenance/trimming.ts';
+import { ClockTrust } from '../../../src/retention/clock-trust.ts';
+import type { Trimming } from '../../../src/store/maintenance/trimming.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
+import { retentionOf } from '../../support/retention.ts';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -17,7 +18,8 @@ const START = 1_700_000_000_000;
 class Bench {
   readonly clock: ManualClock = new ManualClock(START);
   readonly cut = new Set<number>();
-  readonly trimmed: [number, number][] = [];
+  readonly trimmed: [number, number][];
+  readonly enforce: () => Promise<void>;
   readonly trimming: Trimming;
   readonly coordinator: LocalCoordinator;
 
@@ -36,14 +38,10 @@ class Bench {
   private constructor(coordinator: LocalCoordinator, clock: ManualClock) {
     this.coordinator = coordinator;
     this.clock = clock;
-    this.trimming = new Trimming({
-      coordinator,
-      clock,
-      hasTruncations: (streamId) => (streamId === undefined ? this.cut.size > 0 : this.cut.has(streamId)),
-      trimmed: async (streamId, firstOffset) => {
-        this.trimmed.push([streamId, firstOffset]);
-      },
-    });
+    const made = retentionOf(coordinator, clock, { hasTruncations: (streamId) => this.cut.has(streamId) });
+    this.trimming = made.trimming;
+    this.trimmed = made.trimmed;
+    this.enforce = () => made.retention.trimRuns();
   }
 
   async stream(name: string, retention: Retention): Promise<number> {
@@ -72,22 +70,22 @@ test('a clock that jumps a day ahead and back expires nothing', async () => {
   const streamId = await bench.stream('a', { maxAge: HOUR });
   for (let run = 0; run < 3; run += 1) await bench.commit(streamId);
   bench.clock.jump(START + DAY);
-  await bench.trimming.enforce();
+  await bench.enforce();
   // The coordinator takes over the wrong time with the next commit, and never goes back.
   await bench.commit(streamId);
   bench.clock.advance(1_000);
-  await bench.trimming.enforce();
+  await bench.enforce();
   bench.clock.jump(START + 5_000);
   for (let round = 0; round < 30; round += 1) {
     bench.clock.advance(60_000);
     await bench.commit(streamId);
-    await bench.trimming.enforce();
+    await bench.enforce();
   }
   assert.equal(await bench.first(streamId), 0);
   // Once the wall clock is where the coordinator's time is, age counts again: up to the run with the wrong time.
   bench.clock.advance(DAY);
   await bench.commit(streamId);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.equal(await bench.first(streamId), 30);
 });
 
@@ -97,10 +95,10 @@ test('a clock that goes back by less than a minute makes no new record look old'
   const streamId = await bench.stream('a', { maxAge: 30_000 });
   bench.clock.jump(START - 50_000);
   await bench.commit(streamId);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.equal(await bench.first(streamId), 0);
   bench.clock.advance(50_000);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.equal(await bench.first(streamId), 10);
 });
 
@@ -109,12 +107,12 @@ test('a jump that lasts is believed after ten minutes', async () => {
   const streamId = await bench.stream('a', { maxAge: HOUR });
   for (let run = 0; run < 3; run += 1) await bench.commit(streamId);
   bench.clock.jump(START + DAY);
-  await bench.trimming.enforce();
+  await bench.enforce();
   bench.clock.advance(599_000);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.equal(await bench.first(streamId), 0);
   bench.clock.advance(1_000);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.equal(await bench.first(streamId), 30);
 });
 
@@ -124,7 +122,7 @@ test('bytes are judged whatever the clock does', async () => {
   const sized = await bench.stream('sized', { maxBytes: 1_000 });
   for (let run = 0; run < 3; run += 1) for (const streamId of [aged, sized]) await bench.commit(streamId);
   bench.clock.jump(START - DAY);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.deepEqual([await bench.first(aged), await bench.first(sized)], [0, 20]);
 });
 
@@ -146,11 +144,11 @@ test('streams with a truncation in the ring are left alone, others are not', asy
   const whole = await bench.stream('whole', { maxBytes: 1 });
   for (let run = 0; run < 3; run += 1) for (const streamId of [cut, whole]) await bench.commit(streamId);
   bench.cut.add(cut);
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.deepEqual([await bench.first(cut), await bench.first(whole)], [0, 20]);
   assert.deepEqual(bench.trimmed, [[whole, 20]]);
   bench.cut.clear();
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.equal(await bench.first(cut), 20);
 });
 
@@ -160,7 +158,7 @@ test('a trim ahead of the flush is reported again once the flush has completed i
   await bench.trimming.trim(streamId, () => bench.coordinator.trimUnflushed(streamId, 15, 0));
   for (const reports of [1, 2, 2]) {
     await bench.commit(streamId);
-    await bench.trimming.enforce();
+    await bench.enforce();
     assert.deepEqual(bench.trimmed, Array(reports).fill([streamId, 15]));
   }
 });
@@ -176,7 +174,7 @@ test('requests while one waits for its turn become one, and work that excludes t
         release = resolve;
       }),
   );
-  const requests = [bench.trimming.enforce(), bench.trimming.enforce()];
+  const requests = [bench.enforce(), bench.enforce()];
   assert.equal(requests[0], requests[1]);
   await new Promise(setImmediate);
   assert.equal(await bench.first(streamId), 0);
@@ -190,18 +188,18 @@ test('without any limit nothing is asked of the coordinator', async () => {
   const bench = await Bench.open();
   const streamId = await bench.stream('a', {});
   await bench.commit(streamId);
-  bench.coordinator.enforceRetention = () => assert.fail('nothing to enforce');
-  await bench.trimming.enforce();
+  bench.coordinator.findManyRuns = () => assert.fail('nothing to enforce');
+  await bench.enforce();
 });
 
 test("an enforcement that fails stands in nobody's way", async (t) => {
   const bench = await Bench.open();
   const streamId = await bench.stream('a', { maxBytes: 1 });
   for (let run = 0; run < 2; run += 1) await bench.commit(streamId);
-  const enforce = t.mock.method(bench.coordinator, 'enforceRetention');
+  const enforce = t.mock.method(bench.coordinator, 'trim');
   enforce.mock.mockImplementationOnce(() => Promise.reject(new Error('away')));
-  await assert.rejects(bench.trimming.enforce(), { message: 'away' });
-  await bench.trimming.enforce();
+  await assert.rejects(bench.enforce(), { message: 'away' });
+  await bench.enforce();
   assert.equal(await bench.first(streamId), 10);
 });
 
@@ -210,16 +208,15 @@ test('a stream that is deleted before its turn comes is nothing to stop at', asy
   const names = ['gone', 'cut', 'kept'];
   const [gone = 0, cut = 0, kept = 0] = await Promise.all(names.map((name) => bench.stream(name, { maxBytes: 1 })));
   for (const streamId of [gone, cut, kept]) for (let run = 0; run < 2; run += 1) await bench.commit(streamId);
-  // With a truncation in the ring the streams are gone over one by one.
   bench.cut.add(cut);
   const { coordinator } = bench;
   const list = coordinator.streams.bind(coordinator);
-  coordinator.streams = async () => {
-    const streams = await list();
+  coordinator.streams = async (filter) => {
+    const streams = await list(filter);
     await coordinator.deleteStream(gone);
     return streams;
   };
-  await bench.trimming.enforce();
+  await bench.enforce();
   assert.deepEqual(bench.trimmed, [[kept, 10]]);
 });
 
@@ -232,7 +229,7 @@ test('a truncation that waits holds up only its own stream, which retention leav
   const placed = new Promise<void>((resolve) => (place = resolve));
   const calls = [trimming.truncate(cut, () => placed), trimming.trim(cut, () => coordinator.trim(cut, 3))];
   const after = trimming.exclusively(() => bench.first(cut));
-  await Promise.all([trimming.enforce(), trimming.trim(other, () => coordinator.trim(other, 15))]);
+  await Promise.all([bench.enforce(), trimming.trim(other, () => coordinator.trim(other, 15))]);
   assert.deepEqual([await bench.first(cut), await bench.first(other)], [0, 15]);
   place();
   await Promise.all(calls);
@@ -248,7 +245,7 @@ test('a look at the unflushed trims of many streams lets the event loop run', as
     turns += 1;
     next = setImmediate(count);
   });
-  await bench.trimming.enforce();
+  await bench.enforce();
   clearImmediate(next);
   assert.ok(turns >= 5, `${turns} turns`);
 });

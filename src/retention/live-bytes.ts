@@ -1,6 +1,6 @@
 /** Counts what key compaction would leave of a table's records, which come newest first. */
-import { MIB } from '../../limits/limits.ts';
-import type { RecordBatch } from '../../record/record-batch.ts';
+import { MIB } from '../limits/limits.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
 import { userBytesOf } from './size-cuts.ts';
 
 /** Of the heap, for the keys of records that are not compacted yet. */

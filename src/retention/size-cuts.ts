@@ -1,13 +1,13 @@
 /**
- * Finds where `retention.maxBytes` cuts a merged run. The coordinator removes only whole runs, and merges join a
+ * Finds where `retention.maxBytes` cuts a merged run. Removing whole runs is not enough, for merges join a
  * slow stream's oldest records to its newest.
  */
-import { inSlices, Slicer, visit } from '../../base/slices.ts';
-import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
-import { CUT_ABOVE } from '../../coordinator/oversized.ts';
-import type { RecordBatch } from '../../record/record-batch.ts';
-import { BatchMemory } from '../../record/record-index.ts';
-import type { StreamConfig } from '../../record/stream-config.ts';
+import { inSlices, Slicer, visit } from '../base/slices.ts';
+import type { FoundRun, OversizedStream } from '../coordinator/coordinator.ts';
+import { CUT_ABOVE } from '../coordinator/oversized.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
+import { BatchMemory } from '../record/record-index.ts';
+import type { StreamConfig } from '../record/stream-config.ts';
 import { type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
 /** What reading a run has shown. It holds while the stream starts at `offset` of that object. */

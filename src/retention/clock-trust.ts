@@ -2,7 +2,7 @@
  * Whether wall time may decide that a record is old. A clock that jumps a day ahead would expire in a moment what was
  * to be kept for a day: after a jump it has to stand for a while before it is believed. Pure.
  */
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../base/clock.ts';
 
 /** Wall time that drifts from the monotonic clock by less than this between two looks has not jumped. */
 const TOLERANCE = 60_000;

@@ -1,8 +1,8 @@
-/** Where a stream's log would start if its retention were applied here, and not by the coordinator. */
-import { type DateMarker, DateMarkers, FUTURE_MAX, provesStored } from '../../compaction/common/date-markers.ts';
-import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
-import type { SegmentAccess } from '../../read/segment-access.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
+/** Finds the expired records of a stream, also inside a run. */
+import { type DateMarker, DateMarkers, FUTURE_MAX, provesStored } from '../compaction/common/date-markers.ts';
+import { type Coordinator, type FoundRun, ONE_RUN } from '../coordinator/coordinator.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
+import type { StreamDescription } from '../record/stream-config.ts';
 
 const MORE_RUNS = { maxRuns: 64, maxBytes: Number.MAX_SAFE_INTEGER };
 const READ_BYTES = 128 * 1024;
@@ -28,9 +28,9 @@ export interface StoredPrefix {
   readonly objectKey: string;
 }
 
-/** Deleted streams are left out. */
-export async function describeStreams(coordinator: Coordinator, streamIds: number[]): Promise<StreamDescription[]> {
-  return streamIds.length === 0 ? [] : coordinator.streams({ streamIds });
+/** A new first offset, with the config and the epoch that it was judged by. */
+export interface Trim extends Pick<RetainedFrom, 'offset' | 'epoch'> {
+  readonly stream: StreamDescription;
 }
 
 /**

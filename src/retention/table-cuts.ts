@@ -2,15 +2,15 @@
  * Applies `retention.maxBytes` to tables, the streams with `cleanup: 'compact'`. The limit counts what key compaction
  * would leave, so a table is read backwards, whether or not compaction runs.
  */
-import type { Clock } from '../../base/clock.ts';
-import { Slicer } from '../../base/slices.ts';
-import { isCompacted } from '../../compaction/common/generation.ts';
-import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
-import { CUT_ABOVE } from '../../coordinator/oversized.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
-import { warn } from '../../errors/warnings.ts';
-import { BatchMemory } from '../../record/record-index.ts';
-import type { StreamDescription } from '../../record/stream-config.ts';
+import type { Clock } from '../base/clock.ts';
+import { Slicer } from '../base/slices.ts';
+import { isCompacted } from '../compaction/common/generation.ts';
+import type { FoundRun, OversizedStream } from '../coordinator/coordinator.ts';
+import { CUT_ABOVE } from '../coordinator/oversized.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { warn } from '../errors/warnings.ts';
+import { BatchMemory } from '../record/record-index.ts';
+import type { StreamDescription } from '../record/stream-config.ts';
 import { LiveBytes } from './live-bytes.ts';
 import { excessEnd, type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
