@@ -2,8 +2,8 @@
  * Merges inline objects into the object store. They come by the thousand and stay for seconds, so no planner takes
  * them: they go in the order of their commits, and their outputs are planned like flushed objects.
  */
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import type { InlineEntry, InlineTotals } from '../coordinator/inline-objects.ts';
+import type { Coordinator, InlineEntry } from '../coordinator/coordinator.ts';
+import type { InlineTotals } from '../coordinator/inline-objects.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
 import { MIB } from '../limits/limits.ts';

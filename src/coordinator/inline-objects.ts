@@ -1,5 +1,4 @@
 /** Objects whose bytes the coordinator keeps, from their commit until their last run dies. Only PostgreSQL does. */
-import type { ObjectDescription } from './coordinator.ts';
 
 /** What the commit of an inline object carries besides the usual. */
 export interface WithContent {
@@ -9,9 +8,6 @@ export interface WithContent {
     readonly answeredKey: string | undefined;
   };
 }
-
-/** What a move to the object store is planned from. */
-export type InlineEntry = Pick<ObjectDescription, 'key' | 'bytes' | 'liveRuns'>;
 
 /** Of all inline objects. */
 export interface InlineTotals {

@@ -42,31 +42,25 @@ export interface TimedCoordinator<Inner extends Coordinator = Coordinator> {
 
 type Method = (...values: unknown[]) => Promise<unknown>;
 
-/** A plain object with the members of these names. Its methods need no `this`, so it can be spread. */
+/** A plain object with the methods of these names. They need no `this`, so it can be spread. */
 export function timedCoordinator<Inner extends Coordinator>(
   inner: Inner,
   clock: Clock,
   names: readonly string[] = Object.keys(inner),
 ): TimedCoordinator<Inner> {
   const timings = new CallTimer();
-  const methods = names.map((name) => {
-    const method: Method = (...values) => (inner[name as keyof Inner] as Method)(...values);
-    return [name, timed(method, clock, timings.record.bind(timings, name))];
-  });
-  return { coordinator: { ...Object.fromEntries(methods), storeId: inner.storeId } as Inner, timings };
-}
-
-function timed(method: Method, clock: Clock, record: (took: number, code?: string) => void): Method {
-  return async (...values) => {
+  const timed = async (name: string, ...values: unknown[]): Promise<unknown> => {
     const begun = clock.monotonic();
     let code: string | undefined;
     try {
-      return await method(...values);
+      return await (inner[name as keyof Inner] as Method)(...values);
     } catch (error) {
       code = isMillraceError(error) ? error.code : 'UNCODED';
       throw error;
     } finally {
-      record(clock.monotonic() - begun, code);
+      timings.record(name, clock.monotonic() - begun, code);
     }
   };
+  const methods = Object.fromEntries(names.map((name) => [name, timed.bind(undefined, name)]));
+  return { coordinator: { ...methods, storeId: inner.storeId } as Inner, timings };
 }

@@ -29,27 +29,8 @@ export interface StoreGuards {
   trimming(): Trimming;
 }
 
-type Parts = Pick<
-  StoreParts,
-  | 'coordinator'
-  | 'writer'
-  | 'wal'
-  | 'followed'
-  | 'followers'
-  | 'compression'
-  | 'recovered'
-  | 'clock'
-  | 'timers'
-  | 'announcer'
-  | 'shared'
-  | 'compaction'
-  | 'objects'
-  | 'spillPlace'
-  | 'gate'
->;
-
 export function streamContext(
-  parts: Parts,
+  parts: StoreParts,
   segments: SegmentAccess,
   removals: Removals,
   exitFlush: ExitFlush,
@@ -107,7 +88,7 @@ export function streamContext(
 }
 
 /** The one place where a store's streams are given their mode. */
-function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
+function tailOf(parts: StoreParts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
   const { coordinator, writer, wal, followers, recovered } = parts;
   if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
   const committed = committedTail({ coordinator, writer, trimming, gate: parts.gate });
@@ -115,7 +96,7 @@ function tailOf(parts: Parts, { cuts }: Removals, trimming: () => Trimming): Str
 }
 
 function followingOf(
-  { coordinator, writer, followed, followers, shared, timers, announcer }: Parts,
+  { coordinator, writer, followed, followers, shared, timers, announcer }: StoreParts,
   segments: SegmentAccess,
   removals: Removals,
 ): Pick<StreamContext, 'outages' | 'watcher' | 'follow'> {

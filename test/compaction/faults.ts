@@ -33,6 +33,7 @@ const COUNTED: ReadonlySet<string> = new Set([
   'abortObject',
   'releaseJob',
   'stats',
+  'coordinatorTime',
 ]);
 
 export function faultyCoordinator(inner: Coordinator, steps: Steps): Coordinator {

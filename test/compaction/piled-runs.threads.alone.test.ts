@@ -140,14 +140,14 @@ test('force joins the runs of objects that no single step can take', () => {
 test('a call ends although flushes that came after it lie between runs that others have merged', async (t) => {
   const crowd = await Crowd.of(STREAMS);
   const { world } = crowd;
-  const atCall = await world.coordinator.stats();
+  const atCall = await world.coordinator.coordinatorTime();
   world.clock.advance(1_000);
   for (let pair = 0; pair < 10; pair += 1) {
     await crowd.flush(1);
     await crowd.flush(1, (id) => (id === crowd.ids[0] ? undefined : { records: plain(1) }));
   }
   await world.agent().compact({ stream: 's0', force: true });
-  t.mock.method(world.coordinator, 'stats', () => Promise.resolve(atCall), { times: 1 });
+  t.mock.method(world.coordinator, 'coordinatorTime', () => Promise.resolve(atCall), { times: 1 });
   const endless = new AbortController();
   let steps = 0;
   const rewrite: CompactionRunner['rewrite'] = (job) => {

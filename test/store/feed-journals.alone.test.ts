@@ -154,15 +154,14 @@ suite('a feed without a WAL', () => {
   test('has no gap when a move comes before every question of a reader', async (t) => {
     const { store, open, coordinator } = await shared(t);
     await store.compact();
-    const ask = coordinator.feedJournal.bind(coordinator);
     const more = ['a3', 'a4'];
-    // The first store has bound the method by now, so only the second one gets here.
-    coordinator.feedJournal = async (...question) => {
+    const feedJournal: typeof coordinator.feedJournal = async (...question) => {
       await append(store, ...more.splice(0, 1));
       await store.compact();
-      return ask(...question);
+      return coordinator.feedJournal(...question);
     };
-    const feed = await (await open()).feed('f');
+    const overtaken = { open: async () => ({ ...coordinator, feedJournal }) };
+    const feed = await (await open(undefined, 'objects', { coordinator: overtaken })).feed('f');
     assert.deepEqual(await texts(feed.read({ follow: true, limit: 4 })), ['a1', 'a2', 'a3', 'a4']);
   });
 

@@ -1,6 +1,7 @@
 /** The bytes of inline objects. A row leaves out the zeros that pad its segment to whole pages. */
 import type { ObjectCommit } from '../../coordinator/coordinator.ts';
-import type { InlineEntry, InlineTotals, WithContent } from '../../coordinator/inline-objects.ts';
+import type { InlineEntry } from '../../coordinator/coordinator.ts';
+import type { InlineTotals, WithContent } from '../../coordinator/inline-objects.ts';
 import { INLINE_SUFFIX, parseObjectKey } from '../../coordinator/object-key.ts';
 import { HOLDS } from './assumptions.ts';
 import { ATTACHED } from './attachment.ts';

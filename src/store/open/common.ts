@@ -5,7 +5,11 @@ import { Background } from '../../base/background.ts';
 import { Announcer } from '../../base/channels.ts';
 import { CompactionAgent } from '../../compaction/agent.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
-import type { TimedCoordinator } from '../../coordinator/timed-coordinator.ts';
+import { embeddedCoordinator, type LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import type { Ledger } from '../../coordinator/ledger.ts';
+import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
+import { MIB } from '../../limits/limits.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { Followers } from '../../read/followers.ts';
 import { SegmentAccess } from '../../read/segment-access.ts';
@@ -20,12 +24,15 @@ import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../../retention/clock-trust.ts';
 import { JournalMoves } from '../maintenance/journal-moves.ts';
 import { guardedPool } from '../ownership/guarded-pool.ts';
-import type { CommonParts, WriterParts } from '../parts.ts';
-import { cachingPool } from './caching-pool.ts';
+import type { CommonParts, LocalParts, WriterParts } from '../parts.ts';
+import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedObjects } from './open-objects.ts';
 
 /** Without a WAL, appends wait for uploads: a thread runs several at once to hide a remote store's latency. */
 const UPLOADS_PER_THREAD = 4;
+/** Larger segments are bulk ingest, which would only push everything else out. */
+const COPY_BYTES_MAX: number = MIB;
+const CACHE_DIVISOR = 4;
 
 /** An opening under way. `opened` notes how to close what it has opened, in case it fails. */
 export interface Opening {
@@ -49,10 +56,32 @@ export function sharedPaths({ environment: { fileSystem }, settings }: Opening):
   return paths;
 }
 
+/** The coordinator of a directory, for its writer or a reader. */
+export function coordinatorOver(
+  { environment: { fileSystem, clock, random }, settings, opened }: Opening,
+  ledger: Ledger,
+  { paths, storeId }: StoreDirectory,
+): TimedCoordinator<LocalCoordinator> {
+  opened.push(() => ledger.close());
+  const pauseMark = new PauseMark(fileSystem, paths.manifest);
+  const times = { deleteGrace: settings.compaction.deleteGrace };
+  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMark, random, times }), clock);
+}
+
+export function backupSubject(
+  environment: StoreEnvironment,
+  { paths, storeId, hasWal }: StoreDirectory,
+  coordinator: LocalCoordinator,
+  { descriptor }: OpenedObjects,
+): LocalParts['local'] {
+  const log = hasWal ? { fileSystem: environment.fileSystem, directory: paths.wal, storeId, coordinator } : undefined;
+  return { environment, coordinator, objects: descriptor, paths, log };
+}
+
 export function commonParts(
   { environment: { fileSystem, random, clock, timers }, settings, memory }: Opening,
   { coordinator, timings }: TimedCoordinator,
-  { objects, cache, blocks, chunkCacheBytes }: OpenedObjects,
+  { objects, blocks, chunkCacheBytes }: OpenedObjects,
 ): CommonParts {
   const { storeId } = coordinator;
   const { dir, readOnly } = settings;
@@ -69,7 +98,7 @@ export function commonParts(
     objects,
     segments,
     spillPlace: { fileSystem, random, directory: resolve(dir === undefined || readOnly ? tmpdir() : dir) },
-    usage: { timings, cache, pool: {} },
+    usage: { timings, cache: blocks?.counters, pool: {} },
     clock,
     timers,
     background: new Background(clock, timers, announcer),
@@ -112,6 +141,22 @@ function makePool(environment: StoreEnvironment, settings: Settings): JobPool {
     rewriteThreads: compaction.maxConcurrentJobs,
     flushesAtOnce: diskless !== undefined && objects !== undefined ? UPLOADS_PER_THREAD : 1,
   });
+}
+
+/** Without a WAL, readers get even the newest records from segments. So small ones are cached as they are written. */
+function cachingPool(pool: JobPool, blocks: OpenedObjects['blocks'], settings: Settings): JobPool {
+  if (blocks === undefined || settings.diskless === undefined) return pool;
+  const maxCopyBytes = Math.min(COPY_BYTES_MAX, settings.cacheBytes / CACHE_DIVISOR);
+  return {
+    requests: pool.requests,
+    flush: async (job, brief) => {
+      const { copy, ...segment } = await pool.flush({ ...job, maxCopyBytes }, brief);
+      if (copy !== undefined) blocks.keep(segment.objectKey, copy);
+      return segment;
+    },
+    rewrite: (job) => pool.rewrite(job),
+    close: () => pool.close(),
+  };
 }
 
 function makeCompactionAgent(parts: JobContext, segments: SegmentAccess, trust: ClockTrust): CompactionAgent {

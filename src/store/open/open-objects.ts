@@ -1,7 +1,7 @@
 /** Opens the object store that the settings choose, for this thread and as a descriptor for the pool. */
 import { assert } from '../../base/assert.ts';
 import { syncDirectory } from '../../base/node-file-system.ts';
-import { type CacheCounters, CachingObjectStore } from '../../object/caching-object-store.ts';
+import { CachingObjectStore } from '../../object/caching-object-store.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
@@ -11,10 +11,9 @@ import type { StorePaths } from '../directory/paths.ts';
 import { isBlank } from '../ownership/blank-store.ts';
 import { isProbed, refuseForeignSegments } from '../ownership/foreign-segments.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
-import type { Opening } from './common.ts';
 import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseMisplacedShared, refuseOutdated } from './misplaced-objects.ts';
-import { closingOnFailure } from '../closing.ts';
+import { type Closer, closingOnFailure } from '../closing.ts';
 import { type GuardParts, type OwnerGuard, ownerGuard } from '../ownership/owner-guard.ts';
 
 /** Most objects are read once or twice. Whole blocks pay for the request for the size only in those read more often. */
@@ -26,15 +25,17 @@ export interface OpenedObjects {
   readonly guard: OwnerGuard | undefined;
   /** The store's own `objects/`, if it is used. */
   readonly directory?: DirectoryObjectStore;
-  /** Of a remote store. */
-  readonly cache: Readonly<CacheCounters> | undefined;
+  /** The cache of a remote store. */
   readonly blocks?: CachingObjectStore;
   readonly descriptor: ObjectStoreDescriptor;
   /** The most of `cacheBytes` that decoded chunks may hold. */
   readonly chunkCacheBytes: number;
 }
 
-export async function openObjects(parts: GuardParts & Opening, paths: StorePaths | undefined): Promise<OpenedObjects> {
+export async function openObjects(
+  parts: GuardParts & { readonly opened: Closer[] },
+  paths: StorePaths | undefined,
+): Promise<OpenedObjects> {
   const location = await openLocation(parts, paths);
   parts.opened.push(() => location.objects.close());
   return location;
@@ -59,7 +60,7 @@ async function openLocation(parts: GuardParts, paths: StorePaths | undefined): P
       unsizedFetches: UNSIZED_FETCHES,
     });
     // Blocks never evict chunks, so a full chunk cache would otherwise disable the block cache for good.
-    return { objects, guard, cache: objects.counters, blocks: objects, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
+    return { objects, guard, blocks: objects, descriptor, chunkCacheBytes: cacheBytes * 0.75 };
   }
   assert(paths !== undefined, 'a store without a directory says where its objects are');
   const { fileSystem, random, clock, fileThread } = parts.environment;
@@ -76,7 +77,7 @@ async function openLocation(parts: GuardParts, paths: StorePaths | undefined): P
   const guard = await ownerGuard(parts, directory, descriptor);
   // Its file system is fenced already.
   const objects = withInline(new GuardedObjectStore(directory, { rights: guard }), parts);
-  return { objects, guard, directory, cache: undefined, descriptor, chunkCacheBytes: cacheBytes };
+  return { objects, guard, directory, descriptor, chunkCacheBytes: cacheBytes };
 }
 
 /** Any process of a shared store may begin to write inline objects. */

@@ -11,9 +11,8 @@ import type { ReaderParts } from '../parts.ts';
 import { Store } from '../store.ts';
 import { FollowedLog } from '../tail/followed-log.ts';
 import { FollowedStreams } from '../tail/followed-streams.ts';
-import { beginOpening, commonParts, type Opening, sharedPaths } from './common.ts';
+import { backupSubject, beginOpening, commonParts, coordinatorOver, type Opening, sharedPaths } from './common.ts';
 import { type StoreDirectory, withReadOnlyDirectory } from './open-directory.ts';
-import { backupSubject, coordinatorOver } from './open-manifest.ts';
 import { openObjects } from './open-objects.ts';
 import { connect, withStoredOptions } from './stored-options.ts';
 

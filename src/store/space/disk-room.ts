@@ -5,19 +5,23 @@ import type { Job, JobPlan } from '../../coordinator/job.ts';
 import type { Change } from '../../coordinator/ledger.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
+import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
-import type { OpenedObjects } from '../open/open-objects.ts';
+import type { OwnerGuard } from '../ownership/owner-guard.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import { ReserveSize } from './reserve-size.ts';
 import type { Reserve } from './reserve.ts';
 
-export interface DiskRoomParts extends Pick<OpenedObjects, 'objects' | 'guard' | 'descriptor'> {
+export interface DiskRoomParts {
   readonly environment: StoreEnvironment;
   readonly settings: Settings;
   readonly coordinator: LocalCoordinator;
+  readonly objects: ObjectStore;
+  readonly descriptor: ObjectStoreDescriptor;
+  readonly guard: OwnerGuard | undefined;
   readonly reserve: Reserve | undefined;
 }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { parseObjectKey } from '../../coordinator/object-key.ts';
 import { commitRuns, makeStream, mergedOutput, reserveKey, sampleRun } from './samples.ts';
 import { BENCH_START, BENCH_TIMES, type Bench } from './bench.ts';
 import type { TestFunctions } from '../test-functions.ts';
@@ -49,6 +50,23 @@ export function deletion(bench: () => Bench, { test }: TestFunctions): void {
     assert.deepEqual(await coordinator.objectsToDelete(9), order);
     await coordinator.confirmDeleted([order[1]!]);
     assert.deepEqual(await coordinator.objectsToDelete(9), [order[0], order[2], order[3]]);
+  });
+
+  test('garbage is found and summed up by any age, apart from the objects that a copy must keep', async () => {
+    const { coordinator, clock } = bench();
+    const [kept, old, young] = await objectsOf(coordinator, 'abc');
+    const abandoned = await reserveKey(coordinator);
+    await coordinator.abortObject(abandoned);
+    for (const made of [kept!, old!, young!]) {
+      clock.advance(10);
+      await coordinator.deleteStream(made.streamId);
+    }
+    assert.equal(await coordinator.coordinatorTime(), BENCH_START + 30);
+    const survey = await coordinator.surveyGarbage(30, parseObjectKey(old!.key)!.number);
+    const { bytes } = (await coordinator.listObjects({ state: 'deleting' }))[0]!;
+    assert.deepEqual([survey.abandoned, survey.kept], [[abandoned], { bytes, overdue: -Infinity }]);
+    assert.deepEqual((await coordinator.surveyGarbage(31, 0)).abandoned, []);
+    assert.deepEqual(await coordinator.oldestGarbage(10, 9, survey), [abandoned, old!.key]);
   });
 
   test('only deleting objects can be confirmed', async () => {
