@@ -13,6 +13,8 @@ export interface Deletable {
 export interface GarbageSurvey extends Deletable {
   /** The least `timeLeft` of what was committed; `Infinity` without any under a deadline. */
   readonly timeLeft: number;
+  /** The number of an object that has this `timeLeft`; 0 without any under a deadline. */
+  readonly strictest: number;
   /** Keys of what was never committed, and has waited for the age that was asked for. */
   readonly abandoned: readonly string[];
   /** The size of the rest, and the milliseconds since its earliest deadline: `-Infinity` without one. */
@@ -28,6 +30,8 @@ export interface GarbagePart {
   readonly stateAt: number;
   readonly rewriteBy: number | null;
   readonly timeLeft: number | null;
+  /** The number of the one with that `timeLeft`. */
+  readonly strictest: number;
 }
 
 /** Whether a store that does not own its location must keep the object. */
@@ -43,7 +47,8 @@ export function summed(parts: readonly GarbagePart[]): [GarbagePart, GarbagePart
       chosen.reduce((time, part) => Math.min(time, part[name] ?? Infinity), Infinity);
     const bytes = chosen.reduce((total, part) => total + part.bytes, 0);
     const times = { stateAt: least('stateAt'), rewriteBy: least('rewriteBy'), timeLeft: least('timeLeft') };
-    return { isKept, abandoned: null, bytes, ...times };
+    const strictest = chosen.find(({ timeLeft }) => timeLeft === times.timeLeft && timeLeft < Infinity)?.strictest ?? 0;
+    return { isKept, abandoned: null, bytes, ...times, strictest };
   };
   return [sum(true), sum(false), ...parts.filter(({ abandoned }) => abandoned !== null)];
 }
@@ -54,6 +59,7 @@ export function surveyOf(parts: readonly GarbagePart[], now: number, age: number
     keptBelow,
     since: keptBelow === 0 ? 0 : others.reduce((time, { stateAt }) => Math.min(time, stateAt), committed.stateAt),
     timeLeft: Math.max(0, committed.timeLeft ?? Infinity),
+    strictest: committed.strictest,
     abandoned: others.flatMap(({ abandoned, stateAt }) => (now - stateAt >= age ? (abandoned ?? []) : [])),
     kept: { bytes: kept.bytes, overdue: now - (kept.rewriteBy ?? Infinity) },
   };

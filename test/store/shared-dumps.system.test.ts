@@ -150,7 +150,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     assert.deepEqual(listed, new Set(['committed']));
   });
 
-  test('lets a new deadline mark only the latest garbage, and the rest goes even if that went first', async (t) => {
+  test('lets a new deadline mark only the latest garbage, and the rest goes after a restart too', async (t) => {
     const { enter, plant, connect } = siteOf(t);
     const store = await enter({ compaction: false });
     await (await store.stream('s')).append('first');
@@ -170,13 +170,15 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     let isDown = true;
     const goes = (key: string): boolean => !isDown || marked.has(key) || key < garbage[0]!.key;
     const objects = { delete: async (keys: string[]) => keys.filter(goes) } as unknown as ObjectStore;
-    const collector = new Collector(coordinator, objects, () => Infinity, undefined, true);
+    const start = (): Collector => new Collector(coordinator, objects, () => Infinity, undefined, true);
     const waiting = async (): Promise<number> => (await coordinator.stats()).objects.deleting;
     assert.equal(await waiting(), 4_501);
-    await collector.collect(5_000, true);
-    assert.equal(await waiting(), 3_499);
+    assert.equal(await start().collect(5_000, true), 1_002);
     isDown = false;
-    await collector.collect(5_000, false);
+    // A process that ends between two steps leaves the rest to the next.
+    for (let step = 0; step < 3; step += 1) assert.equal(await start().collect(1_000, true), 1_000);
+    const collector = start();
+    await collector.collect(1_000, true);
     assert.equal(await waiting(), 0);
     await collector.survey();
     assert.equal(collector.deadline, Infinity);

@@ -199,12 +199,13 @@ export async function objectsToDelete(
 /** An owner reads only the rows that may shorten a grace. */
 export function surveyGarbage(database: Database, abandonedAge: number, keptBelow: number): Promise<GarbageSurvey> {
   const isKept = `number < ${most(keptBelow)}`;
+  const timeLeft = `rewrite_by - CASE WHEN rewrite_by > ${MARKS_FROM} THEN ${MARK_BASE} ELSE state_at END`;
   const text = (within: Within): string => `
     SELECT number / ${BLOCK} AS block, ${isKept} AS "isKept",
       CASE WHEN committed_at = 0 AND NOT ${isKept} THEN key END AS abandoned,
       sum(bytes)::bigint AS bytes, min(state_at) AS "stateAt",
       min(rewrite_by) FILTER (WHERE rewrite_by <= ${MARKS_FROM}) AS "rewriteBy",
-      min(rewrite_by - CASE WHEN rewrite_by > ${MARKS_FROM} THEN ${MARK_BASE} ELSE state_at END) AS "timeLeft"
+      min(${timeLeft}) AS "timeLeft", (min(ARRAY[${timeLeft}, number]))[2] AS strictest
     FROM ${database.tables.objects} WHERE state = 'deleting' AND ${within('number')}
       ${keptBelow === 0 ? 'AND (committed_at = 0 OR rewrite_by IS NOT NULL)' : ''}
     GROUP BY 1, 2, 3`;

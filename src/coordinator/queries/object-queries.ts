@@ -137,7 +137,7 @@ export function* surveyGarbage(state: State, now: number, age: number, keptBelow
     const { key, committedAt, bytes, stateAt, rewriteBy = null } = object;
     const isKept = row.number < keptBelow;
     const abandoned = committedAt > 0 || isKept ? null : key;
-    return { isKept, abandoned, bytes, stateAt, rewriteBy, timeLeft: timeLeft(object) };
+    return { isKept, abandoned, bytes, stateAt, rewriteBy, timeLeft: timeLeft(object), strictest: row.number };
   });
   return surveyOf(parts, now, age, keptBelow);
 }

@@ -1,9 +1,10 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
 import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
-import { type Deletable, isKept } from '../../coordinator/garbage-survey.ts';
+import { type GarbageSurvey, isKept } from '../../coordinator/garbage-survey.ts';
 import { type Coordinator, COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
+import { parseObjectKey } from '../../coordinator/object-key.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
@@ -65,9 +66,7 @@ export class Collector {
   readonly #restriction: Restriction | undefined;
   readonly #keepsDumps: boolean;
   /** What is due in such a store, as of the latest look. */
-  #waiting: (Deletable & { readonly grace: number }) | undefined;
-  /** The least `timeLeft` since all that was due last went. Older objects may outlive the one that had it. */
-  #leastLeft = Infinity;
+  #waiting: (GarbageSurvey & { readonly grace: number }) | undefined;
   #kept = NOTHING_KEPT;
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
@@ -196,7 +195,6 @@ export class Collector {
       .filter((key) => !this.pinned.has(key))
       .slice(0, atOnce);
     if (keys.length === 0) {
-      this.#leastLeft = Infinity;
       this.#undeleted = undefined;
       this.#isFailing = false;
       return 0;
@@ -207,13 +205,15 @@ export class Collector {
       throw refusal;
     });
     this.#passed = Math.max(0, this.#passed - gone.length);
-    if (gone.length === keys.length && keys.length < atOnce) this.#leastLeft = Infinity;
     this.#undeleted = error;
     this.#isFailing = error !== undefined;
     if (error !== undefined && !isQuiet) this.onFailure(error);
-    this.counters.deleted += gone.length;
+    // Its row is all that shortens the grace of the other garbage, in any process. So it stays until that has gone.
+    const witness = error === undefined && keys.length < atOnce ? 0 : this.#waiting?.strictest;
+    const confirmed = witness ? gone.filter((key) => parseObjectKey(key)?.number !== witness) : gone;
+    this.counters.deleted += confirmed.length;
     this.counters.unconfirmed += keys.length - gone.length;
-    await this.#coordinator.confirmDeleted(gone);
+    await this.#coordinator.confirmDeleted(confirmed);
     return gone.length;
   }
 
@@ -243,10 +243,9 @@ export class Collector {
       // No dump refers to an object that was never committed, so those get the usual grace.
       const usual = COORDINATOR_TIMES_DEFAULT.deleteGrace;
       const survey = await this.#coordinator.surveyGarbage(usual, this.#restriction?.keptBelow ?? 0);
-      const least = (this.#leastLeft = Math.min(this.#leastLeft, survey.timeLeft));
-      learn(Math.min(deadline, least));
+      learn(Math.min(deadline, survey.timeLeft));
       this.#kept = { objects: 0, bytes: survey.kept.bytes, overdue: Math.max(0, survey.kept.overdue) };
-      this.#waiting = { ...survey, grace: shortenedGrace(deadline, least, hurried) };
+      this.#waiting = { ...survey, grace: shortenedGrace(deadline, survey.timeLeft, hurried) };
       return survey.abandoned.filter((key) => !this.#keeps(key));
     }
     const { now, garbage } = await this.#garbage();
