@@ -1,5 +1,5 @@
 /**
- * Applies the retention of all streams. It asks the coordinator which are due, finds their new first offsets, and trims.
+ * Applies the retention of all streams. It asks which are due, finds their new first offsets, and trims.
  * Each trim names the epoch and the config that it was judged by, and the coordinator refuses it if either has changed.
  *
  * `trimRuns` removes whole runs, and is cheap enough to follow every commit. `pass` reads segments: a merged run may

@@ -1,4 +1,4 @@
-/** Makes one of `CHANGES` in a PostgreSQL store. A `configure` says when it has its lock, and keeps it until stdin ends. */
+/** Makes one of `CHANGES` in a PostgreSQL store. A `configure` reports its lock, and keeps it until stdin ends. */
 import { readFileSync, writeSync } from 'node:fs';
 import { checkPostgresOptions, type PostgresOptions } from '../../src/backends/postgres/options.ts';
 import { openPostgresCoordinator } from '../../src/backends/postgres/postgres-coordinator.ts';

@@ -29,8 +29,9 @@ async function aged(coordinator: Coordinator, name: string, retention: Retention
 export function wholeRunsCases(open: OpenCoordinator): void {
   const opened = async (t: TestContext) => {
     const clock = new ManualClock(START);
-    const { coordinator, dispose } = await open(clock, COORDINATOR_TIMES_DEFAULT);
-    t.after(dispose);
+    const backend = await open(clock, COORDINATOR_TIMES_DEFAULT);
+    const { coordinator } = backend;
+    t.after(() => backend.dispose());
     return { coordinator, clock, trim: () => trimRuns(coordinator, clock) };
   };
 
