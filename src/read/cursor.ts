@@ -387,10 +387,11 @@ class Cursor {
       const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;
       if (!reverse && run.endOffset <= this.#from) return;
       const from = Math.max(this.#from, lowest);
-      // A plain forward batch covers its chunk, also where that ends in a gap behind the reading's end.
-      const to = reverse || filter !== undefined ? this.#to : Infinity;
+      const isPlain = !reverse && isUncut(run, filter);
+      // Such a batch covers its chunk, also where that ends in a gap behind the reading's end.
+      const to = isPlain ? Infinity : this.#to;
       const batches =
-        (this.#options.follow === true && isUncut(run, filter) ? watcher?.scan(run, from, prefetch) : undefined) ??
+        (this.#options.follow === true && isPlain ? watcher?.scan(run, from, prefetch) : undefined) ??
         segments.scan(run, from, { to, reverse, filter, memory: this.#memory, readBytes: this.#readBytes(), prefetch });
       for await (const batch of batches) {
         if (await locator.isOvertaken(Math.max(this.#from, batch.firstOffset))) return;

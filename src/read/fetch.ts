@@ -182,7 +182,7 @@ export class Fetcher {
           if (filter !== undefined) index?.learn(chunk);
           if (holdsRecords(chunk, part) && filter?.needs(header) !== false) {
             yield batchOf(chunk, part, memory, fetched === undefined ? chunkBody : ownChunkBody);
-          } else if (filter !== undefined) {
+          } else if (filter !== undefined && (index !== undefined || header.recordCount > 0)) {
             const { firstOffset, offsetSpan } = header;
             yield* passed(part, { firstOffset, nextOffset: firstOffset + offsetSpan }, chunk.bytes.length);
           }
@@ -199,7 +199,8 @@ export class Fetcher {
       return needsIndex(part, this.place) ? await this.index(part.run) : undefined;
     } catch (error) {
       // A damaged footer must not cost the records of a run that can be read whole.
-      if (isSmall(part.run, 'bucket') && isMillraceError(error)) return undefined;
+      const isDamage = isMillraceError(error) && !error.retryable && error.code !== 'ERR_MILLRACE_OBJECT_NOT_FOUND';
+      if (isDamage && isSmall(part.run, 'bucket')) return undefined;
       throw error;
     }
   }
