@@ -7,7 +7,7 @@ import { type Feed, MillraceError, type OpenOptions, restore, type Store } from 
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { JOURNAL_DUE } from '../../src/store/maintenance/journal-moves.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
-import { openMemoryCoordinator } from '../../src/testing/index.ts';
+import { type Coordinator, openMemoryCoordinator } from '../../src/testing/index.ts';
 import { until } from '../support/child-processes.ts';
 import { type Steer, steered } from '../support/steered-object-store.ts';
 import { coded, collect, StoreFolder, texts } from '../support/test-store.ts';
@@ -58,7 +58,7 @@ async function listed(feed: Feed): Promise<string> {
 }
 
 /** Adds commits of `runs` records each to the journal. Their streams are then deleted, so no segment is needed. */
-async function inflate(coordinator: LocalCoordinator, commits: number, runs = 1): Promise<void> {
+async function inflate(coordinator: Coordinator, commits: number, runs = 1): Promise<void> {
   const ids = [await makeStream(coordinator, 'ax'), await makeStream(coordinator, 'ay')];
   const placed = Array.from({ length: runs }, (_, index) => sampleRun(ids[index % 2]!, 0, 1));
   await Promise.all(Array.from({ length: commits }, () => commitRuns(coordinator, placed, { relative: true })));

@@ -1,7 +1,7 @@
 /** A database that has lost commits refuses the processes that have seen them, and no others. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
-import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
+import type { SharedCoordinator } from '../../../src/coordinator/coordinator.ts';
 import { SIGHTINGS_MAX } from '../../../src/backends/postgres/history.ts';
 import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
@@ -25,7 +25,7 @@ const postgres = findPostgres();
 const skip = 'missing' in postgres ? postgres.missing : false;
 const ROLLED_BACK = { code: 'ERR_MILLRACE_REFUSED', details: { reason: 'rolled back' } };
 const LIMITS = { maxRuns: 1, maxBytes: 1 };
-const LOOKS: readonly ((coordinator: Coordinator) => unknown)[] = [
+const LOOKS: readonly ((coordinator: SharedCoordinator) => unknown)[] = [
   (coordinator) => coordinator.findRuns(1, 0, LIMITS),
   (coordinator) => coordinator.findRunsBefore(1, 1, 1),
   (coordinator) => coordinator.findManyRuns([{ streamId: 1, fromOffset: 0 }], LIMITS),
@@ -36,7 +36,7 @@ const LOOKS: readonly ((coordinator: Coordinator) => unknown)[] = [
 
 let server: PostgresServer;
 
-async function append(coordinator: Coordinator, key?: string, streamId: number = 1): Promise<void> {
+async function append(coordinator: SharedCoordinator, key?: string, streamId: number = 1): Promise<void> {
   key ??= await reserveKey(coordinator);
   await coordinator.commitObject(sampleCommit(key, [sampleRun(streamId, 0, 1)], { relative: true }));
 }
@@ -44,7 +44,7 @@ async function append(coordinator: Coordinator, key?: string, streamId: number =
 /** A schema whose stream 1 has one record. */
 async function prepare(t: TestContext) {
   const schema = newSchema();
-  const join = async (options?: PostgresOptions): Promise<Coordinator> => {
+  const join = async (options?: PostgresOptions): Promise<SharedCoordinator> => {
     const coordinator = await openOn(server, { schema, ...options }, { deleteGrace: 0, tombstoneRetention: 0 });
     t.after(() => coordinator.close());
     return coordinator;
@@ -70,7 +70,7 @@ async function addressOf(t: TestContext): Promise<PostgresProxy> {
 }
 
 /** Ends the coordinator's one connection, so that its next one leads to `target`. */
-async function move(address: PostgresProxy, coordinator: Coordinator, target: PostgresServer): Promise<void> {
+async function move(address: PostgresProxy, coordinator: SharedCoordinator, target: PostgresServer): Promise<void> {
   address.target = target.options.port;
   address.plan(() => 'cutBefore');
   await assert.rejects(coordinator.streams(), { code: 'ERR_MILLRACE_UNAVAILABLE' });
@@ -83,7 +83,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
   });
   after(() => server.stop());
 
-  const changes: readonly [string, boolean, (coordinator: Coordinator, key?: string) => Promise<void>][] = [
+  const changes: readonly [string, boolean, (coordinator: SharedCoordinator, key?: string) => Promise<void>][] = [
     ['a commit', false, append],
     ['a commit from memory', true, append],
     ['a commit from memory of a stream that has lost nothing', true, (first, key) => append(first, key, 2)],
@@ -134,7 +134,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
       const tick = (): Promise<void> =>
         server.script(`UPDATE ${schema}.clock SET now = ${schema}.wall_clock() + 1000 * ${++ticks}`);
       let ticks = 0;
-      const merge = async (merger: Coordinator): Promise<void> => {
+      const merge = async (merger: SharedCoordinator): Promise<void> => {
         await tick();
         const inputKeys = (await merger.listObjects({ unclaimed: true })).map(({ key }) => key);
         const job = (await merger.claimJob('w', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
@@ -227,7 +227,7 @@ describe('PostgreSQL that loses commits', { skip }, () => {
       const { schema, join, first, backUp } = await prepare(t);
       const [other, reader, innocent] = [await join(), await join(), await join()];
       const reserve = async (): Promise<readonly string[]> => (await first.reserveInline(4)).keys;
-      const commit = async (writer: Coordinator, keys: readonly string[]): Promise<void> => {
+      const commit = async (writer: SharedCoordinator, keys: readonly string[]): Promise<void> => {
         for (const [index, key] of keys.entries()) {
           const content = { inline: { content: Uint8Array.of(1), answeredKey: keys[index - 1] } };
           await writer.commitObject({ ...sampleCommit(key, [sampleRun(1, 0, 1)], { relative: true }), ...content });

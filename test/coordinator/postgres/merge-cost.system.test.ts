@@ -1,7 +1,7 @@
 /** Commits, merges and trims read the same rows beside ten times as many, whatever the planner knows of the tables. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import type { CommitRun, Coordinator } from '../../../src/coordinator/coordinator.ts';
+import type { CommitRun, SharedCoordinator } from '../../../src/coordinator/coordinator.ts';
 import type { StreamRange } from '../../../src/coordinator/job.ts';
 import {
   commitRuns,
@@ -35,14 +35,17 @@ interface Idle {
   readonly earlier: number;
 }
 
-async function appendInline(coordinator: Coordinator, count: number, runOf: (at: number) => CommitRun) {
+async function appendInline(coordinator: SharedCoordinator, count: number, runOf: (at: number) => CommitRun) {
   const keys = (await coordinator.reserveInline(count)).keys.slice(0, count);
   for (const [at, key] of keys.entries())
     await coordinator.commitObject({ ...sampleCommit(key, [runOf(at)], { relative: true }), ...CONTENT });
   return keys;
 }
 
-async function fill(coordinator: Coordinator, { streams, objects, inline, reserved, earlier }: Idle): Promise<void> {
+async function fill(
+  coordinator: SharedCoordinator,
+  { streams, objects, inline, reserved, earlier }: Idle,
+): Promise<void> {
   await coordinator.enableInline();
   await Promise.all(ids(BUSY + streams).map((id) => makeStream(coordinator, `${id > BUSY ? 'idle' : 'busy'}-${id}`)));
   await coordinator.declareFeed('busy', 'busy');
@@ -67,7 +70,7 @@ const STATISTICS = {
   ],
 };
 
-async function work(coordinator: Coordinator): Promise<void> {
+async function work(coordinator: SharedCoordinator): Promise<void> {
   // The first merge is folded, and the others load their runs.
   for (const range of [undefined, ALL_STREAMS, { from: 2, to: BUSY + 1 }]) {
     const inputKeys = await appendInline(coordinator, INPUTS, (at) => sampleRun(1 + (at % BUSY), 0, 1));
@@ -97,7 +100,7 @@ describe('the rows that commits, merges and trims read', { skip: 'missing' in fo
   /** Rows by table, and blocks by index. The server counts a session's reads by its end at the latest. */
   async function costOf(idle: Idle, statistics: readonly string[], measured = work): Promise<Record<string, number>> {
     const schema = newSchema();
-    const use = async (action: (coordinator: Coordinator) => Promise<void>): Promise<void> => {
+    const use = async (action: (coordinator: SharedCoordinator) => Promise<void>): Promise<void> => {
       const coordinator = await openOn(server, { schema });
       await action(coordinator).finally(() => coordinator.close());
       await until('no sessions', async () => (await server.query(SESSIONS)).length === 0);
