@@ -122,8 +122,8 @@ function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
     summary: missed.length === 0 ? 'all were met' : `missed ${missed.join(', ')}`,
     isGood: missed.length === 0,
     heading: ['threshold', 'measured', 'result'],
-    rows: thresholds.map(({ threshold, actual, unit, met }) => [
-      threshold,
+    rows: thresholds.map(({ threshold, limit, actual, unit, met }) => [
+      threshold.trimEnd().endsWith('x') ? `${threshold} (${significant(limit)} ${unit})` : threshold,
       actual === null ? 'not known' : `${figureText(actual, unit)} ${unit}`,
       met ? 'met' : 'missed',
     ]),

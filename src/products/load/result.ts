@@ -132,7 +132,7 @@ export interface LoadThreshold {
   readonly metric: LoadMetric;
   /** How `actual` must compare with `limit`. */
   readonly operator: '<' | '<=' | '>' | '>=' | '==';
-  /** In `unit`. */
+  /** In `unit`, also if it was given as a multiple of the baseline. */
   readonly limit: number;
   /** Of `limit` and `actual`. */
   readonly unit: 'ms' | 'records/s' | 'records' | '%';

@@ -22,13 +22,13 @@ const EAGER_COMPACTION: CompactionOptions = {
   deleteGrace: 2_000,
 };
 
-/** Makes the store where there is none. */
-export async function openDirectoryTarget(dir: string, settings: LoadSettings): Promise<Target> {
+/** Makes the store where there is none. A guest's store may hold other streams. */
+export async function openDirectoryTarget(dir: string, settings: LoadSettings, isGuest: boolean): Promise<Target> {
   const { eagerCompaction, slots, slotBytes, preallocate } = settings;
   const wal = { ...(slots !== undefined && { slots }), ...(slotBytes !== undefined && { slotBytes }), preallocate };
   const store = await openOrMake({ dir, wal, ...(eagerCompaction && { compaction: EAGER_COMPACTION }) });
   try {
-    await refuseOthers(store, dir);
+    if (!isGuest) await refuseOthers(store, dir);
     if (!hasWal(dir) && (preallocate || (slots ?? slotBytes) !== undefined)) {
       throw usageError(`the store in ${dir} is diskless: omit --slots, --slot-bytes and --preallocate`);
     }

@@ -4,6 +4,7 @@ import { scaled, significant } from '../report/format.ts';
 import { findingsOf, outcomeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
+import { STREAM_PREFIX } from './targets.ts';
 
 const HEADING = ['milliseconds', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'max'];
 
@@ -42,6 +43,7 @@ function resourcesOf(result: LoadResult): (readonly [string, string])[] {
     ];
   }
   return [
+    ...(settings.prefix === STREAM_PREFIX ? [] : [['streams', `with the prefix ${settings.prefix}`] as const]),
     ['memory', `${memory}, with a ring of up to ${bytes(result.slots * result.slotBytes)}`],
     ['CPU', cores],
     ['stored', result.storedBytes === 0 ? 'all still in the log' : `${bytes(result.storedBytes)} in segments`],

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import type { MillraceError } from '../../../src/index.ts';
+import { type MillraceError, open } from '../../../src/index.ts';
 import { load, type LoadOptions, type LoadResult } from '../../../src/products/load/index.ts';
 import { loadPage } from '../../../src/products/load/page.ts';
 import { MIB } from '../../../src/limits/limits.ts';
@@ -42,6 +42,39 @@ test('on a server, a test writes and removes only its own streams', async (t) =>
   assert.deepEqual(await texts((await store.stream('load-00000')).read()), ['kept']);
   assert.deepEqual(await texts((await store.stream(own)).read()), numbered(100, 'r'));
   await assert.rejects(load({ target, token: 'wrong', remove: true }), coded('ERR_MILLRACE_UNAUTHORIZED'));
+});
+
+test('a prefix brings the load to a feed, and spares the streams that have it', async (t) => {
+  const { store, target, pathOf } = await served(t);
+  const names = ['device-', 'device-0', 'device-00000'];
+  for (const name of names) await (await store.stream(name)).append('kept');
+  const feed = await store.feed('devices', { prefix: 'device-' });
+  await load({ ...SHORT, target, token, prefix: 'device-', keys: 2, remove: true });
+  assert.equal((await feed.info()).nextPosition, 103);
+  await store.close();
+  const dir = pathOf('store');
+  const result = await load({ ...SHORT, target: dir, prefix: 'device-', verify: true, remove: true });
+  assert.match(result.settings.prefix, /^device-[0-9a-f]{12}-$/);
+  await using reopened = await open({ dir, readOnly: true });
+  assert.equal((await (await reopened.feed('devices')).info()).nextPosition, 203);
+  assert.deepEqual(
+    (await reopened.streams()).map(({ name, config }) => [name, config.cleanup]),
+    names.map((name) => [name, 'delete']),
+  );
+  for (const name of names) assert.deepEqual(await texts((await reopened.stream(name)).read()), ['kept']);
+  for (const wrong of [{ prefix: 'device-*' }, { prefix: 'device-', slots: 2 }])
+    await assert.rejects(load({ target: dir, ...wrong }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'prefix'));
+  await assert.rejects(load({ target: dir, prefix: 'a/' }), coded('ERR_MILLRACE_INVALID_STREAM_NAME'));
+});
+
+test('a test that is slower than its baseline allows exits with 4', async (t) => {
+  const { target, pathOf } = await served(t);
+  const before = await load({ ...SHORT, target, token });
+  writeFileSync(pathOf('before.json'), JSON.stringify({ ...before, latency: { ...before.latency, p99: 0.001 } }));
+  const judged = ['--baseline', pathOf('before.json'), '--threshold', 'p99<1.2x'];
+  const { code, stdout } = await runCli(['load', target, '--token', token, ...FLAGS, ...judged]);
+  assert.equal(code, 4);
+  assert.match(stdout, /p99<1\.2x \(0\.00120? ms\)/);
 });
 
 test('a missed threshold exits with 4, and every output names it, the baseline and no secret', async (t) => {

@@ -47,6 +47,26 @@ test('each metric is compared in its unit, exactly at its limit', () => {
   }
 });
 
+test('a limit with x is a multiple of the baseline, which must have that figure', () => {
+  const baseline = resultOf(1_000, []);
+  const slower = resultOf(900, [], { latency: times(13) });
+  const limits = ['p99<1.2x', 'p99<1.5x', 'p50 <= 1.3 x', 'rate>=0.95x', 'follower.p99==1x', 'errors<=2x'];
+  assert.deepEqual(
+    limits.map((text) => judge(parseThreshold(text, 1, baseline), slower)).map(({ limit, met }) => [limit, met]),
+    [
+      [12, false],
+      [15, true],
+      [6.5, true],
+      [950, false],
+      [100, true],
+      [0, true],
+    ],
+  );
+  assert.throws(() => parseThreshold('p99<1.2x', 1), /requires --baseline/);
+  assert.throws(() => parseThreshold('p95<1.2x', 1, baseline), /a baseline that has measured p95/);
+  assert.throws(() => parseThreshold('errors<2x', 1, baseline), /must use <=/);
+});
+
 test('a malformed threshold is named', () => {
   const texts = ['', 'p99', 'p99<', 'p98<1', 'p99<-1', 'p99<1,5s', 'p99<5%', 'rate>1ms', 'rate=>1', 'errors<0.01'];
   for (const text of [...texts, 'p99<1 max<2', 'p99<1constructor', 'follower.p99<1s']) {
