@@ -66,7 +66,7 @@ suite('overview', () => {
     const [first] = overview.generations;
     assert.deepEqual([first?.generation, first?.objects, overview.isReadOnly], [0, 1, false]);
     assert.ok((first?.bytes ?? 0) >= (first?.liveBytes ?? 0) && (first?.liveBytes ?? 0) > 0);
-    assert.deepEqual(overview.appends, { records: 100, userBytes: 890, acks: 1 });
+    assert.deepEqual(overview.appends, { records: 100, userBytes: 890, duplicates: 0, acks: 1 });
   });
 });
 

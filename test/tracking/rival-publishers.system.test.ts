@@ -100,6 +100,7 @@ for (const ignoresFirstId of [false, true]) {
     }
     assert.deepEqual(await texts(side.read()), sideValues);
     assert.ok(store.stats().flush!.refusedRuns > 0);
+    assert.equal(store.stats().appends!.duplicates, theirs.size);
     assert.deepEqual((await store.verify()).problems, []);
   });
 }

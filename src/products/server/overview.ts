@@ -23,7 +23,7 @@ export async function getOverview(exchange: Exchange): Promise<void> {
     startedAt: sampler.createdAt,
     uptime: sampler.uptime,
     // Buckets are for Prometheus.
-    appends: appends && { records: appends.records, userBytes: appends.userBytes, acks: appends.latency.count },
+    appends: appends && { ...appends, latency: undefined, acks: appends.latency.count },
     ...stats,
     generations: await layout.generations(),
     followers: metrics.followers,

@@ -88,6 +88,12 @@ const ROWS: readonly MetricRow[] = [
     value: ({ appends }) => appends?.userBytes,
   },
   {
+    name: 'millrace_append_duplicates_total',
+    type: 'counter',
+    help: "Records that publishers of the store's own thread sent again, and that were not stored a second time.",
+    value: ({ appends }) => appends?.duplicates,
+  },
+  {
     name: 'millrace_append_seconds',
     type: 'histogram',
     help: 'Append latency, from the call until the record is durable.',

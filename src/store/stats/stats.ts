@@ -50,6 +50,8 @@ export interface StoreStats {
         readonly records: number;
         /** Bytes of keys, headers and values. */
         readonly userBytes: number;
+        /** Records that publishers sent again, and that were not stored a second time. */
+        readonly duplicates: number;
         /** From the call of an append until it was durable, a call of `appendMany` counted once. */
         readonly latency: LatencyCounts;
       }

@@ -5,6 +5,7 @@
  */
 import { deletedBeforeCommit, type RunOutcome, type RunOutcomes } from '../../append/commit-durability.ts';
 import { DUPLICATE, isDuplicate } from '../../append/durability.ts';
+import type { Lane } from '../../append/lane.ts';
 import { partitionPoint } from '../../append/refused-ids.ts';
 import { inSlices, type Sliced, visit } from '../../base/slices.ts';
 import type { CommitAnswer, PublisherClaim } from '../../coordinator/coordinator.ts';
@@ -40,6 +41,7 @@ export class FillingCommit implements LocalFilling {
   kept: KeptRuns | undefined;
   readonly #notes: FillingNotes;
   readonly #resends: FillingResends;
+  readonly #lane: Pick<Lane, 'countDuplicates'>;
   #claims: LocalClaims;
   /** By `keyOf` the stream and the claim's offset. */
   readonly #dropped = new Map<string, Dropped>();
@@ -47,11 +49,12 @@ export class FillingCommit implements LocalFilling {
   /** Of the runs that were refused, by `keyOf` their stream and start. A run keeps its start. */
   readonly #contents = new Map<string, Content>();
 
-  constructor(notes: FillingNotes, resends: FillingResends) {
+  constructor(notes: FillingNotes, resends: FillingResends, lane: Pick<Lane, 'countDuplicates'>) {
     this.#claims = notes.claims;
     this.batches = notes.batches;
     this.#notes = notes;
     this.#resends = resends;
+    this.#lane = lane;
   }
 
   /** An id that passed those of an earlier conflict would make their resend look like a duplicate. */
@@ -75,6 +78,7 @@ export class FillingCommit implements LocalFilling {
     for (const { streamId, ranges, refused: error } of this.#dropped.values()) {
       const fate = error === undefined ? { shift: DUPLICATE } : { refused: error };
       for (const { from } of ranges) this.#outcomes.getOrInsert(streamId, []).push({ localOffset: from, ...fate });
+      if (error === undefined) for (const { from, to } of ranges) this.#lane.countDuplicates(to - from);
     }
     if (this.kept !== undefined)
       for (const [streamId, all] of this.#outcomes) this.#outcomes.set(streamId, joined(all));

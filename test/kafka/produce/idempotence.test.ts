@@ -43,11 +43,13 @@ async function twoListeners(t: TestContext) {
 }
 
 it('answers retries of the last five batches with their offsets, and refuses gaps and overlaps', async (t) => {
-  const { stream, send } = await listener(await openStore(t));
+  const store = await openStore(t);
+  const { stream, send } = await listener(store);
   const sequences = [0, 2, 4, 6, 8, 10, 2, 10];
   assert.deepEqual(await Promise.all(sequences.map((sequence) => send(sequence, 2))), sequences);
   assert.deepEqual([await send(0, 2), await send(13), await send(10), await send(10, 3)], [GAP, GAP, GAP, GAP]);
   assert.deepEqual(await texts(stream.read()), numbered(12, ''));
+  assert.equal(store.stats().appends!.duplicates, 4);
 });
 
 it('begins a higher epoch at 0, and fences the lower one', async (t) => {

@@ -95,7 +95,10 @@ class History {
     if (last === undefined) this.#open(stamp, firstId);
     else if (firstId <= last) {
       const original = this.#recent.find((recent) => recent.firstId === firstId && recent.lastId === lastId);
-      if (original !== undefined) return { durable: checked(retry, original.durable) };
+      if (original !== undefined) {
+        publisher.countDuplicates(records.length);
+        return { durable: checked(retry, original.durable) };
+      }
       if (!this.#mayBeRetry(firstId, lastId, last)) throw outOfOrder(stamp, last + 1);
       if (lastId <= last) return { durable: confirm(publisher, retry, lastId === last) };
       // It cannot have been stored in part, so its first sequences belong to other records.
