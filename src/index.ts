@@ -19,6 +19,7 @@ export type { DisklessOptions } from './store/config/diskless-options.ts';
 export type { CompactRequest, CompactSummary } from './compaction/agent.ts';
 export type { CompactionOptions } from './compaction/common/settings.ts';
 export type { TaskStats } from './base/background.ts';
+export type { DiskUsage } from './store/disk-usage.ts';
 export type { StoreStats } from './store/stats/stats.ts';
 export type { DescribedObject } from './store/maintenance/describe-object.ts';
 export type { ObjectListOptions } from './store/maintenance/object-filter.ts';

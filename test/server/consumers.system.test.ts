@@ -49,10 +49,14 @@ test('the consumers of all streams are listed by lag, up to a limit', async (t) 
     await Promise.all(Array.from({ length: records }, (_, offset) => stream.storeOffset(`c${offset}`, offset)));
   }
   const response = await fetch(`${client.server.url}/v1/consumers`);
-  const { consumers, limit } = (await response.json()) as { consumers: object[]; limit: number };
+  const { consumers, limit } = (await response.json()) as { consumers: { oldestUnreadAge: number }[]; limit: number };
+  const [most, least] = [consumers[0]!.oldestUnreadAge, consumers.at(-1)!.oldestUnreadAge];
+  assert.ok(most >= 0 && least >= 0);
   assert.deepEqual([consumers.length, limit], [1_000, 1_000]);
-  assert.deepEqual(consumers[0], { stream: 'b', reference: 'c0', offset: 0, lag: 600 });
-  assert.deepEqual(consumers.at(-1), { stream: 'a', reference: 'c499', offset: 499, lag: 100 });
+  assert.deepEqual(consumers[0], { stream: 'b', reference: 'c0', offset: 0, lag: 600, oldestUnreadAge: most });
+  assert.deepEqual(consumers.at(-1), { stream: 'a', reference: 'c499', offset: 499, lag: 100, oldestUnreadAge: least });
+  const all = (await client.get('/v1/consumers?all=true')).json<{ consumers: object[] }>().consumers;
+  assert.equal(all.length, 1_201);
   await client.store.close();
   assert.equal((await client.get('/v1/consumers')).status, 503);
 });

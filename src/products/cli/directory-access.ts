@@ -55,6 +55,7 @@ async function openInMode(mode: AccessMode, options: StoreOptions, more: OpenOpt
 
 export function storeAccessOf(store: Store): StoreAccess {
   return {
+    callsAtOnce: 16,
     findStream: async (name) => {
       const stream = await store.findStream(name);
       return stream && accessOf(store, stream);
@@ -69,6 +70,9 @@ export function storeAccessOf(store: Store): StoreAccess {
     commitBatch: (body) => commitBatchBody(store, body),
     // The store has warned of a WAL that cannot be read.
     unflushed: () => store.unflushedRecords().catch(() => new Map<string, number>()),
+    diskUsage: () => store.diskUsage(),
+    largestStreams: async () => (await store.catalogue.top()).largest,
+    consumers: () => store.lagGauge.list(),
     close: () => store.close(),
   };
 }

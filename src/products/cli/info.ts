@@ -1,6 +1,6 @@
-/** `millrace info`: one stream in detail. */
+/** `millrace info`: what takes a store's disk, or one stream in detail. */
 import type { Command } from 'commander';
-import { bytes, type Cell, count, counted, pairs, ratio, time } from '../command/text.ts';
+import { bytes, type Cell, count, counted, pairs, ratio, table, time } from '../command/text.ts';
 import type { StreamInfo } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { describeCompaction } from './compaction-options.ts';
@@ -14,19 +14,52 @@ import { describeConfig } from './stream-settings.ts';
 
 export function infoCommand(): Command {
   return storeCommand('info')
-    .summary('describe a stream')
+    .summary('show what takes the disk, or describe a stream')
     .description(
-      'Shows the contents, settings and metadata of a stream, and the compaction options that the store remembers. ' +
+      'Without a stream, shows the bytes of the segments, the WAL and the other files, and the largest streams. ' +
+        'With one, shows its contents, settings and metadata, and the compaction options that the store remembers. ' +
         'Stored bytes are those of flushed records.',
     )
-    .argument('<stream>', 'name of the stream', parseStreamName)
+    .argument('[stream]', 'name of the stream', parseStreamName)
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
     .addHelpText(
       'after',
-      examples('millrace info ./data orders', 'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset'),
+      examples(
+        'millrace info ./data',
+        'millrace info ./data orders',
+        'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset',
+      ),
     )
-    .action((store: StoreLocation, stream: string, options: StoreOptions) => info(store, stream, options));
+    .action((store: StoreLocation, stream: string | undefined, options: StoreOptions) =>
+      stream === undefined ? storeInfo(store, options) : info(store, stream, options),
+    );
+}
+
+async function storeInfo(location: StoreLocation, options: StoreOptions): Promise<void> {
+  const store = await accessStore(location, 'read', options);
+  try {
+    const usage = await store.diskUsage();
+    const largestStreams = await store.largestStreams();
+    if (options.json === true) {
+      await printJson({ ...usage, largestStreams });
+      return;
+    }
+    const sizes: [string, number | undefined][] = [
+      ['segments', usage.segmentBytes],
+      ['  of which live', usage.liveBytes],
+      ['awaiting deletion', usage.obsoleteBytes],
+      ['WAL', usage.walBytes],
+      ['manifest', usage.manifestBytes],
+      ['reserve and other files', usage.otherBytes],
+      ['total', usage.totalBytes],
+    ];
+    await print(pairs(sizes.flatMap(([name, size]) => (size === undefined ? [] : [[name, bytes(size)] as const]))));
+    const rows = largestStreams.map((stream) => [stream.name, bytes(stream.bytes)]);
+    if (rows.length > 0) await print(`\n${table(['largest streams', 'bytes'], rows)}`);
+  } finally {
+    await store.close();
+  }
 }
 
 async function info(location: StoreLocation, name: string, options: StoreOptions): Promise<void> {

@@ -2,11 +2,13 @@
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type {
   CompactionOptions,
+  DiskUsage,
   Feed,
   FeedDescription,
   ListStreamsOptions,
   ReadFrom,
   RecordBatch,
+  Store,
   Stream,
   StreamInfo,
   StreamOptions,
@@ -18,6 +20,8 @@ import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import type { ReadRecords } from './confirm-settings.ts';
 
 export interface StoreAccess {
+  /** How many calls may be under way together. */
+  readonly callsAtOnce: number;
   /** `signal` ends the wait for a server. */
   findStream(name: string, signal?: AbortSignal): Promise<StreamAccess | undefined>;
   /** Creates the stream if necessary, and applies the options. */
@@ -34,8 +38,15 @@ export interface StoreAccess {
   commitBatch(body: Buffer): Promise<Committed>;
   /** Durable records that are only in the WAL, by stream. */
   unflushed(): Promise<ReadonlyMap<string, number>>;
+  diskUsage(): Promise<DiskUsage>;
+  /** The few streams with the most bytes in segments and in the WAL. */
+  largestStreams(): Promise<readonly { readonly name: string; readonly bytes: number }[]>;
+  /** Those of all streams and feeds, by name. */
+  consumers(): Promise<ListedConsumer[]>;
   close(): Promise<void>;
 }
+
+export type ListedConsumer = ReturnType<Store['lagGauge']['largest']>[number];
 
 export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'info' | 'offsets' | 'trim' | 'configure'> {
   /** What appends have stored, where a batch can be stored in part or between the records of other writers. */

@@ -35,6 +35,15 @@ export function duration(milliseconds: number): string {
   return inUnits(milliseconds, DURATION_UNITS);
 }
 
+/** Milliseconds that have passed, in their two largest units: `0s`, `5m 12s`, `3d 4h`. */
+export function age(milliseconds: number): string {
+  const { d, h, m, s } = DURATION_UNITS;
+  const amounts = [milliseconds / d, (milliseconds % d) / h, (milliseconds % h) / m, (milliseconds % m) / s];
+  const first = amounts.findIndex((amount) => amount >= 1);
+  const words = amounts.map((amount, index) => `${Math.floor(amount)}${'dhms'.charAt(index)}`);
+  return first === -1 ? '0s' : words.slice(first, first + 2).join(' ');
+}
+
 /** Bytes, at least 1, in the same way: `10GiB`, `500MB`, `1234567B`. */
 export function size(value: number): string {
   return inUnits(value, BYTE_UNITS);

@@ -8,11 +8,15 @@ import type { Exchange } from './exchange.ts';
 import { conditionally, isConditional, passes } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 
-/** Shares the survey of the lag metric, which opens no stream and rests when it takes long. */
+/** Shares the survey of the lag metric, which opens no stream and rests when it takes long. `all` has its own. */
 export async function listAllConsumers(exchange: Exchange): Promise<void> {
   // A survey never fails: this does, once the store is closed.
   await exchange.context.store.streamCount();
   const { lagGauge } = exchange.context.store;
+  if (exchange.queryFlag('all')) {
+    exchange.json({ consumers: await exchange.patiently(lagGauge.list(exchange.gone)) });
+    return;
+  }
   await lagGauge.refresh();
   exchange.json({ consumers: lagGauge.largest(), limit: LAG_SERIES_MAX, surveyedAt: lagGauge.surveyedAt });
 }

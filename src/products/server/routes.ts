@@ -19,7 +19,7 @@ import { HISTORY_HEADER } from './history.ts';
 import { getFeedOverview, getOverview, getStreamOverview } from './overview.ts';
 import { readOne, readRange } from './read.ts';
 import type { Route } from './router.ts';
-import { getHealth, getMetrics, getReadiness, getStats } from './status.ts';
+import { getDisk, getHealth, getMetrics, getReadiness, getStats } from './status.ts';
 import { deleteStream, getStream, listStreams, patchStream, putStream, trimStream } from './streams.ts';
 
 const STREAM = '/v1/streams/{stream}';
@@ -72,6 +72,7 @@ export const ROUTES: readonly Route[] = [
   checking(open('getPageFile', '/assets/{file}', getPageFile)),
   guarded('getMetrics', 'GET', '/metrics', getMetrics),
   guarded('getStats', 'GET', '/v1/stats', getStats),
+  guarded('getDisk', 'GET', '/v1/disk', getDisk),
   guarded('getOverview', 'GET', '/v1/overview', getOverview, ['since']),
   guarded('getStreamOverview', 'GET', '/v1/overview/streams', getStreamOverview),
   guarded('getFeedOverview', 'GET', '/v1/overview/feeds', getFeedOverview, ['page']),
@@ -89,7 +90,7 @@ export const ROUTES: readonly Route[] = [
   taking(HISTORY, guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE)),
   checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),
   taking(HISTORY, guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history'])),
-  guarded('listAllConsumers', 'GET', '/v1/consumers', listAllConsumers),
+  guarded('listAllConsumers', 'GET', '/v1/consumers', listAllConsumers, ['all']),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
   guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),
   checking(guarded('getConsumer', 'GET', CONSUMER, getConsumer)),

@@ -27,6 +27,10 @@ export function getStats(exchange: Exchange): void {
   exchange.json(exchange.context.store.stats());
 }
 
+export async function getDisk(exchange: Exchange): Promise<void> {
+  exchange.json(await exchange.patiently(exchange.context.store.diskUsage()));
+}
+
 export async function getMetrics(exchange: Exchange): Promise<void> {
   const { store, metrics } = exchange.context;
   const text = await exchange.patiently(store.freshMetrics());

@@ -4,9 +4,13 @@
  */
 import type { Background } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { unlessCoded } from '../../coordinator/expiry-markers.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Metric } from '../../metrics/exposition.ts';
 import { INDEX_NAME_PREFIX, isIndexName } from '../../record/feed-definition.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
+import type { UnreadTime } from './unread-times.ts';
 
 export const LAG_SERIES_MAX = 1_000;
 /** Milliseconds. A survey that ends sooner may be repeated at once. */
@@ -16,28 +20,37 @@ const REST_FACTOR = 20;
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
-/** The name of a stream, or of a feed's index, and its consumers. */
-export type StreamLags = readonly [string, readonly ConsumerOffset[]];
+/** The name of a stream, or of a feed's index, its consumers, and what finds their oldest unread records. */
+export type StreamLags = readonly [string, readonly ConsumerOffset[], UnreadTime?];
 
 export interface LagSource {
   /** Changes whenever a lag may have; `undefined` if that is not known. */
   revision?(): Promise<string | undefined>;
-  /** Every stream that has consumers. */
-  all(): AsyncIterable<StreamLags>;
+  /** Every stream that has consumers. One that cannot be read is left out of the gauge, and fails a list. */
+  all(purpose: 'gauge' | 'list'): AsyncIterable<StreamLags>;
   /** Some streams that memory answers for. */
   atHand(): Iterable<StreamLags>;
 }
 
 interface Lag extends ConsumerOffset {
   readonly stream: string;
+  readonly unreadTime: UnreadTime | undefined;
 }
 
-type NamedLag = Lag | (ConsumerOffset & { readonly feed: string });
+/** `oldestUnreadAge` is in milliseconds. It is 0 without an unread record, and absent if that was not read. */
+export type NamedLag = ConsumerOffset & { readonly oldestUnreadAge?: number } & (
+    | { readonly stream: string }
+    | { readonly feed: string }
+  );
+
+/** By `keyOf` the consumer. */
+type Ages = ReadonlyMap<string, number>;
 
 export class LagGauge {
   readonly #source: LagSource;
   readonly #background: Background;
   #largest: readonly Lag[] = [];
+  #ages: Ages = new Map();
   #surveyedAt: number | undefined;
   #surveying: Promise<boolean> | undefined;
   #restsUntil = -Infinity;
@@ -65,17 +78,27 @@ export class LagGauge {
 
   /** Largest first. What memory answers for is newer than the survey. */
   largest(): NamedLag[] {
-    const current = new Map(this.#source.atHand());
+    const current = new Map(Array.from(this.#source.atHand(), ([stream, consumers]) => [stream, consumers]));
     const lags = this.#largest.filter(({ stream }) => !current.has(stream));
     for (const stream of current) add(lags, stream);
-    return keepLargest(lags).map(({ stream, ...lag }) =>
-      isIndexName(stream) ? { feed: stream.slice(INDEX_NAME_PREFIX.length), ...lag } : { stream, ...lag },
-    );
+    return keepLargest(lags).map((lag) => named(lag, this.#ages));
+  }
+
+  /** Every consumer, by name. It takes a survey of its own, which neither rests nor hides a failure. */
+  async list(signal?: AbortSignal): Promise<NamedLag[]> {
+    const lags: Lag[] = [];
+    for await (const [stream, consumers, unreadTime] of this.#source.all('list')) {
+      signal?.throwIfAborted();
+      for (const consumer of consumers) lags.push({ stream, unreadTime, ...consumer });
+    }
+    const ages = await this.#agesOf(lags, signal);
+    return lags.sort(byName).map((lag) => named(lag, ages));
   }
 
   metrics(): Metric[] {
     const largest = this.largest();
-    const samplesOf = (field: 'lag' | 'waiting' | 'deadLetters'): { labels: Record<string, string>; value: number }[] =>
+    type Field = 'lag' | 'waiting' | 'deadLetters' | 'oldestUnreadAge';
+    const samplesOf = (field: Field): { labels: Record<string, string>; value: number }[] =>
       largest.flatMap((lag) => {
         const [value, source] = [lag[field], 'feed' in lag ? { feed: lag.feed } : { stream: lag.stream }];
         return value === undefined ? [] : { labels: { ...source, consumer: lag.reference }, value };
@@ -107,6 +130,12 @@ export class LagGauge {
         samples: samplesOf('deadLetters'),
       },
       {
+        name: 'millrace_consumer_oldest_unread_age_seconds',
+        type: 'gauge',
+        help: "Age of the first record after a consumer's stored offset, at the last survey; 0 without one.",
+        samples: samplesOf('oldestUnreadAge').map(({ labels, value }) => ({ labels, value: value / SECOND })),
+      },
+      {
         name: 'millrace_consumer_lag_timestamp_seconds',
         type: 'gauge',
         help: 'Start of the last complete survey of consumer lag.',
@@ -122,13 +151,16 @@ export class LagGauge {
     const lags: Lag[] = [];
     try {
       const revision = this.#source.revision && (await this.#source.revision());
-      if (revision === undefined || this.#revisions.some((earlier) => earlier !== revision)) {
-        for await (const stream of this.#source.all()) add(lags, stream);
+      const mayHaveChanged = revision === undefined || this.#revisions.some((earlier) => earlier !== revision);
+      if (mayHaveChanged) {
+        for await (const stream of this.#source.all('gauge')) add(lags, stream);
         this.#largest = keepLargest(lags);
-        this.#duration = clock.monotonic() - begun;
         this.#revisions = [this.#revisions[1], revision];
       }
       this.#surveyedAt = startedAt;
+      // Last, because only the ages need the object store: its outage must not take the lags away.
+      this.#ages = (await this.#agesOf(this.#largest).catch(unlessCoded)) ?? new Map();
+      if (mayHaveChanged) this.#duration = clock.monotonic() - begun;
     } catch (error) {
       // An outage leaves the lags as they were, and their timestamp tells of it.
       this.#background.task('statistics').failed(error);
@@ -138,18 +170,50 @@ export class LagGauge {
     this.#restsUntil = ended + REST_FACTOR * (Math.min(ended - begun, usual) - SHORT_SURVEY);
     this.#surveying = undefined;
   }
+
+  async #agesOf(lags: readonly Lag[], signal?: AbortSignal): Promise<Ages> {
+    const ages = new Map<string, number>();
+    const find = async (lag: Lag): Promise<void> => {
+      signal?.throwIfAborted();
+      const timestamp = lag.lag === 0 ? undefined : await lag.unreadTime?.(lag);
+      ages.set(keyOf(lag), Math.max(0, this.#background.clock.now() - (timestamp ?? Infinity)));
+    };
+    await sideBySide(lags, (lag) => find(lag).catch(unlessOutage));
+    return ages;
+  }
 }
 
-function add(lags: Lag[], [stream, consumers]: StreamLags): void {
+/** A stream that was deleted meanwhile, or is corrupt, must not hide the others. */
+export function unlessOutage(error: unknown): undefined {
+  if (isMillraceError(error) && !error.retryable) return undefined;
+  throw error;
+}
+
+function keyOf({ stream, reference }: Lag): string {
+  return JSON.stringify([stream, reference]);
+}
+
+function named(lag: Lag, ages: Ages): NamedLag {
+  const { stream, unreadTime: _unreadTime, ...consumer } = lag;
+  const source = isIndexName(stream) ? { feed: stream.slice(INDEX_NAME_PREFIX.length) } : { stream };
+  const oldestUnreadAge = consumer.lag === 0 ? 0 : ages.get(keyOf(lag));
+  return { ...source, ...consumer, ...(oldestUnreadAge !== undefined && { oldestUnreadAge }) };
+}
+
+function add(lags: Lag[], [stream, consumers, unreadTime]: StreamLags): void {
   for (const consumer of consumers) {
-    if (lags.push({ stream, ...consumer }) === 2 * LAG_SERIES_MAX) keepLargest(lags);
+    if (lags.push({ stream, unreadTime, ...consumer }) === 2 * LAG_SERIES_MAX) keepLargest(lags);
   }
 }
 
 /** Equal lags are chosen by name, so that the series stay the same from one scrape to the next. */
 function keepLargest(lags: Lag[]): Lag[] {
-  const order = (left: string, right: string): number => Number(left > right) - Number(left < right);
-  lags.sort((a, b) => b.lag - a.lag || order(a.stream, b.stream) || order(a.reference, b.reference));
+  lags.sort((a, b) => b.lag - a.lag || byName(a, b));
   lags.splice(LAG_SERIES_MAX);
   return lags;
+}
+
+function byName(a: Lag, b: Lag): number {
+  const order = (left: string, right: string): number => Number(left > right) - Number(left < right);
+  return order(a.stream, b.stream) || order(a.reference, b.reference);
 }

@@ -147,7 +147,7 @@ suite('LagGauge', () => {
     assert.deepEqual(values(), before);
     world.isDown = false;
     await gauge.refresh();
-    assert.deepEqual(values(), [[2], [], [], [], [clock.now() / 1_000]]);
+    assert.deepEqual(values(), [[2], [], [], [], [0], [clock.now() / 1_000]]);
   });
 
   test('does not keep a scrape waiting for a survey that hangs', async () => {
@@ -157,7 +157,7 @@ suite('LagGauge', () => {
     await gauge.refresh();
     assert.deepEqual(
       gauge.metrics().map(({ samples }) => samples.length),
-      [1, 0, 0, 0, 0],
+      [1, 0, 0, 0, 0, 0],
     );
   });
 });

@@ -1,0 +1,59 @@
+/** Finds the timestamp of a consumer's oldest unread record. The record is read again only if it may be another. */
+import { lru } from '../../base/lru.ts';
+import { ONE_RUN } from '../../coordinator/coordinator.ts';
+import { readBatchesFrom } from '../../read/cursor.ts';
+import { Halt } from '../../read/halt.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import type { Feed } from '../../stream/feed/feed.ts';
+import { SMALLEST_READ } from '../../stream/range-read.ts';
+import type { ConsumerOffset } from '../../tracking/consumers.ts';
+
+const KNOWN_MAX = 10_000;
+
+/** Resolves with `undefined` if no record follows the consumer's offset. */
+export type UnreadTime = (consumer: ConsumerOffset) => Promise<number | undefined>;
+
+/**
+ * `end` is the offset or position up to which the lags were counted. Appends leave `end - lag` as it is, and the
+ * removal of an unread record raises it, so it tells whether a known timestamp still holds.
+ */
+export class UnreadTimes {
+  readonly #context: StreamContext;
+  readonly #known = lru<string, number>(KNOWN_MAX);
+
+  constructor(context: StreamContext) {
+    this.#context = context;
+  }
+
+  inStream({ streamId, name }: StreamDescription, end: number): UnreadTime {
+    const { coordinator, shared, tail } = this.#context;
+    const target = { streamId, name, readBytes: SMALLEST_READ.readBytes };
+    return async ({ offset, lag }) => {
+      // A truncation puts other records at the same offsets. A shared store has none, which saves it a query.
+      const stored = shared ? undefined : await coordinator.findRuns(streamId, 0, ONE_RUN);
+      const history = `${stored?.epoch} ${tail.unflushed.truncations(streamId, Infinity).count}`;
+      return this.#remembered(`${streamId} ${history} ${offset} ${end - lag}`, async () => {
+        const { firstOffset, epoch } = stored ?? (await coordinator.findRuns(streamId, 0, ONE_RUN));
+        const start = { offset: Math.max(offset + 1, firstOffset), firstOffset, epoch, exact: false };
+        for await (const batch of readBatchesFrom(this.#context, target, start, { limit: 1, reuse: true }, new Halt()))
+          return batch.timestamp(0);
+        return undefined;
+      });
+    };
+  }
+
+  inFeed(feed: Feed, end: number): UnreadTime {
+    return ({ offset, lag }) =>
+      this.#remembered(`${feed.target.streamId} ${offset} ${end - lag}`, async () => {
+        for await (const { timestamp } of feed.read({ from: offset + 1, limit: 1 })) return timestamp;
+        return undefined;
+      });
+  }
+
+  async #remembered(key: string, read: () => Promise<number | undefined>): Promise<number | undefined> {
+    const timestamp = this.#known.get(key) ?? (await read());
+    if (timestamp !== undefined) this.#known.set(key, timestamp);
+    return timestamp;
+  }
+}

@@ -1,0 +1,72 @@
+/** The age of each consumer's oldest unread record, and what finding it costs. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Store } from '../../../src/index.ts';
+import { RecordBatch } from '../../../src/record/record-batch.ts';
+import { numbered, openStore, StoreFolder } from '../../support/test-store.ts';
+import { leaveWaiting } from '../../support/waiting-records.ts';
+
+const DAY = 86_400_000;
+const aged = (...days: number[]) => days.map((age) => ({ value: 'v', key: 'k', timestamp: Date.now() - age * DAY }));
+
+async function daysIn(store: Store): Promise<Record<string, number>> {
+  const consumers = await store.lagGauge.list();
+  return Object.fromEntries(consumers.map((each) => [each.reference, Math.round(each.oldestUnreadAge! / DAY)]));
+}
+
+test('the age follows offsets, trims and truncations, in the writer and in a reader', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  const feed = await store.feed('f', { prefix: 's' });
+  const [stream, cut] = [await store.stream('s'), await store.stream('cut')];
+  for (const each of [stream, cut]) await each.appendMany(aged(9, 8, 7, 6, -5));
+  await store.flush();
+  const offsets = { slow: 0, early: 3, done: 4 };
+  for (const [name, offset] of Object.entries(offsets)) await stream.storeOffset(name, offset, { durable: true });
+  await feed.storeOffset('fed', 1, { durable: true });
+  await cut.storeOffset('cut', 1, { durable: true });
+  assert.deepEqual(await daysIn(store), { slow: 8, early: 0, done: 0, fed: 7, cut: 7 });
+  await stream.trim(3);
+  await stream.appendMany(aged(2));
+  await cut.truncate({ after: 1 });
+  await cut.appendMany(aged(1));
+  const expected = { slow: 6, early: 0, done: 2, fed: 6, cut: 1 };
+  assert.deepEqual(await daysIn(store), expected);
+  assert.deepEqual(await daysIn(await folder.open({ readOnly: true })), expected);
+  await store.flush();
+  assert.deepEqual(await daysIn(store), expected);
+});
+
+test('a record that key compaction has removed is not unread, and neither is one that waits', async (t) => {
+  const store = await openStore(t, { compaction: false });
+  const [table, jobs] = [await store.stream('table', { cleanup: 'compact' }), await store.stream('jobs')];
+  for (const each of [table, jobs]) await each.appendMany(aged(9, 8, 7));
+  await table.storeOffset('reader', 0);
+  await leaveWaiting(jobs);
+  assert.deepEqual(await daysIn(store), { reader: 8, deliver: 0 });
+  await store.flush();
+  await store.compact({ force: true });
+  await jobs.appendMany(aged(3));
+  assert.deepEqual(await daysIn(store), { reader: 7, deliver: 3 });
+});
+
+test('a survey reads a record only for the consumer that has moved, also beside ten times as many', async (t) => {
+  for (const streams of [10, 100]) {
+    const store = await openStore(t);
+    await Promise.all(
+      numbered(streams, 's').map(async (name) => {
+        const stream = await store.stream(name);
+        await stream.appendMany(aged(3, 2, 1));
+        await stream.storeOffset('c', 0);
+      }),
+    );
+    await store.flush();
+    await store.lagGauge.list();
+    await (await store.stream('s0')).storeOffset('c', 1);
+    await (await store.stream('s1')).append('more');
+    const { mock } = t.mock.method(RecordBatch.prototype, 'timestamp');
+    await store.lagGauge.list();
+    assert.equal(mock.callCount(), 1);
+    mock.restore();
+  }
+});
