@@ -31,7 +31,7 @@ export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './st
 export type { ConsumerError, ConsumerOffset } from './tracking/consumers.ts';
 export type { Stream } from './stream/stream.ts';
 export type { StreamInfo } from './read/stream-info.ts';
-export type { LastIdOptions, Published, PublishedInput, Publisher } from './tracking/publisher.ts';
+export type { LastIdOptions, Published, PublishedInput, PublishedLines, Publisher } from './tracking/publisher.ts';
 export type { OpenStreamOptions, StreamOptions } from './stream/stream-options.ts';
 export type { Feed } from './stream/feed/feed.ts';
 export type { FeedBatch } from './stream/feed/feed-batch.ts';

@@ -82,6 +82,15 @@ export function piecesOf(chunk: Uint8Array | string): Iterable<PackedValues> {
   return pieces(bytesOf(chunk));
 }
 
+/** 0 for what is no chunk. */
+export function lineCount(chunk: unknown): number {
+  try {
+    return pieces(bytesOf(chunk)).reduce((count, lines) => count + lines.length, 0);
+  } catch {
+    return 0;
+  }
+}
+
 function* pieces(bytes: Buffer): Generator<PackedValues, void> {
   for (let rest = bytes; rest.length > 0;) {
     const lines = firstLines(rest);

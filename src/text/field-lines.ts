@@ -1,7 +1,6 @@
-/** The lines of an `appendLines` whose keys or timestamps are fields of the lines. */
+/** Stages the lines of an `appendLines` that has a publisher, or whose keys or timestamps are fields of the lines. */
 import { piecesOf } from '../append/line-group.ts';
 import type { StagedRecords } from '../append/staged-records.ts';
-import { required } from '../base/assert.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { TIMESTAMP_UNITS } from './event-time.ts';
@@ -89,7 +88,7 @@ function readersOf(settings: Settings): Readers {
   let readers = recent.get(name);
   if (readers === undefined) {
     const options: ReaderOptions = { ...settings, format: 'lines', names: PARAMETER_NAMES, warn: () => undefined };
-    readers = { reader: required(lineReader(options), 'fields need a reader'), kernel: KernelReader.of(options) };
+    readers = { reader: lineReader(options) ?? ((value) => ({ value })), kernel: KernelReader.of(options) };
     if (recent.size === RECENT_MAX) recent.clear();
     recent.set(name, readers);
   }
