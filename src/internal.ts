@@ -12,9 +12,10 @@ export { newestTimestampOf } from './stream/newest-timestamp.ts';
 export { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ } from './stream/range-read.ts';
 export type { RecordCursor } from './record/record-cursor.ts';
 
-// Where a reading starts, and its time filter.
+// Where a reading starts, and its filter.
 export type { ReadStart, StartWatch } from './stream/read-target.ts';
-export { hasTimeFilter, type TimeOptions } from './read/time-filter.ts';
+export type { FilterOptions } from './read/read-options.ts';
+export { hasFilter } from './read/time-filter.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
 export { PackedValues } from './record/packed-values.ts';

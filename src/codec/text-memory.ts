@@ -25,6 +25,7 @@ export class TextMemory {
   readonly commonHeaders: Buffer = this.#bytes('common_headers');
   readonly names: Buffer = this.#bytes('names');
   readonly nameEnds: Uint32Array = this.#view(Uint32Array, 'name_ends');
+  readonly paths: Uint32Array = this.#view(Uint32Array, 'paths');
   readonly initials: Buffer = this.#bytes('initials');
   readonly nameHashes: Buffer = this.#bytes('name_hashes');
   /** Whoever fills the memory counts this up, so that the one before can tell. */

@@ -3,6 +3,7 @@ import { checkFunction, checkSignal, flag, invalid, isPlainObject, shown } from 
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { nearestName } from '../errors/spelling.ts';
+import { ContentFilter, type ContentOptions } from '../text/content-filter.ts';
 import { type TimeInput, timestampOf, toTimestamp } from '../units/values.ts';
 
 /** Where reading starts. */
@@ -30,7 +31,7 @@ export type ReadFrom =
 export type ReadTo = number;
 
 /** How a stream is read. */
-export interface ReadOptions {
+export interface ReadOptions extends ContentOptions {
   /** Default `first`, and `last` with `reverse`. */
   readonly from?: ReadFrom;
   /**
@@ -94,11 +95,13 @@ export interface BatchReadOptions extends ReadOptions {
   readonly reuse?: boolean;
 }
 
+export const FILTER_OPTIONS = ['since', 'until', 'key', 'where'] as const;
+export type FilterOptions = Pick<ReadOptions, (typeof FILTER_OPTIONS)[number]>;
+
 export const READ_OPTIONS: ReadonlySet<string> = new Set([
   'from',
   'to',
-  'since',
-  'until',
+  ...FILTER_OPTIONS,
   'reverse',
   'limit',
   'follow',
@@ -141,9 +144,14 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
   if (options.to !== undefined) checkTo(options.to, options.reverse);
+  checkFilter(options);
+  if (typeof from === 'object') checkFromNames(from);
+}
+
+export function checkFilter(options: FilterOptions): void {
   if (options.since !== undefined) timestampOf(options.since, 'since');
   if (options.until !== undefined) timestampOf(options.until, 'until');
-  if (typeof from === 'object') checkFromNames(from);
+  ContentFilter.of(options);
 }
 
 /** Whether a forward reading goes on behind removed records. */

@@ -1,13 +1,13 @@
-/** The options `since` and `until` of one reading: which records it wants, and what it has spent on the others. */
+/** The options `since`, `until`, `key` and `where` of one reading: which records it wants, and what it has spent on the others. */
 import type { TimeRange } from '../record/frame-times.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
+import type { RecordContent } from '../record/record-walk.ts';
+import { ContentFilter } from '../text/content-filter.ts';
 import { timestampOf } from '../units/values.ts';
-import type { ReadOptions } from './read-options.ts';
+import type { FilterOptions } from './read-options.ts';
 
-export type TimeOptions = Pick<ReadOptions, 'since' | 'until'>;
-
-export function hasTimeFilter({ since, until }: TimeOptions): boolean {
-  return since !== undefined || until !== undefined;
+export function hasFilter({ since, until, key, where }: FilterOptions): boolean {
+  return since !== undefined || until !== undefined || key !== undefined || where !== undefined;
 }
 
 export class TimeFilter {
@@ -17,19 +17,22 @@ export class TimeFilter {
   sought: number = Infinity;
   /** Bytes that were decoded and dropped, and a charge for each look at time bounds. */
   passedBytes: number = 0;
+  readonly #content: ContentFilter | undefined;
 
-  constructor(since: number, until: number) {
+  constructor(since: number, until: number, content?: ContentFilter) {
+    this.#content = content;
     this.since = since;
     this.until = until;
   }
 
   /** `undefined` for a reading without a filter. */
-  static of(options: TimeOptions): TimeFilter | undefined {
-    if (!hasTimeFilter(options)) return undefined;
+  static of(options: FilterOptions): TimeFilter | undefined {
+    if (!hasFilter(options)) return undefined;
     const { since, until } = options;
     return new TimeFilter(
       since === undefined ? -Infinity : timestampOf(since),
       until === undefined ? Infinity : timestampOf(until),
+      ContentFilter.of(options),
     );
   }
 
@@ -45,9 +48,15 @@ export class TimeFilter {
     return (first <= lastTimestamp && first < this.until) || lastTimestamp >= this.sought;
   }
 
+  /** For a record that is in no batch. */
+  admits(view: DataView, record: RecordContent): boolean {
+    return this.includes(record.timestamp) && this.#content?.includes(view, record) !== false;
+  }
+
   /** The matching records of a forward batch. */
   apply(batch: RecordBatch): RecordBatch {
-    const matches = batch.between(this.since, this.until);
+    const timely = batch.between(this.since, this.until);
+    const matches = this.#content?.apply(timely) ?? timely;
     if (matches !== batch) this.passedBytes += batch.frameBytes * (1 - matches.length / batch.length);
     return matches;
   }

@@ -221,13 +221,18 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
   between(since: number, until: number): RecordBatch {
+    const times = this.#index.fields.timestamps.subarray(this.#start, this.#start + this.length);
+    return this.filter((index) => (times[index] as number) >= since && (times[index] as number) < until);
+  }
+
+  /** @internal The same for any test, which is asked once about each record, in order. */
+  filter(isWanted: (index: number) => boolean): RecordBatch {
+    let leading = 0;
+    while (leading < this.length && isWanted(leading)) leading += 1;
+    if (leading === this.length) return this;
+    const rows = Array.from({ length: leading }, (_, index) => this.#start + index);
+    for (let index = leading + 1; index < this.length; index += 1) if (isWanted(index)) rows.push(this.#start + index);
     const { view, memory, start, fields: all, hasHeaders } = this.#index;
-    const rows: number[] = [];
-    for (let row = this.#start; row < this.#start + this.length; row += 1) {
-      const timestamp = all.timestamps[row] as number;
-      if (timestamp >= since && timestamp < until) rows.push(row);
-    }
-    if (rows.length === this.length) return this;
     // Other followers may share the index.
     const { fields, first } = takeRows(rows.length, this.frameBytes);
     for (const name of Object.keys(all) as (keyof typeof all)[]) {

@@ -100,10 +100,10 @@ function resume(
   options: BatchReadOptions,
   halt: Halt,
 ): Steps<RecordBatch> {
-  const { since, until, signal, limit, follow, reuse, onCaughtUp } = options;
+  const { since, until, key, where, signal, limit, follow, reuse, onCaughtUp } = options;
   const onTrimmed = skipsTrimmed(options) ? 'skip' : 'error';
   const skipped = telling(context, stream, reference, options);
-  const resuming = { since, until, signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
+  const resuming = { since, until, key, where, signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
   const reached = (nextOffset: number): void => stream.reached(nextOffset);
   const { streamId, name, givesUp } = stream;
   const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);

@@ -12,7 +12,7 @@ export type ValueReader<T> = (json: Buffer, start: number, end: number) => T | s
 
 const DOT = 0x2e;
 /** Each level scans its part of the line again. */
-const LEVELS_MAX = 16;
+export const LEVELS_MAX = 16;
 
 export class JsonField<T> {
   readonly #path: Buffer;

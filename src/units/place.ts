@@ -1,6 +1,8 @@
 /** Where a read begins and ends, as options and queries give it. Errors are as in `quantities.ts`. */
+import { systemClock } from '../base/clock.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { readDate } from './dates.ts';
+import { readDuration } from './quantities.ts';
 
 export interface Place {
   readonly from: 'first' | 'last' | 'next' | number | Time;
@@ -21,6 +23,8 @@ const HELP = 'use first, last, next, an offset such as 42, or @ and a time such 
 const WHOLE = /^\d+$/;
 /** Fewer milliseconds are of 1973 or earlier: somebody has a number of seconds in hand, or a year. */
 const SECONDS_BELOW = 1e11;
+/** Numbers that each have a unit, or the beginning of an ISO duration. Hardly any date looks so. */
+const DURATION = /^\s*(p\d|pt\d|([\d.,]+\s*[a-z]+\s*)+$)/i;
 const DATE_IN_DIGITS = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/;
 
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
@@ -47,6 +51,16 @@ export function readTime(text: string, mended: string = text): Time {
       ? 'use milliseconds, or a date such as @2026-01-31'
       : `for a date, write @${year}-${month}-${day}T${hours}:${minutes}:${seconds}Z`;
   throw invalid(`it would be ${new Date(timestamp).toISOString()}: ${fix}`);
+}
+
+/** As `readTime`, or a duration such as `1h`, which stands for the time so long ago. */
+export function readBound(text: string, mended: string = text): Time {
+  try {
+    return readTime(text, mended);
+  } catch (error) {
+    if (!DURATION.test(text)) throw error;
+    return { timestamp: systemClock.now() - readDuration(text, 0) };
+  }
 }
 
 /** The text that `readTime` reads as `timestamp`. */

@@ -112,9 +112,9 @@ test('every way to read takes the filter, and what is no time is refused', async
   const code = 'ERR_MILLRACE_INVALID_ARGUMENT';
   for (const name of ['since', 'until']) {
     for (const time of [null, '2026-01-01', NaN, new Date(NaN), 1n, { timestamp: 1 }]) {
-      assert.throws(() => stream.read({ [name]: time }), { code, message: new RegExp(`^${name} must`) });
+      for (const source of [stream, feed])
+        assert.throws(() => source.read({ [name]: time }), { code, message: new RegExp(`^${name} must`) });
     }
-    assert.throws(() => feed.read({ [name]: 1 }), { code, message: /cannot be read by time/ });
   }
 });
 

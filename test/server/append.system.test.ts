@@ -153,6 +153,20 @@ suite('publishers', () => {
     assert.deepEqual(none.json(), { reference: 'other', lastPublishingId: null });
   });
 
+  test('plain lines with fields are stored once when a retry overlaps', async (t) => {
+    const client = await served(t);
+    const send = (firstId: number, body: string) =>
+      client.ask('POST', `${CREATE}&format=lines&keyField=n`, {
+        headers: { ...headers, 'millrace-publishing-id': firstId },
+        body,
+      });
+    await send(0, '{"n":0}\n\n{"n":1}\n');
+    const retry = await send(1, '{"n":1}\n{"n":2}');
+    const ranges = [{ firstOffset: 2, records: 1 }];
+    assert.deepEqual(retry.json(), { records: 1, duplicates: 1, ranges, nextPublishingId: 3 });
+    assert.deepEqual(await values(client), ['{"n":0}', '{"n":1}', '{"n":2}']);
+  });
+
   test('one record at a time, the answer of a duplicate names the offset of the latest', async (t) => {
     const client = await served(t);
     const one = { ...headers, ...BYTES };

@@ -13,8 +13,9 @@ after(() => host.end());
 const offsetsIn = (text: string): unknown[] => linesOf(text).map(({ offset }) => offset);
 const ofDay = (day: number) => ({ value: '1', timestamp: Date.UTC(2026, 0, day) });
 
-test('pages and events hold the records of the times, and feeds refuse them', async (t) => {
+test('pages and events hold the records of the times, also of feeds', async (t) => {
   const client = await served(t);
+  await client.store.feed('f', { prefix: 's' });
   await (await client.store.stream('s')).appendMany([20, 10, 30, 15, 5, 12, 30].map(ofDay));
   const filter = 'since=2026-01-10T01:00:00+01:00&until=@2026-01-20';
   for (const [query, ...expected] of [
@@ -28,12 +29,14 @@ test('pages and events hold the records of the times, and feeds refuse them', as
   const events = async (headers = {}) =>
     (await client.get(`${PATH}/follow?${filter}&to=7`, headers)).text.match(/(?<="offset":)\d/g);
   assert.deepEqual([await events(), await events({ 'last-event-id': '3' })], [['1', '3', '5'], ['5']]);
-  await client.store.feed('f', { prefix: 's' });
+  assert.deepEqual(offsetsIn((await client.get(`/v1/feeds/f/records?${filter}`)).text), [1, 3, 5]);
+  const followed = await client.get(`/v1/feeds/f/follow?${filter}&to=7`);
+  assert.deepEqual(followed.text.match(/(?<="position":)\d/g), ['1', '3', '5']);
   for (const path of [
     `${PATH}/records?since=`,
     `${PATH}/follow?until=last`,
-    '/v1/feeds/f/records?since=0',
-    '/v1/feeds/f/follow?until=0',
+    '/v1/feeds/f/records?since=1y',
+    '/v1/feeds/f/follow?since=1h&until=2h',
   ]) {
     const { status, code } = await client.get(path);
     assert.deepEqual([status, code], [400, 'ERR_MILLRACE_BAD_REQUEST'], path);
@@ -42,6 +45,7 @@ test('pages and events hold the records of the times, and feeds refuse them', as
 
 test('read and export filter, and warn of times as places, with and without a server', async (t) => {
   const client = await served(t);
+  await client.store.feed('f', { prefix: 's' });
   const stream = await client.store.stream('s');
   for (const days of [
     [10, 20, 30],
@@ -56,6 +60,7 @@ test('read and export filter, and warn of times as places, with and without a se
     for (const [command, rest, offsets] of [
       ['read', 's --reverse', [4, 1]],
       ['read', 's --follow --limit 2', [1, 4]],
+      ['read', '--feed f', [1, 4]],
       ['export', '--prefix s', [1, 4]],
     ] as const) {
       const { stdout, stderr } = await run(command, `${rest} ${filter}`);
@@ -64,7 +69,6 @@ test('read and export filter, and warn of times as places, with and without a se
     for (const command of ['read', 'export']) {
       assert.match((await run(command, 's --from @2026-01-20 --to @2026-01-21')).stderr, /--until/);
     }
-    assert.match((await run('read', `--feed f ${filter}`)).stderr, /cannot be read by time/);
     assert.equal((await run('read', 's --since 1700000000')).code, 2);
   }
 });

@@ -318,7 +318,7 @@ test('errors and warnings speak of feeds and positions', async (t) => {
       .commit(),
     /feeds/,
   );
-  assert.throws(() => feed.read({ from: { timestamp: 0 } as never }), /cannot be read by time/);
+  assert.throws(() => feed.read({ from: { timestamp: 0 } as never }), /use since and until/);
   const reader = await folder.open({ readOnly: true });
   const other = await reader.feed('f');
   await store.deleteFeed('f');

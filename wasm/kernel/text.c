@@ -1,6 +1,7 @@
 /*
- * Lines of JSON or CSV to staged records, and records to lines of JSON. Nothing here makes an error or a warning: each
- * function stops in front of what it is not sure of, and the code in src/text and src/products takes that.
+ * Lines of JSON or CSV to staged records, records to lines of JSON, and the fields that reads filter by. Nothing here
+ * makes an error or a warning: each function stops in front of what it is not sure of, and the code in src/text and
+ * src/products takes that.
  */
 #include "text/memory.h"
 
@@ -16,6 +17,7 @@
 
 #include "text/format.h"
 #include "text/snappy.h"
+#include "text/where.h"
 
 /* The line behind the row that begins at `line`. */
 static u32 after_row(u32 line, u32 is_open) { return settings.form == CSV ? after_csv_row(line, is_open) : line + 1; }

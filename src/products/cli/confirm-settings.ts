@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { count, counted, duration, size } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { Cleanup, ReadFrom, StreamConfig, StreamInfo, StreamRecord } from '../../index.ts';
-import { lossOf, type TimeOptions } from '../../internal.ts';
+import { lossOf, type FilterOptions } from '../../internal.ts';
 import { COMPACTION_OPTIONS } from '../../limits/compaction-options.ts';
 import { MIB } from '../../limits/limits.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
@@ -22,7 +22,11 @@ type SeenRecord = Omit<StreamRecord, 'epoch'>;
 
 /** Reads the stream, wherever it is. */
 export type ReadRecords = (
-  options: TimeOptions & { readonly from: ReadFrom; readonly limit: number; readonly reverse?: boolean },
+  options: Pick<FilterOptions, 'since' | 'until'> & {
+    readonly from: ReadFrom;
+    readonly limit: number;
+    readonly reverse?: boolean;
+  },
 ) => AsyncIterable<SeenRecord>;
 
 /** What one setting would remove. */

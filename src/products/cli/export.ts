@@ -16,9 +16,16 @@ import { objectsOption } from './place.ts';
 import { checkRange } from './range-checks.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
+import {
+  type FilterFlags,
+  filterOptionsOf,
+  keyOption,
+  sinceOption,
+  untilOption,
+  whereOption,
+} from './filter-options.ts';
 
-interface ExportOptions extends StoreOptions, TimeFlags {
+interface ExportOptions extends StoreOptions, FilterFlags {
   readonly prefix?: string;
   readonly format?: 'ndjson' | 'parquet';
   readonly output?: string;
@@ -49,6 +56,8 @@ export function exportCommand(): Command {
     .option('--to <offset>', 'end before this offset', parseTo)
     .addOption(sinceOption())
     .addOption(untilOption())
+    .addOption(keyOption())
+    .addOption(whereOption())
     .addOption(objectsOption())
     .option('--json', 'print notes, errors and the summary of --output as JSON')
     .addHelpText(
@@ -72,7 +81,7 @@ function selectionOf(stream: string | undefined, options: ExportOptions): Select
     throw usageError('specify either a stream or --prefix');
   }
   if (prefix?.endsWith('*') === true) throw usageError('--prefix is not a pattern: leave out the * at its end');
-  const range = { from: from?.from ?? 'first', ...(to && { to: to.to }), ...timeOptionsOf(options) };
+  const range = { from: from?.from ?? 'first', ...(to && { to: to.to }), ...filterOptionsOf(options) };
   return { name, isPrefix: stream === undefined, range };
 }
 

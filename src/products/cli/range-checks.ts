@@ -1,9 +1,9 @@
 /** Bounds of a read that are in the wrong order. Equal ones are an empty range. */
 import type { End, Place } from '../../units/place.ts';
 import { usageError } from '../command/usage.ts';
-import type { TimeFlags } from './time-options.ts';
+import type { FilterFlags } from './filter-options.ts';
 
-interface RangeOptions extends TimeFlags {
+interface RangeOptions extends FilterFlags {
   readonly from?: Place;
   readonly to?: End;
   readonly reverse?: true;

@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.ts';
 import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { End, Place } from '../../units/place.ts';
+import { type FilterFlags, filterOptionsOf } from './filter-options.ts';
 import { printRaw, warn } from './output.ts';
 import { checkRange } from './range-checks.ts';
 import { existingFeed } from './store-access.ts';
@@ -12,7 +13,7 @@ import { accessStore, type StoreLocation } from './store-location.ts';
 /** A feed can have a gap behind every record. */
 const WARNING_INTERVAL = 60_000;
 
-interface ReadFeedOptions extends StoreOptions {
+interface ReadFeedOptions extends StoreOptions, FilterFlags {
   readonly from?: Place;
   readonly to?: End;
   readonly limit?: number;
@@ -39,9 +40,16 @@ export async function readFeed(
   const store = await accessStore(location, 'read', options);
   try {
     const feed = await existingFeed(store, name, until);
-    for await (const { text } of feed.lines({ from, to, limit, json, skipped, ...(until && { followUntil: until }) })) {
-      await printRaw(text);
-    }
+    const request = {
+      from,
+      to,
+      limit,
+      json,
+      skipped,
+      ...filterOptionsOf(options),
+      ...(until && { followUntil: until }),
+    };
+    for await (const { text } of feed.lines(request)) await printRaw(text);
   } catch (error) {
     // Ctrl-C is how following ends.
     if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;

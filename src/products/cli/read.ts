@@ -1,6 +1,5 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
-import { usageError } from '../command/usage.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { End, Place } from '../../units/place.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
@@ -13,9 +12,16 @@ import { readFeed } from './read-feed.ts';
 import { existingStream, type StreamAccess } from './store-access.ts';
 import type { StoreOptions } from './store-command.ts';
 import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { sinceOption, type TimeFlags, timeOptionsOf, untilOption } from './time-options.ts';
+import {
+  type FilterFlags,
+  filterOptionsOf,
+  keyOption,
+  sinceOption,
+  untilOption,
+  whereOption,
+} from './filter-options.ts';
 
-interface ReadCommandOptions extends StoreOptions, TimeFlags {
+interface ReadCommandOptions extends StoreOptions, FilterFlags {
   readonly from?: Place;
   readonly to?: End;
   readonly reverse?: true;
@@ -43,6 +49,8 @@ export function readCommand(): Command {
     .option('--to <offset>', 'stop before this offset; to stop at a time, use --until', parseTo)
     .addOption(sinceOption())
     .addOption(untilOption())
+    .addOption(keyOption())
+    .addOption(whereOption())
     .addOption(
       new Option(
         '--reverse',
@@ -71,16 +79,13 @@ export function readCommand(): Command {
       examples(
         'millrace read ./data access --limit 10',
         'millrace read ./data access --last 20 --follow',
-        'millrace read ./data events --since 2026-01-31T12:00:00Z --json',
+        'millrace read ./data events --since 1h --where user.id=7 --json',
         'millrace read ./data events --since 2026-01-31 --until 2026-02-01',
         'millrace read ./data --feed orders --json',
         'millrace read http://127.0.0.1:6455 events --from next --follow',
       ),
     )
     .action((store: StoreLocation, stream: string, options: ReadCommandOptions) => {
-      if (options.feed === true && (options.since ?? options.until) !== undefined) {
-        throw usageError('a feed cannot be read by time: use --since and --until on one of its streams');
-      }
       const run = (until?: AbortSignal): Promise<void> =>
         (options.feed === true ? readFeed : read)(store, stream, options, until);
       return options.follow === true ? interruptible(run) : run();
@@ -107,7 +112,7 @@ async function read(
       reverse,
       json,
       ...(end && { to: end.to }),
-      ...timeOptionsOf(options),
+      ...filterOptionsOf(options),
       ...(limit !== undefined && { limit }),
       ...(until && { followUntil: until }),
     };
@@ -120,11 +125,11 @@ async function read(
   }
 }
 
-/** Counts records, because key compaction and time filters leave gaps in the offsets. */
-async function startOfLast(stream: StreamAccess, limit: number, times: TimeFlags): Promise<Place['from']> {
+/** Counts records, because key compaction and filters leave gaps in the offsets. */
+async function startOfLast(stream: StreamAccess, limit: number, flags: FilterFlags): Promise<Place['from']> {
   if (limit === 0) return 'next';
   let found = 0;
-  for await (const { offset } of stream.read({ from: 'last', reverse: true, limit, ...timeOptionsOf(times) })) {
+  for await (const { offset } of stream.read({ from: 'last', reverse: true, limit, ...filterOptionsOf(flags) })) {
     found += 1;
     if (found === limit) return offset;
   }

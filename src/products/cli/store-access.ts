@@ -14,7 +14,7 @@ import type {
   StreamOptions,
   StreamRecord,
 } from '../../index.ts';
-import { isInFeed, type OffsetChanges, type StagedRecords, type TimeOptions, unlessGone } from '../../internal.ts';
+import { isInFeed, type OffsetChanges, type StagedRecords, type FilterOptions, unlessGone } from '../../internal.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import type { ReadRecords } from './confirm-settings.ts';
@@ -67,15 +67,16 @@ export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, P
   lines(request: FeedLinesRequest): AsyncIterable<Lines>;
 }
 
-export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse' | 'since' | 'until'> {
+export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse'> {
   readonly from: 'first' | 'next' | number;
 }
 
 export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
-export type RecordRange = Pick<LinesRequest, 'from' | 'to' | 'since' | 'until'>;
+export type RecordRange = Pick<LinesRequest, 'from' | 'to' | keyof FilterOptions>;
 
-export interface LinesRequest extends TimeOptions {
+export interface LinesRequest extends FilterOptions {
   readonly from: ReadFrom;
+  readonly key?: string;
   readonly to?: number;
   readonly reverse?: boolean;
   readonly limit?: number;

@@ -59,6 +59,11 @@ export class Exchange {
     return this.#query.get(name) ?? undefined;
   }
 
+  /** Of a parameter that may be repeated. */
+  queryAll(name: string): string[] {
+    return this.#query.getAll(name);
+  }
+
   /** Throws 400 for anything but a whole number within the bounds. */
   queryNumber(name: string, fallback: number, from: number, to: number): number {
     const text = this.query(name);

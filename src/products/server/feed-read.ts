@@ -1,6 +1,7 @@
 /** `GET /v1/feeds/{feed}/records`: a range of a feed as lines. */
 import { quote } from '../../errors/quote.ts';
 import type { Feed, FeedReadFrom } from '../../index.ts';
+import type { FilterOptions } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
 import { feedOf } from './context.ts';
@@ -9,9 +10,9 @@ import { checkedFeedToken } from './feed-history.ts';
 import { tokenOf } from './history.ts';
 import { Page, type PageSource } from './page.ts';
 import { badRequest } from './problem.ts';
-import { consumerOf, pageLimitOf, sendPage } from './read.ts';
+import { consumerOf, filterOf, pageLimitOf, sendPage, usualStart } from './read.ts';
 
-export interface FeedRange {
+export interface FeedRange extends FilterOptions {
   readonly from: FeedReadFrom;
   readonly to: number;
   readonly onTrimmed: 'error' | 'skip';
@@ -23,22 +24,26 @@ export interface Gap {
   readonly to: number;
 }
 
+type GivesUp = (position: number, passedBytes: number) => boolean;
+
 export async function readFeedRange(exchange: Exchange): Promise<void> {
   const feed = await feedOf(exchange.context.store, exchange.parameter('feed'));
   const range = feedRangeOf(exchange, 'first');
   await checkedFeedToken(exchange, feed, tokenOf(exchange), range.from);
-  const source = new FeedSource(exchange, feed, range);
-  await sendPage(exchange, new Page(source, pageLimitOf(exchange)), () => source.headers());
+  const source = new FeedSource(exchange, feed, range, (position, bytes) => page.givesUp('from', position, bytes));
+  const page: Page = new Page(source, pageLimitOf(exchange));
+  await sendPage(exchange, page, () => source.headers());
 }
 
-/** What the query says of the range: `from` or `consumer`, `to` and `onTrimmed`. */
+/** What the query says of the range: `from` or `consumer`, `to`, `onTrimmed` and the filter. */
 export function feedRangeOf(exchange: Exchange, fallback: 'first' | 'next'): FeedRange {
   const to = exchange.queryNumber('to', Infinity, 0, Number.MAX_SAFE_INTEGER);
   const onTrimmed = exchange.queryChoice('onTrimmed', 'skip', ['error', 'skip']);
-  const from = consumerOf(exchange) ?? exchange.query('from') ?? fallback;
-  if (typeof from === 'object' || from === 'first' || from === 'next') return { from, to, onTrimmed };
+  const range = { ...filterOf(exchange), to, onTrimmed };
+  const from = consumerOf(exchange) ?? exchange.query('from') ?? usualStart(range, fallback);
+  if (typeof from === 'object' || from === 'first' || from === 'next') return { ...range, from };
   if (!/^\d/.test(from)) throw badRequest(400, `from of a feed must be first, next or a position, got ${quote(from)}`);
-  return { from: exchange.queryNumber('from', 0, 0, Number.MAX_SAFE_INTEGER), to, onTrimmed };
+  return { ...range, from: exchange.queryNumber('from', 0, 0, Number.MAX_SAFE_INTEGER) };
 }
 
 class FeedSource implements PageSource {
@@ -47,12 +52,14 @@ class FeedSource implements PageSource {
   readonly #exchange: Exchange;
   readonly #feed: Feed;
   readonly #range: FeedRange;
+  readonly #givesUp: GivesUp;
   /** Whether the page ends before a gap that its header has not named. Other clients count on a full page. */
   readonly #endsEarly: boolean;
   /** From the first to the last position that the page has skipped. */
   #skipped: Gap | undefined;
 
-  constructor(exchange: Exchange, feed: Feed, range: FeedRange) {
+  constructor(exchange: Exchange, feed: Feed, range: FeedRange, givesUp: GivesUp) {
+    this.#givesUp = givesUp;
     this.#exchange = exchange;
     this.#feed = feed;
     this.#range = range;
@@ -65,7 +72,8 @@ class FeedSource implements PageSource {
     const skipped = (from: number, to: number): void => void gaps.push({ from, to });
     // One record beyond the page is read too. The gap in front of it belongs to the next page.
     let left = pageLimitOf(this.#exchange);
-    for await (const group of groupsOf(this.#feed.readBatches({ ...this.#range, limit, skipped, signal }))) {
+    const batches = this.#feed.readBatchesFor(undefined, { ...this.#range, limit, skipped, signal }, this.#givesUp);
+    for await (const group of groupsOf(batches)) {
       const passed = takeGaps(gaps, group[Math.min(left, group.length) - 1]?.position ?? 0);
       if (passed.length > 0 && this.#endsEarly && response.headersSent) return;
       this.#note(passed);

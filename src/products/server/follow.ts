@@ -32,7 +32,7 @@ export async function follow(exchange: Exchange): Promise<void> {
   const token = tokenOf(exchange) ?? (hasTokens ? NO_HISTORY : undefined);
   const lastId = String(headers['last-event-id'] ?? '');
   const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
-  if (asked.until !== undefined) position.passesLaterRecords();
+  if ((asked.until ?? asked.key ?? asked.where) !== undefined) position.passesLaterRecords();
   try {
     if (stopping.aborted) {
       if (isEventSource(exchange)) await findStart(exchange, position);

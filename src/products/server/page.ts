@@ -1,10 +1,12 @@
 /** One response of a range read. A header tells whether more records follow, so its beginning is read ahead. */
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
-import { hasTimeFilter, rangeOf, type StartWatch } from '../../internal.ts';
+import { hasFilter, rangeOf, type StartWatch } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 
 /** Reading ahead stops after this much text, or this many stored bytes. */
 const AHEAD_BYTES: number = MIB;
+/** A filtered page ends once it has spent this much on records that do not match. */
+const PASSED_BYTES_MAX: number = 64 * MIB;
 /** Records that are turned into text at once. */
 const RECORDS_AT_ONCE = 1_024;
 
@@ -31,6 +33,8 @@ export interface PageSource {
 }
 
 export class Page {
+  /** The query parameter with which the next page goes on, if this one has given up. */
+  next: string | undefined;
   readonly #source: PageSource;
   readonly #limit: number;
   readonly #texts: AsyncGenerator<Text>;
@@ -71,10 +75,12 @@ export class Page {
     return !this.#isLast;
   }
 
-  /** Asked by a source that wants to leave the rest to the next page. Returns whether it may. */
-  endEarly(): boolean {
-    this.#hasMore ||= !this.#isLast;
-    return !this.#isLast;
+  /** Asked by a filtered source that has come to `place`. Returns whether it is to leave the rest to the next page. */
+  givesUp(parameter: 'from' | 'before', place: number, passedBytes: number): boolean {
+    if (passedBytes < PASSED_BYTES_MAX || this.#isLast) return false;
+    this.next = `${parameter}=${place}`;
+    this.#hasMore = true;
+    return true;
   }
 
   async writeTo(write: (text: Text) => Promise<void>): Promise<void> {
@@ -119,7 +125,7 @@ export function streamSource(
           first: batch.firstOffset,
           length: batch.length,
           // Few matches may lie in many frames, which have a bound of their own.
-          bytes: hasTimeFilter(options) ? 0 : batch.frameBytes,
+          bytes: hasFilter(options) ? 0 : batch.frameBytes,
           *texts(count) {
             for (const part of partsOf(batch.first(count))) yield linesOf(part);
           },

@@ -1,11 +1,14 @@
 /** Reads of a stream's records: a range as lines, and one as it is. */
 import { isUtf8 } from 'node:buffer';
-import type { ReadFrom, ReadOptions, RecordBatch } from '../../index.ts';
-import type { ReadStart } from '../../internal.ts';
-import { KIB, MIB } from '../../limits/limits.ts';
+import { messageOf } from '../../base/any-error.ts';
+import { quote } from '../../errors/quote.ts';
+import type { ReadFrom, ReadOptions, RecordBatch, Where } from '../../index.ts';
+import type { FilterOptions, ReadStart } from '../../internal.ts';
+import { KIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
+import { readWhere } from '../../text/where-text.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
-import { readEnd, readPlace, readTime } from '../../units/place.ts';
+import { readBound, readEnd, readPlace } from '../../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
@@ -18,8 +21,6 @@ import { placeOf } from './query-time.ts';
 const LINES_MEDIA_TYPE = 'application/x-ndjson';
 /** Records of an answer unless the request says otherwise. */
 const LIMIT_DEFAULT = 1_000;
-/** A page with a time filter ends once it has spent this much on records that do not match. */
-const PASSED_BYTES_MAX: number = 64 * MIB;
 /** The most that is shown of a key or value whose beginning alone was asked for. */
 const PREVIEW_BYTES_MAX: number = 64 * KIB;
 
@@ -49,17 +50,10 @@ export async function readRange(exchange: Exchange): Promise<void> {
   const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
   const started = (start: ReadStart): void => history?.checkStart(start);
-  let next: string | undefined;
-  const givesUp = (offset: number, passedBytes: number): boolean => {
-    if (passedBytes < PASSED_BYTES_MAX || !page.endEarly()) return false;
-    next = `${options.reverse === true ? 'before' : 'from'}=${offset}`;
-    return true;
-  };
-  const page = new Page(streamSource(stream, { ...options, skipped }, { started, givesUp }, linesOf), limit);
-  await sendPage(exchange, page, () => {
-    if (next !== undefined) exchange.response.setHeader('millrace-next', next);
-    return gap && skippedHeader(gap);
-  });
+  const givesUp = (offset: number, passedBytes: number): boolean =>
+    page.givesUp(options.reverse === true ? 'before' : 'from', offset, passedBytes);
+  const page: Page = new Page(streamSource(stream, { ...options, skipped }, { started, givesUp }, linesOf), limit);
+  await sendPage(exchange, page, () => gap && skippedHeader(gap));
 }
 
 function skippedHeader([from, to]: readonly [number, number]): Record<string, string> {
@@ -78,6 +72,7 @@ export async function sendPage(
 ): Promise<void> {
   try {
     const hasMore = await page.readAhead();
+    if (page.next !== undefined) exchange.response.setHeader('millrace-next', page.next);
     if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': String(hasMore), ...headers?.() })) return;
     await page.writeTo((text) => exchange.write(text));
   } finally {
@@ -112,14 +107,32 @@ export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptio
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
   const start = consumer ?? placeOf(exchange, 'from', readPlace)?.from;
   const end = placeOf(exchange, 'to', readEnd);
-  const [since, until] = [placeOf(exchange, 'since', readTime), placeOf(exchange, 'until', readTime)];
+  const filter = filterOf(exchange);
+  return { from: start ?? usualStart(filter, fallback), ...(end && { to: end.to }), ...filter, onTrimmed };
+}
+
+/** Whoever follows with a time filter wants the stored records of that time too. */
+export function usualStart<From>({ since, until }: FilterOptions, fallback: From): From | 'first' {
+  return fallback === 'next' && (since ?? until) !== undefined ? 'first' : fallback;
+}
+
+/** What the query says of the records to select. */
+export function filterOf(exchange: Exchange): FilterOptions {
+  const since = placeOf(exchange, 'since', readBound);
+  const until = placeOf(exchange, 'until', readBound);
   if (since !== undefined && until !== undefined && since.timestamp > until.timestamp) {
     throw badRequest(400, 'since must not be after until: swap them');
   }
-  const filter = { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
-  // Whoever follows with a filter wants the stored records of that time too.
-  const usual = fallback === 'next' && (since ?? until) !== undefined ? 'first' : fallback;
-  return { from: start ?? usual, ...(end && { to: end.to }), ...filter, onTrimmed };
+  const times = { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
+  return { ...times, key: exchange.query('key'), where: exchange.queryAll('where').reduce(withCondition, undefined) };
+}
+
+function withCondition(before: Where | undefined, text: string): Where | undefined {
+  try {
+    return readWhere(text, before);
+  } catch (error) {
+    throw badRequest(400, `where cannot be ${quote(text)}: ${messageOf(error)}`);
+  }
 }
 
 /** The start that the query gives by `consumer`. */

@@ -26,8 +26,7 @@ const STREAM = '/v1/streams/{stream}';
 const CONSUMER = `${STREAM}/consumers/{consumer}`;
 const FEED = '/v1/feeds/{feed}';
 const FEED_CONSUMER = `${FEED}/consumers/{consumer}`;
-const FEED_RANGE = ['from', 'to', 'consumer', 'onTrimmed', 'limit'];
-const PLACE = ['from', 'to', 'since', 'until', 'consumer', 'onTrimmed', 'limit'];
+const PLACE = ['from', 'to', 'since', 'until', 'key', 'where', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const HISTORY = [HISTORY_HEADER];
 const FIELDS = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
@@ -101,8 +100,8 @@ export const ROUTES: readonly Route[] = [
   taking(HISTORY, guarded('getFeed', 'GET', FEED, getFeed)),
   checking(guarded('putFeed', 'PUT', FEED, putFeed)),
   guarded('deleteFeed', 'DELETE', FEED, deleteFeed),
-  taking(HISTORY, guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, FEED_RANGE)),
-  taking(HISTORY, guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, FEED_RANGE)),
+  taking(HISTORY, guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, PLACE)),
+  taking(HISTORY, guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, PLACE)),
   guarded('listFeedConsumers', 'GET', `${FEED}/consumers`, listConsumers),
   guarded('patchFeedConsumers', 'PATCH', `${FEED}/consumers`, patchConsumers),
   checking(guarded('getFeedConsumer', 'GET', FEED_CONSUMER, getConsumer)),

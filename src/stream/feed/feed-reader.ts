@@ -9,6 +9,7 @@ import { LostObjects } from '../../read/lost-objects.ts';
 import { isOutage } from '../../object/retry.ts';
 import { Patience } from '../../read/outages.ts';
 import { type Steps, stepsOf } from '../../read/steps.ts';
+import { TimeFilter } from '../../read/time-filter.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
 import { interruptAtEnd } from '../stream-reader.ts';
@@ -23,6 +24,8 @@ import { WindowSize } from './window-size.ts';
 
 /** What handing out a record costs besides its bytes, as `READ_COST`. */
 const RECORD_COST = 128;
+/** The same for planning a slot. */
+const SLOT_COST = 4;
 
 export interface ReadFeed extends ToldFeed {
   readonly index: FeedIndex;
@@ -33,22 +36,25 @@ export interface ReadFeed extends ToldFeed {
   storedPosition(reference: string): Promise<number | undefined>;
   /** Told that the reader is given records up to `nextPosition`. */
   reached(nextPosition: number): void;
+  /** Whether a filtered reading that has spent `passedBytes` on other records ends early, at `position`. */
+  readonly givesUp?: ((position: number, passedBytes: number) => boolean) | undefined;
 }
 
 /** Each window that it yields is a batch, which the reader must take before it asks for the next. */
 export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
   const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
   const missed = MissedRecords.of(context, feed, options);
+  const settings = { from, to, limit, follow, onCaughtUp, signal, filter: TimeFilter.of(options) };
   const read = (halt: Halt): Steps<FeedWindow> =>
-    stepsOf(new FeedCursor(context, feed, { from, to, limit, follow, onCaughtUp, signal }, halt, missed).batches());
+    stepsOf(new FeedCursor(context, feed, settings, halt, missed).batches());
   // The cursor applies the limit, because a batch may end early.
   return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
 }
 
 type Optional = 'onCaughtUp' | 'signal';
-type Settings = Required<Omit<FeedReadOptions, Optional | 'onTrimmed' | 'skipped'>> & {
+type Settings = Required<Pick<FeedReadOptions, 'from' | 'to' | 'limit' | 'follow'>> & {
   readonly [Name in Optional]: FeedReadOptions[Name];
-};
+} & { readonly filter: TimeFilter | undefined };
 
 class FeedCursor {
   readonly #context: StreamContext;
@@ -60,6 +66,9 @@ class FeedCursor {
   readonly #names = new Map<number, string>();
   #position = 0;
   #left: number;
+  /** Spent on records that the filter has passed over. */
+  #passedBytes = 0;
+  #hasGivenUp = false;
   /** Whether `onCaughtUp` was called since the last record or gap. */
   #hasToldCaughtUp = false;
   #watch: IndexWatch | undefined;
@@ -80,7 +89,7 @@ class FeedCursor {
     try {
       // After an outage, the end would lie behind the records that were committed meanwhile.
       this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
-      while (this.#left > 0 && this.#position < to) {
+      while (this.#left > 0 && this.#position < to && !this.#hasGivenUp) {
         const end = await this.#persist(() => this.#lookForEnd());
         const hasMore = this.#position < end;
         if (hasMore) yield* this.#serveWindow(end);
@@ -103,7 +112,7 @@ class FeedCursor {
     const window = await this.#load(feedEnd);
     const { plan, held } = window;
     let records = 0;
-    await loopShare.pause(READ_COST + 4 * plan.slots);
+    await loopShare.pause(READ_COST + SLOT_COST * plan.slots);
     while (window.slot < held.end && (await this.#persist(() => window.prepare(this.#left)))) {
       this.#feed.reached(plan.nextPosition);
       this.#hasToldCaughtUp = false;
@@ -121,8 +130,16 @@ class FeedCursor {
     this.#missed?.leave(window.slot);
     this.#position = plan.positionOf(window.slot);
     window.release();
-    if (this.#position < Math.min(feedEnd, this.#settings.to) || this.#halt.isSet) return;
+    if (this.#halt.isSet) return;
+    if (this.#position < Math.min(feedEnd, this.#settings.to) && !this.#givesUp(window)) return;
     if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
+  }
+
+  #givesUp({ plan, held }: FeedWindow): boolean {
+    if (this.#settings.filter === undefined) return false;
+    this.#passedBytes += held.passedBytes + SLOT_COST * plan.slots;
+    this.#hasGivenUp = this.#feed.givesUp?.(this.#position, this.#passedBytes) === true;
+    return this.#hasGivenUp;
   }
 
   async #start(): Promise<number> {
@@ -151,7 +168,7 @@ class FeedCursor {
           window = undefined;
           const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
           const entries = await plan.fill(this.#feed.index, this.#check);
-          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits), feedEnd);
+          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits, this.#settings.filter), feedEnd);
           await window.load(this.#names, this.#check);
           const isLast = (): boolean => window?.satisfies(this.#left, this.#settings.to) === true;
           await this.#missed?.enter(new WindowLosses(plan, entries), this.#position, isLast);

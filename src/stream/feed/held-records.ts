@@ -9,6 +9,7 @@ import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../../base/buffer-over.ts';
 import { copyShort } from '../../base/bytes.ts';
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
+import type { TimeFilter } from '../../read/time-filter.ts';
 import { ABSENT } from '../../record/frame-format.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../../record/header-format.ts';
 import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
@@ -53,6 +54,9 @@ export class HeldRecords {
   /** Slots from here on are left to the next window. */
   end: number;
   bytes: number = 0;
+  /** What the records that the filter has left out would have taken. */
+  passedBytes: number = 0;
+  readonly filter: TimeFilter | undefined;
   #count = 0;
   readonly #limits: WindowLimits;
   readonly #addresses: Uint32Array;
@@ -64,7 +68,8 @@ export class HeldRecords {
   #copies: Slab = NO_SLAB;
   #copiesLeft = 0;
 
-  constructor(slots: number, limits: WindowLimits) {
+  constructor(slots: number, limits: WindowLimits, filter?: TimeFilter) {
+    this.filter = filter;
     this.end = slots;
     this.#limits = limits;
     this.#addresses = new Uint32Array(slots);
@@ -79,6 +84,10 @@ export class HeldRecords {
     // After a flush, segments repeat what memory had. Counted twice, records would take more slabs than have addresses.
     if (this.#addresses[slot] !== 0) return;
     const bytes = contentBytes(place);
+    if (this.filter?.admits(source, place) === false) {
+      this.passedBytes += ROW.content + bytes;
+      return;
+    }
     const at = this.#allocate(slot, ROW.content + bytes);
     const slab = this.#slab(slot);
     slab.setFloat64(at + ROW.offset, offset, true);

@@ -1,10 +1,10 @@
 /** How a feed is read, and what a reader gets. */
 import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { checkFollow, checkFromSpelling } from '../../read/read-options.ts';
-import { hasTimeFilter } from '../../read/time-filter.ts';
+import { checkFilter, checkFollow, checkFromSpelling, FILTER_OPTIONS } from '../../read/read-options.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
-import { toTimestamp } from '../../units/values.ts';
+import type { ContentOptions } from '../../text/content-filter.ts';
+import { type TimeInput, toTimestamp } from '../../units/values.ts';
 
 /** A record as it is read from a feed. */
 export interface FeedRecord extends StreamRecord {
@@ -29,11 +29,15 @@ export type FeedReadFrom =
     };
 
 /** How a feed is read. */
-export interface FeedReadOptions {
+export interface FeedReadOptions extends ContentOptions {
   /** Default `first`. */
   readonly from?: FeedReadFrom;
   /** End before this position. Default none. */
   readonly to?: number;
+  /** Only records with this timestamp or a later one. `limit` counts the records that match. Default no bound. */
+  readonly since?: TimeInput;
+  /** Only records with an earlier timestamp than this. It does not end a reading with `follow`. Default no bound. */
+  readonly until?: TimeInput;
   /** Stop after this many records. Default unlimited. */
   readonly limit?: number;
   /**
@@ -64,6 +68,7 @@ export interface FeedReadOptions {
 export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
   'from',
   'to',
+  ...FILTER_OPTIONS,
   'limit',
   'follow',
   'onCaughtUp',
@@ -75,14 +80,11 @@ const FROM_NAMES: ReadonlySet<string> = new Set(['reference']);
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
 export function checkFeedReadOptions(options: FeedReadOptions): void {
-  if (hasTimeFilter(Object(options) as object)) {
-    throw invalid('a feed cannot be read by time: use since and until on one of its streams');
-  }
   checkOptionNames(options, FEED_READ_OPTIONS, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };
   for (const place of [from, options.to]) {
     if (typeof place === 'object' && place !== null && ('timestamp' in place || toTimestamp(place) !== place)) {
-      throw invalid('a feed cannot be read by time: use positions, or read one of its streams');
+      throw invalid('from and to of a feed must not be times: use since and until');
     }
   }
   const isReference = typeof from === 'object' && from !== null && 'reference' in from;
@@ -95,6 +97,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
     if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
   }
   checkFollow(options);
+  checkFilter(options);
   checkSignal(options.signal);
   const { onTrimmed = 'skip' } = options;
   if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");

@@ -36,7 +36,7 @@ export class WindowSize {
     if (plan.nextPosition < this.#failedBelow || (plan.isShort && slot === plan.slots)) return;
     this.#spacing = Math.max(1, records === 0 ? GROWTH * slot : slot / records);
     this.#bytes = Math.min(WINDOW_BYTES_MAX, GROWTH * this.#bytes);
-    const fitting = (FILL * this.#bytes * held.end) / Math.max(1, held.bytes);
+    const fitting = (FILL * this.#bytes * held.end) / Math.max(1, held.bytes + held.passedBytes);
     this.#slots = Math.max(1, Math.min(SLOTS_MAX, fitting, slot * (slot < held.end ? 2 : GROWTH)));
   }
 

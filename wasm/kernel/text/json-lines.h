@@ -32,10 +32,13 @@ INLINE i32 matched_bytes(const Member *member, const u8 *path, u32 length) {
   return bytes <= length && (bytes == length || path[bytes] == '.') && is_same(name, path, bytes) ? (i32)bytes : -1;
 }
 
-/* Finds the field in a line with `count` members. In each object the longest name counts, and the last of equals. */
-static int find_field(i32 count, const u8 *path, u32 length, Member *found) {
+/*
+ * Finds the field in a line with `count` members. In each object the longest name counts, and the last of equals. Returns
+ * 1 if it is there, 0 if it is missing, and -1 if it lies too deep or among too many members to tell.
+ */
+static i32 find_field(i32 count, const u8 *path, u32 length, Member *found) {
   const Member *members = outer;
-  for (u32 level = 0, is_object = 1; level < LEVELS_MAX; level++, members = inner) {
+  for (u32 level = 0, is_object = 1; level < LEVELS_MAX && count >= 0; level++, members = inner) {
     i32 matched = -1;
     if (is_object) {
       for (const Member *member = members; member < members + count; member++) {
@@ -52,7 +55,7 @@ static int find_field(i32 count, const u8 *path, u32 length, Member *found) {
     is_object = *found->value == '{';
     count = members_of(found->value, found->value_end, inner);
   }
-  return 0;
+  return -1;
 }
 
 /* Returns 0 unless it is a string, a boolean, or an integer in digits other than -0. */
@@ -66,13 +69,13 @@ static u8 *put_key(u8 *out, const u8 *at, const u8 *end) {
 static u32 read_fields(const u8 *at, const u8 *end, i32 count) {
   Member field;
   if (settings.time >= 0) {
-    if (!find_field(count, time_path, settings.time, &field)) return UNSURE;
+    if (find_field(count, time_path, settings.time, &field) <= 0) return UNSURE;
     u32 quotes = *field.value == '"';
     if (!take_time(field.value + quotes, field.value_end - quotes)) return UNSURE;
   }
   u8 *key = begin_record(0);
   if (settings.key < 0) return end_with_value(key, -1, at, end);
-  u8 *out = find_field(count, key_path, settings.key, &field) ? put_key(key, field.value, field.value_end) : 0;
+  u8 *out = find_field(count, key_path, settings.key, &field) > 0 ? put_key(key, field.value, field.value_end) : 0;
   return out ? end_with_value(out, out - key, at, end) : UNSURE;
 }
 

@@ -46,15 +46,17 @@ AREA(i32, key_lengths, ROWS)
 AREA(i32, value_starts, ROWS)
 AREA(i32, value_lengths, ROWS)
 AREA(i32, header_counts, ROWS)
-/* What `classify` has found. */
+/* What `classify` or `judge` has found. */
 AREA(u8, value_kinds, ROWS)
 AREA(u8, key_path, PATH_BYTES)
 AREA(u8, time_path, PATH_BYTES)
 /* The headers that every record gets, as they lie in a key field. */
 AREA(u8, common_headers, NAMES_BYTES)
-/* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. */
+/* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. See also `where.h`. */
 AREA(u8, names, NAMES_BYTES)
 AREA(u32, name_ends, COLUMNS)
+/* For each field of a `where`, and behind the last: which of the names is its path. The first is always 0. */
+AREA(u32, paths, COLUMNS)
 /* By `initial_of`: whether a cell that begins so may be blank, or the name of a column. */
 AREA(u8, initials, INITIALS)
 /* By the hash of `is_proof`: whether a name has it. */

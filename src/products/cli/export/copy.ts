@@ -1,7 +1,7 @@
 /** Takes the selected records through an encoder to the output. */
 import { counted } from '../../command/text.ts';
 import type { StreamInfo } from '../../../index.ts';
-import { hasTimeFilter } from '../../../internal.ts';
+import { hasFilter } from '../../../internal.ts';
 import { startProgress } from '../progress.ts';
 import { existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
 import type { Write } from './output-file.ts';
@@ -60,7 +60,7 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
 
 /** Known only for one whole stream. */
 async function totalBytes(store: StoreAccess, { name, isPrefix, range }: Selection): Promise<number | undefined> {
-  if (isPrefix || range.from !== 'first' || range.to !== undefined || hasTimeFilter(range)) return undefined;
+  if (isPrefix || range.from !== 'first' || range.to !== undefined || hasFilter(range)) return undefined;
   return (await (await existingStream(store, name)).info()).userBytes;
 }
 

@@ -111,6 +111,10 @@ test('lines wait for a truncation that was called before them', async (t) => {
   const stream = await (await openStore(t)).stream('s');
   const publisher = stream.publisher('p');
   await publisher.appendLines(0, 'a\nb');
-  await Promise.all([stream.truncate({ after: -1 }), publisher.appendLines(0, 'c\nd'), publisher.appendLines(1, 'd\ne')]);
+  await Promise.all([
+    stream.truncate({ after: -1 }),
+    publisher.appendLines(0, 'c\nd'),
+    publisher.appendLines(1, 'd\ne'),
+  ]);
   assert.deepEqual(await texts(stream.read()), ['c', 'd', 'e']);
 });

@@ -1,0 +1,196 @@
+/** The options `key` and `where` of a read. They are judged on stored bytes, so only the records that match are parsed. */
+import { isUtf8 } from 'node:buffer';
+import { type TextMemory, textMemory } from '../codec/text-memory.ts';
+import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
+import { quote } from '../errors/quote.ts';
+import { ABSENT } from '../record/frame-format.ts';
+import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../record/header-format.ts';
+import type { RecordBatch } from '../record/record-batch.ts';
+import { keyBytes } from '../record/record-input.ts';
+import type { RecordContent } from '../record/record-walk.ts';
+import { JsonField, LEVELS_MAX } from './json-field.ts';
+import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, scanJson } from './json-scanner.ts';
+import { inRows } from './kernel-writer.ts';
+
+/** What a field is compared with. */
+export type FieldValue = string | number | boolean | null;
+
+/** By the path of a field, as for `keyField`: its value, or a list of the values that it may have. */
+export type Where = Readonly<Record<string, FieldValue | readonly FieldValue[]>>;
+
+/** Which records a read returns, by their content. `limit` counts the records that match. */
+export interface ContentOptions {
+  /** Only records with this key, tombstones too; with `null`, only those without a key. Default all. */
+  readonly key?: string | Uint8Array | null | undefined;
+  /**
+   * Only records whose value is a JSON object with these fields, such as `{ city: ['Oslo', 'Bern'], 'user.id': 7 }`.
+   * They are compared as by `===` after `JSON.parse`, and a missing field equals nothing. Default all.
+   */
+  readonly where?: Where | undefined;
+}
+
+/** As in `where.h`. */
+const VERDICT = { unsure: 0, differs: 1, matches: 2 } as const;
+const FIELDS_MAX = 64;
+/** The kernel goes through a list value by value, so a `Set` is faster for a longer one. */
+const KERNEL_NAMES_MAX = 256;
+
+type Condition = readonly [path: string, values: readonly FieldValue[]];
+
+export class ContentFilter {
+  readonly #key: Uint8Array | null | undefined;
+  readonly #where: FieldConditions | undefined;
+
+  private constructor({ key, where }: ContentOptions) {
+    const bytes = key === undefined ? undefined : keyBytes(key);
+    this.#key = bytes && Buffer.from(bytes);
+    this.#where = where === undefined ? undefined : new FieldConditions(conditionsOf(where));
+  }
+
+  /** `undefined` for a read with neither option. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
+  static of(options: ContentOptions): ContentFilter | undefined {
+    return options.key === undefined && options.where === undefined ? undefined : new ContentFilter(options);
+  }
+
+  /** The matching records of a forward batch. */
+  apply(batch: RecordBatch): RecordBatch {
+    const keyed = this.#key === undefined ? batch : this.#withKey(batch);
+    return this.#where?.apply(keyed) ?? keyed;
+  }
+
+  /** For a record that is in no batch. */
+  includes(view: DataView, { contentAt, keyWord, valueBytes }: RecordContent): boolean {
+    const content = Buffer.from(
+      view.buffer,
+      view.byteOffset + contentAt,
+      keyFieldBytes(keyWord) + Math.max(0, valueBytes),
+    );
+    const hasKey =
+      headerCount(keyWord) > 0
+        ? this.#isKey(content, KEY_PREFIX_BYTES, innerKeyBytes(view, contentAt))
+        : this.#isKey(content, 0, keyWord === ABSENT ? -1 : keyWord);
+    return hasKey && (this.#where?.includes(content.subarray(keyFieldBytes(keyWord))) ?? true);
+  }
+
+  #withKey(batch: RecordBatch): RecordBatch {
+    const cursor = batch.cursor();
+    return batch.filter(() => cursor.next() && this.#isKey(cursor.bytes, cursor.keyAt, cursor.keyBytes));
+  }
+
+  /** A `length` of -1 stands for no key. */
+  #isKey(bytes: Buffer, at: number, length: number): boolean {
+    const key = this.#key;
+    if (key === undefined || key === null) return key === undefined || length < 0;
+    if (length !== key.length) return false;
+    // From the end, where keys with a common prefix differ. A call of `compare` costs more than most keys do.
+    for (let index = length - 1; index >= 0; index -= 1) if (bytes[at + index] !== key[index]) return false;
+    return true;
+  }
+}
+
+/** The kernel judges the usual values, and the scanner those that it is not sure of. */
+class FieldConditions {
+  readonly #fields: readonly JsonField<boolean>[];
+  /** By field: its path and its values, as `where.h` takes them. Absent if they are not for the kernel. */
+  readonly #names: readonly (readonly string[])[] | undefined;
+  /** While the memory has this count of fillings, the names are still in it. */
+  #filling = -1;
+
+  constructor(conditions: readonly Condition[]) {
+    this.#fields = conditions.map(([path, values]) => new JsonField(path, isOneOf(new Set(values))));
+    const names = conditions.map(([path, values]) => [
+      path,
+      ...values.map((value) => (typeof value === 'string' ? `"${value}"` : String(value))),
+    ]);
+    const all = names.flat();
+    const bytes = all.length <= KERNEL_NAMES_MAX ? Buffer.from(all.join('\n')) : undefined;
+    // The replacement character may stand for bytes that are not UTF-8, or for an unpaired surrogate.
+    if (bytes?.includes('\ufffd') === false && bytes.length <= (textMemory()?.names.length ?? -1)) this.#names = names;
+  }
+
+  apply(batch: RecordBatch): RecordBatch {
+    const verdicts = new Uint8Array(batch.length);
+    const judge = (memory: TextMemory, first: number, count: number): void => {
+      this.#judge(memory, count);
+      memory.valueKinds.copy(verdicts, first, 0, count);
+    };
+    if (this.#names !== undefined) inRows(batch, judge, () => undefined);
+    return batch.filter((index) => {
+      const verdict = verdicts[index];
+      return verdict === VERDICT.unsure ? this.#scan(batch.value(index)) : verdict === VERDICT.matches;
+    });
+  }
+
+  includes(value: Buffer): boolean {
+    const memory = this.#names && textMemory();
+    if (memory === undefined || value.length > memory.input.length) return this.#scan(value);
+    memory.input.set(value);
+    memory.valueStarts[0] = 0;
+    memory.valueLengths[0] = value.length;
+    this.#judge(memory, 1);
+    const verdict = memory.valueKinds[0];
+    return verdict === VERDICT.unsure ? this.#scan(value) : verdict === VERDICT.matches;
+  }
+
+  /** Judges the rows that are in the memory. */
+  #judge(memory: TextMemory, rows: number): void {
+    if (memory.fillings !== this.#filling) {
+      let count = 0;
+      let end = 0;
+      for (const [field, names] of this.#names?.entries() ?? []) {
+        for (const name of names) memory.nameEnds[count++] = end += memory.names.write(name, end);
+        memory.paths[field + 1] = count;
+      }
+      this.#filling = memory.fillings += 1;
+    }
+    memory.kernel.judge(rows, this.#fields.length);
+  }
+
+  #scan(value: Buffer | null): boolean {
+    if (value === null || value[afterSpace(value, 0)] !== OPEN_BRACE) return false;
+    // As a JSON view reads it.
+    const json = isUtf8(value) ? value : Buffer.from(value.toString());
+    const fields = this.#fields;
+    for (const field of fields) field.reset();
+    try {
+      scanJson(json, (nameStart, nameEnd, start, end) => {
+        for (const field of fields) field.see(json, nameStart, nameEnd, start, end);
+      });
+    } catch (error) {
+      if (error instanceof JsonProblem) return false;
+      throw error;
+    }
+    return fields.every((field) => field.valueIn(json, 1, () => false));
+  }
+}
+
+function isOneOf(values: ReadonlySet<unknown>): (json: Buffer, start: number, end: number) => boolean {
+  return (json, start, end) =>
+    json[start] !== OPEN_BRACE &&
+    json[start] !== OPEN_BRACKET &&
+    values.has(JSON.parse(json.toString('utf8', start, end)));
+}
+
+/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no `Where`. */
+export function conditionsOf(where: unknown): Condition[] {
+  if (!isPlainObject(where)) throw invalid(`where must be a plain object of fields and values, not ${shown(where)}`);
+  const entries: [string, unknown][] = Object.entries(where);
+  if (entries.length > FIELDS_MAX) throw invalid(`where must not have more than ${FIELDS_MAX} fields`);
+  return entries.map(([path, wanted]) => {
+    const field = `field ${quote(path)} of where`;
+    if (!path.isWellFormed()) throw invalid(`${field} must not contain an unpaired surrogate`);
+    if (path.split('.', LEVELS_MAX + 1).length > LEVELS_MAX)
+      throw invalid(`${field} must not be more than ${LEVELS_MAX} levels deep`);
+    const values = Array.from<unknown>(Array.isArray(wanted) ? wanted : [wanted]);
+    for (const value of values) {
+      if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)) continue;
+      const advice = isPlainObject(value)
+        ? ': only equality is tested, and an inner field has a path such as user.id'
+        : '';
+      throw invalid(
+        `${field} must be a string, a finite number, a boolean, null or a list of these, not ${shown(value)}${advice}`,
+      );
+    }
+    return [path, values as FieldValue[]];
+  });
+}
