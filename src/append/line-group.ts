@@ -113,7 +113,10 @@ function bytesOf(chunk: unknown): Buffer {
 function firstLines(bytes: Buffer): PackedValues {
   memory ??= lineMemory(1, PIECE_BYTES);
   const area = memory.inputs[0] as Buffer;
-  const piece = area.subarray(0, bytes.copy(area));
+  let length = bytes.copy(area);
+  // Otherwise a last line without its LF would be a piece of its own, which costs as much as a hundred lines.
+  if (length < area.length && area[length - 1] !== NEWLINE) area[length++] = NEWLINE;
+  const piece = area.subarray(0, length);
   const ranges = memory.cut(piece, false);
   if (ranges.length > 0) return new PackedValues(piece, ranges, memory);
   const end = lineEnd(bytes, piece.length);

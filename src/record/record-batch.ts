@@ -7,7 +7,7 @@ import { type TimeInput, timestampOf } from '../units/values.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { type IdBound, publishedBounds, publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
-import { type BatchMemory, RecordIndex, takeRows } from './record-index.ts';
+import { type BatchMemory, type RecordFields, RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
 import {
   headerCount,
@@ -222,25 +222,43 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
   between(since: number, until: number): RecordBatch {
     const times = this.#index.fields.timestamps.subarray(this.#start, this.#start + this.length);
-    return this.filter((index) => (times[index] as number) >= since && (times[index] as number) < until);
+    let leading = 0;
+    while (leading < times.length && (times[leading] as number) >= since && (times[leading] as number) < until) leading += 1;
+    if (leading === times.length) return this;
+    const indexes: number[] = [];
+    for (let index = 0; index < times.length; index += 1) {
+      if ((times[index] as number) >= since && (times[index] as number) < until) indexes.push(index);
+    }
+    return this.pick(indexes);
   }
 
-  /** @internal The same for any test, which is asked once about each record, in order. */
-  filter(isWanted: (index: number) => boolean): RecordBatch {
-    let leading = 0;
-    while (leading < this.length && isWanted(leading)) leading += 1;
-    if (leading === this.length) return this;
-    const rows = Array.from({ length: leading }, (_, index) => this.#start + index);
-    for (let index = leading + 1; index < this.length; index += 1) if (isWanted(index)) rows.push(this.#start + index);
+  /** @internal The records of a forward batch with these indexes, which ascend. It covers the same offsets. */
+  pick(indexes: readonly number[]): RecordBatch {
+    if (indexes.length === this.length) return this;
     const { view, memory, start, fields: all, hasHeaders } = this.#index;
     // Other followers may share the index.
-    const { fields, first } = takeRows(rows.length, this.frameBytes);
-    for (const name of Object.keys(all) as (keyof typeof all)[]) {
-      const [source, target] = [all[name], fields[name]];
-      for (const [index, row] of rows.entries()) target[first + index] = source[row] as number;
+    const { fields, first } = takeRows(indexes.length, this.frameBytes);
+    for (let index = 0; index < indexes.length; index += 1) {
+      const row = this.#start + (indexes[index] as number);
+      fields.positions[first + index] = all.positions[row] as number;
+      fields.offsets[first + index] = all.offsets[row] as number;
+      fields.timestamps[first + index] = all.timestamps[row] as number;
+      fields.epochs[first + index] = all.epochs[row] as number;
+      fields.headerBytes[first + index] = all.headerBytes[row] as number;
     }
-    const filtered = new RecordIndex(view, memory, start, fields, hasHeaders);
-    return new RecordBatch(filtered, first, rows.length, this.nextOffset);
+    const picked = new RecordIndex(view, memory, start, fields, hasHeaders);
+    return new RecordBatch(picked, first, indexes.length, this.nextOffset);
+  }
+
+  /** @internal The frames of a forward batch, and where its records lie in them, for a kernel. */
+  places(): { readonly bytes: Uint8Array } & Pick<RecordFields, 'positions' | 'headerBytes'> {
+    const { view, memory, start, fields } = this.#index;
+    const end = this.#start + this.length;
+    return {
+      bytes: new Uint8Array(memory, start, view.byteLength),
+      positions: fields.positions.subarray(this.#start, end),
+      headerBytes: fields.headerBytes.subarray(this.#start, end),
+    };
   }
 
   /** @internal The records of a forward batch, newest first. */

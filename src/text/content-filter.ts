@@ -10,7 +10,6 @@ import { keyBytes } from '../record/record-input.ts';
 import type { RecordContent } from '../record/record-walk.ts';
 import { JsonField, LEVELS_MAX } from './json-field.ts';
 import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, scanJson } from './json-scanner.ts';
-import { inRows } from './kernel-writer.ts';
 
 /** What a field is compared with. */
 export type FieldValue = string | number | boolean | null;
@@ -29,8 +28,9 @@ export interface ContentOptions {
   readonly where?: Where | undefined;
 }
 
-/** As in `where.h`. */
-const VERDICT = { unsure: 0, differs: 1, matches: 2 } as const;
+/** Verdicts of `where.h`. */
+const UNSURE = 0;
+const MATCHES = 2;
 const FIELDS_MAX = 64;
 /** The kernel goes through a list value by value, so a `Set` is faster for a longer one. */
 const KERNEL_NAMES_MAX = 256;
@@ -73,8 +73,10 @@ export class ContentFilter {
   }
 
   #withKey(batch: RecordBatch): RecordBatch {
-    const cursor = batch.cursor();
-    return batch.filter(() => cursor.next() && this.#isKey(cursor.bytes, cursor.keyAt, cursor.keyBytes));
+    const matches: number[] = [];
+    for (let cursor = batch.cursor(), index = 0; cursor.next(); index += 1)
+      if (this.#isKey(cursor.bytes, cursor.keyAt, cursor.keyBytes)) matches.push(index);
+    return batch.pick(matches);
   }
 
   /** A `length` of -1 stands for no key. */
@@ -109,41 +111,57 @@ class FieldConditions {
   }
 
   apply(batch: RecordBatch): RecordBatch {
-    const verdicts = new Uint8Array(batch.length);
-    const judge = (memory: TextMemory, first: number, count: number): void => {
-      this.#judge(memory, count);
-      memory.valueKinds.copy(verdicts, first, 0, count);
-    };
-    if (this.#names !== undefined) inRows(batch, judge, () => undefined);
-    return batch.filter((index) => {
+    const verdicts = this.#verdictsOf(batch);
+    const matches: number[] = [];
+    for (let index = 0; index < verdicts.length; index += 1) {
       const verdict = verdicts[index];
-      return verdict === VERDICT.unsure ? this.#scan(batch.value(index)) : verdict === VERDICT.matches;
-    });
+      if (verdict === MATCHES || (verdict === UNSURE && this.#scan(batch.value(index)))) matches.push(index);
+    }
+    return batch.pick(matches);
   }
 
   includes(value: Buffer): boolean {
-    const memory = this.#names && textMemory();
+    const memory = this.#prepared();
     if (memory === undefined || value.length > memory.input.length) return this.#scan(value);
-    memory.input.set(value);
-    memory.valueStarts[0] = 0;
-    memory.valueLengths[0] = value.length;
-    this.#judge(memory, 1);
-    const verdict = memory.valueKinds[0];
-    return verdict === VERDICT.unsure ? this.#scan(value) : verdict === VERDICT.matches;
+    const { input, kernel } = memory;
+    input.set(value);
+    const verdict = kernel.judge(input.byteOffset, input.byteOffset + value.length, this.#fields.length);
+    return verdict === UNSURE ? this.#scan(value) : verdict === MATCHES;
   }
 
-  /** Judges the rows that are in the memory. */
-  #judge(memory: TextMemory, rows: number): void {
-    if (memory.fillings !== this.#filling) {
-      let count = 0;
-      let end = 0;
-      for (const [field, names] of this.#names?.entries() ?? []) {
-        for (const name of names) memory.nameEnds[count++] = end += memory.names.write(name, end);
-        memory.paths[field + 1] = count;
-      }
-      this.#filling = memory.fillings += 1;
+  /** The kernel gets as many records at once as fit its rows and input. */
+  #verdictsOf(batch: RecordBatch): Uint8Array {
+    const verdicts = new Uint8Array(batch.length);
+    const memory = this.#prepared();
+    if (memory === undefined) return verdicts;
+    const { input, valueStarts, valueKinds, kernel } = memory;
+    const { bytes, positions, headerBytes } = batch.places();
+    for (let first = 0, end = 0; first < batch.length; first = Math.max(first + 1, end)) {
+      const start = positions[first] as number;
+      end = Math.min(batch.length, first + valueStarts.length);
+      while (end > first && (positions[end] ?? bytes.length) - start > input.length) end = (first + end) >>> 1;
+      if (end === first) continue;
+      input.set(bytes.subarray(start, positions[end]));
+      valueStarts.set(positions.subarray(first, end));
+      valueKinds.set(headerBytes.subarray(first, end));
+      kernel.judge_records(end - first, start, this.#fields.length);
+      valueKinds.copy(verdicts, first, 0, end - first);
     }
-    memory.kernel.judge(rows, this.#fields.length);
+    return verdicts;
+  }
+
+  /** The kernel's memory with the names in it; `undefined` if the scanner has to judge everything. */
+  #prepared(): TextMemory | undefined {
+    const memory = this.#names && textMemory();
+    if (memory === undefined || memory.fillings === this.#filling) return memory;
+    let count = 0;
+    let end = 0;
+    for (const [field, names] of this.#names?.entries() ?? []) {
+      for (const name of names) memory.nameEnds[count++] = end += memory.names.write(name, end);
+      memory.paths[field + 1] = count;
+    }
+    this.#filling = memory.fillings += 1;
+    return memory;
   }
 
   #scan(value: Buffer | null): boolean {

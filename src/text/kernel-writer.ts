@@ -56,7 +56,7 @@ export function valueKinds(batch: RecordBatch): Uint8Array {
  * Goes through the records in order. `loaded` is called with as many at once as fit the kernel's rows and input, and
  * `left` with the index of each record that does not.
  */
-export function inRows(
+function inRows(
   batch: RecordBatch,
   loaded: (memory: TextMemory, first: number, count: number) => void,
   left: (index: number) => void,

@@ -46,7 +46,7 @@ AREA(i32, key_lengths, ROWS)
 AREA(i32, value_starts, ROWS)
 AREA(i32, value_lengths, ROWS)
 AREA(i32, header_counts, ROWS)
-/* What `classify` or `judge` has found. */
+/* What `classify` or `judge_records` has found. */
 AREA(u8, value_kinds, ROWS)
 AREA(u8, key_path, PATH_BYTES)
 AREA(u8, time_path, PATH_BYTES)

@@ -65,7 +65,8 @@ static u32 compare_field(const u8 *at, const u8 *end, u32 field) {
   return DIFFERS;
 }
 
-INLINE u32 judge_value(u8 *at, u8 *end, u32 fields) {
+/* Judges the value from `at` to `end` by the first `fields` of `paths`. */
+EXPORT("judge") u32 judge(u8 *at, u8 *end, u32 fields) {
   for (u32 field = 0; field < fields; field++)
     if (!may_match(at, end, field)) return DIFFERS;
   while (at < end && is_space(*at)) at++;
@@ -83,10 +84,15 @@ INLINE u32 judge_value(u8 *at, u8 *end, u32 fields) {
   return MATCHES;
 }
 
-/* Notes in `value_kinds` for each of the first `count` rows whether its value has the first `fields` of `paths`. */
-EXPORT("judge") void judge(u32 count, u32 fields) {
+/*
+ * The same for `count` records of frames, from whose `start` on the input has been copied. `value_starts` has where each
+ * record begins. `value_kinds` has the bytes of its header, and gets the verdict.
+ */
+EXPORT("judge_records") void judge_records(u32 count, u32 start, u32 fields) {
   for (u32 row = 0; row < count; row++) {
-    u8 *at = input + value_starts[row];
-    value_kinds[row] = value_lengths[row] <= 0 ? DIFFERS : judge_value(at, at + value_lengths[row], fields);
+    u8 *record = input + (value_starts[row] - start);
+    i32 value_bytes = ((i32 *)record)[0], key_word = ((i32 *)record)[1];
+    u8 *at = record + value_kinds[row] + (key_word < 0 ? 0 : key_word & ((1 << HEADER_COUNT_SHIFT) - 1));
+    value_kinds[row] = value_bytes < 0 ? DIFFERS : judge(at, at + value_bytes, fields);
   }
 }
