@@ -237,7 +237,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
     if (indexes.length === this.length) return this;
     const { view, memory, start, fields: all, hasHeaders } = this.#index;
     // Other followers may share the index.
-    const { fields, first } = takeRows(indexes.length, this.frameBytes);
+    const { fields, first } = takeRows(indexes.length, 0);
     for (let index = 0; index < indexes.length; index += 1) {
       const row = this.#start + (indexes[index] as number);
       fields.positions[first + index] = all.positions[row] as number;
@@ -247,7 +247,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
       fields.headerBytes[first + index] = all.headerBytes[row] as number;
     }
     const picked = new RecordIndex(view, memory, start, fields, hasHeaders);
-    return new RecordBatch(picked, first, indexes.length, this.nextOffset);
+    return new RecordBatch(compacted(picked, first, indexes.length), first, indexes.length, this.nextOffset);
   }
 
   /** @internal The frames of a forward batch, and where its records lie in them, for a kernel. */
@@ -309,6 +309,31 @@ export class RecordBatch implements Iterable<StreamRecord> {
     if (Number.isInteger(index) && index >= 0 && index < this.length) return this.#start + index * this.#step;
     throw invalid(`there is no record ${shown(index)} in a batch of ${this.length}`);
   }
+}
+
+/**
+ * Moves records that are a small part of their frames to memory of their own, and rewrites their rows. Otherwise whoever
+ * keeps a filter's few matches would keep all that it has scanned.
+ */
+function compacted(records: RecordIndex, first: number, count: number): RecordIndex {
+  const { view, fields } = records;
+  const sizeOf = (row: number): number => {
+    const position = fields.positions[row] as number;
+    const contentBytes = keyFieldBytes(view.getUint32(position + 4, true)) + Math.max(0, view.getInt32(position, true));
+    return (fields.headerBytes[row] as number) + contentBytes;
+  };
+  let total = 0;
+  for (let row = first; row < first + count; row += 1) total += sizeOf(row);
+  if (4 * total > view.byteLength) return records;
+  const source = bufferOver(records.memory, records.start, view.byteLength);
+  const target = new Uint8Array(total);
+  for (let row = first, at = 0; row < first + count; row += 1) {
+    const position = fields.positions[row] as number;
+    const bytes = source.copy(target, at, position, position + sizeOf(row));
+    fields.positions[row] = at;
+    at += bytes;
+  }
+  return new RecordIndex(new DataView(target.buffer), target.buffer, 0, fields, records.hasHeaders);
 }
 
 function keyAt(records: RecordIndex, at: number): Buffer<ArrayBuffer> | null {

@@ -133,6 +133,17 @@ test('a read that finds nothing lets the event loop turn, and can be aborted', a
   }
 });
 
+test('a rare match does not keep the records around it in memory', async (t) => {
+  const { stream } = await opened(t);
+  const records = Array.from({ length: 2_000 }, (_, n) => ({ key: `k${n % 100}`, value: `{"n":${n % 100}}` }));
+  await stream.appendMany(records);
+  for (const filter of [{ key: 'k7' }, { where: { n: 7 } }]) {
+    const matches = await collect(stream.read(filter));
+    const keptBytes = new Set(matches.map(({ value }) => value!.buffer)).values().reduce((sum, { byteLength }) => sum + byteLength, 0);
+    assert.deepEqual([matches.length, keptBytes < 20 * 50], [20, true]);
+  }
+});
+
 test('a bad filter is refused when the read is made', async (t) => {
   const { stream, feed } = await opened(t);
   for (const source of [stream, feed])
