@@ -10,7 +10,8 @@ export interface FilterFlags {
   readonly since?: Time;
   readonly until?: Time;
   readonly key?: string;
-  readonly where?: Where;
+  /** After each `--where`, the conditions so far. */
+  readonly where?: readonly Where[];
 }
 
 export function sinceOption(): Option {
@@ -30,7 +31,7 @@ export function whereOption(): Option {
   const help =
     'only JSON objects with this value in a field, such as user.id=7; repeat it for more fields or for other values, ' +
     'or give a JSON object to tell 7 from "7"';
-  const parse = (text: string, before?: Where): Where => checked(() => readWhere(text, before));
+  const parse = (text: string, before: Where[] = []): Where[] => [...before, checked(() => readWhere(text, before.at(-1)))];
   return new Option('--where <field=value>', help).argParser(parse);
 }
 
@@ -39,7 +40,7 @@ export function filterOptionsOf({ since, until, key, where }: FilterFlags): Filt
     ...(since && { since: since.timestamp }),
     ...(until && { until: until.timestamp }),
     ...(key !== undefined && { key }),
-    ...(where && { where }),
+    ...(where && { where: where.at(-1) }),
   };
 }
 

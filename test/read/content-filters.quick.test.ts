@@ -139,7 +139,9 @@ test('a rare match does not keep the records around it in memory', async (t) => 
   await stream.appendMany(records);
   for (const filter of [{ key: 'k7' }, { where: { n: 7 } }]) {
     const matches = await collect(stream.read(filter));
-    const keptBytes = new Set(matches.map(({ value }) => value!.buffer)).values().reduce((sum, { byteLength }) => sum + byteLength, 0);
+    const keptBytes = new Set(matches.map(({ value }) => value!.buffer))
+      .values()
+      .reduce((sum, { byteLength }) => sum + byteLength, 0);
     assert.deepEqual([matches.length, keptBytes < 20 * 50], [20, true]);
   }
 });
