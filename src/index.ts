@@ -44,6 +44,7 @@ export type { AppendCondition } from './append/expected-offset.ts';
 export type { ContentOptions, FieldValue, Where } from './text/content-filter.ts';
 export type { LineFields } from './text/field-lines.ts';
 export type { AppendControl } from './stream/append-control.ts';
+export type { FilterOptions } from './read/read-filter.ts';
 export type { BatchReadOptions, ReadFrom, ReadOptions, ReadTo } from './read/read-options.ts';
 export { type JsonInput, TOMBSTONE } from './stream/json-input.ts';
 export type { JsonPublishedInput, JsonPublisher } from './stream/json-publisher.ts';

@@ -28,7 +28,7 @@ import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
 import { batchesOf, close, type Steps, wait } from './steps.ts';
 import type { StoredRange } from './stream-info.ts';
-import { TimeFilter } from './time-filter.ts';
+import { ReadFilter } from './read-filter.ts';
 import type { Watcher } from './watcher.ts';
 
 /** Bytes taken from the memtable or from segments at once. */
@@ -135,7 +135,7 @@ class Cursor {
   readonly #reverse: boolean;
   readonly #cutWatch: CutWatch;
   readonly #memory: BatchMemory | undefined;
-  readonly #filter: TimeFilter | undefined;
+  readonly #filter: ReadFilter | undefined;
   /** A filtered follower holds a batch back until it knows whether that is the last, and so is `caughtUp`. */
   readonly #holdsBack: boolean;
   #held: RecordBatch | undefined;
@@ -167,7 +167,7 @@ class Cursor {
     this.#halt = halt;
     this.#reverse = options.reverse === true;
     this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
-    this.#filter = TimeFilter.of(options);
+    this.#filter = ReadFilter.of(options);
     this.#holdsBack = this.#filter !== undefined && options.follow === true;
     this.#memory = (options.reuse === true || halt.reusesMemory) && !this.#holdsBack ? new BatchMemory() : undefined;
     this.#seek(this.#reverse ? undefined : start.timestamp);

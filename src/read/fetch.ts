@@ -35,7 +35,7 @@ import {
   wholeSpan,
 } from './plan.ts';
 import type { Soon } from './steps.ts';
-import type { TimeFilter } from './time-filter.ts';
+import type { ReadFilter } from './read-filter.ts';
 
 /** How far one reader of a bucket looks ahead. */
 export const WINDOW_RUNS = 32;
@@ -44,7 +44,7 @@ export const WINDOW_BYTES: number = 4 * MIB;
 export const FETCHES_MAX = 128;
 /** Once a backward scan has taken this much, its next read is under way while the last one is consumed. */
 const READ_AHEAD_FROM: number = 256 * KIB;
-/** What passing a run counts as in `TimeFilter.passedBytes`. */
+/** What passing a run counts as in `ReadFilter.passedBytes`. */
 const RUN_COST: number = KIB;
 const FOOTERS_MAX = 64;
 const KEY_HASHES_MAX = 4_096;
@@ -61,7 +61,7 @@ interface ScanOptions {
   /** The last chunk comes first. Each batch is still in forward order. */
   readonly reverse?: boolean;
   /** An empty batch marks how far the scan has passed over chunks. The records of other chunks are not filtered. */
-  readonly filter?: TimeFilter | undefined;
+  readonly filter?: ReadFilter | undefined;
   /** With it, each batch is valid until the next one is asked for. */
   readonly memory?: BatchMemory | undefined;
   /** Bytes of one read. Default a MiB. In reverse, reads grow from this size, by default from one chunk. */

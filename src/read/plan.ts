@@ -8,7 +8,7 @@ import type { StoredChunk } from '../segment/chunk-reader.ts';
 import { partition, type SegmentFooter } from '../segment/footer.ts';
 import { delayOf, type FooterRun } from '../segment/format.ts';
 import type { SegmentReader } from '../segment/reader.ts';
-import type { TimeFilter } from './time-filter.ts';
+import type { ReadFilter } from './read-filter.ts';
 
 /** A run up to this size is read whole, because its footer would cost more. In a bucket, that takes two requests. */
 const WHOLE_RUN_BYTES: Readonly<Record<Place, number>> = { directory: 32 * KIB, bucket: 512 * KIB };
@@ -37,7 +37,7 @@ export interface RunPart {
 export interface ScanPart extends RunPart {
   readonly reverse: boolean;
   /** Absent also where the filter includes all of the run's times. */
-  readonly filter: TimeFilter | undefined;
+  readonly filter: ReadFilter | undefined;
   /** Bytes of each read, and in reverse of the first one. */
   readonly readBytes: number;
 }
@@ -73,12 +73,12 @@ export function isStreamed({ run, from, to, reverse, filter, readBytes }: ScanPa
 }
 
 /** Whether the coordinator's word is enough to pass over the run. */
-export function isUnwanted(run: FoundRun, filter: TimeFilter | undefined): boolean {
+export function isUnwanted(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return run.records === 0 || filter?.needs(run) === false;
 }
 
 /** Whether a reader of a bucket takes the run as one without a filter would. */
-export function isUncut(run: FoundRun, filter: TimeFilter | undefined): boolean {
+export function isUncut(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return !isUnwanted(run, filter) && (filter?.covers(run) !== false || isSmall(run, 'bucket'));
 }
 
@@ -96,7 +96,7 @@ export interface WantedRecords {
   readonly from: number;
   readonly to: number;
   readonly limit: number;
-  readonly filter?: TimeFilter | undefined;
+  readonly filter?: ReadFilter | undefined;
 }
 
 /** Those of the runs, which are in the order of reading, that may be fetched before they are reached. */
@@ -233,7 +233,7 @@ export class ChunkIndex {
   }
 
   /** The footer has the run's latest time up to each chunk, and with the run's lateness that gives the earliest too. */
-  #isNeeded(index: number, filter: TimeFilter): boolean {
+  #isNeeded(index: number, filter: ReadFilter): boolean {
     const footer = this.#footer;
     const known = knownTimes.get(footer);
     const lastTimestamp = known?.[2 * index + 1] ?? NaN;

@@ -3,8 +3,8 @@ import { checkFunction, checkSignal, flag, invalid, isPlainObject, shown } from 
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { nearestName } from '../errors/spelling.ts';
-import { ContentFilter, type ContentOptions } from '../text/content-filter.ts';
 import { type TimeInput, timestampOf, toTimestamp } from '../units/values.ts';
+import { FILTER_OPTIONS, type FilterOptions, ReadFilter } from './read-filter.ts';
 
 /** Where reading starts. */
 export type ReadFrom =
@@ -31,7 +31,7 @@ export type ReadFrom =
 export type ReadTo = number;
 
 /** How a stream is read. */
-export interface ReadOptions extends ContentOptions {
+export interface ReadOptions extends FilterOptions {
   /** Default `first`, and `last` with `reverse`. */
   readonly from?: ReadFrom;
   /**
@@ -39,16 +39,6 @@ export interface ReadOptions extends ContentOptions {
    * reading waits until the stream gets there. To end at a time, use `until`. Default no end.
    */
   readonly to?: ReadTo;
-  /**
-   * Only records with this timestamp or a later one, wherever they lie between `from` and `to`. `limit` counts the
-   * records that match. Default no lower bound.
-   */
-  readonly since?: TimeInput;
-  /**
-   * Only records with an earlier timestamp than this; otherwise as `since`. It does not end a reading with `follow`,
-   * because such a record may still be appended. Default no upper bound.
-   */
-  readonly until?: TimeInput;
   /**
    * Read backwards, newest first, also inside a batch. Default false. `from` names the first record returned:
    * - `last` and `next`: the newest durable one. `first`: the oldest, and so the only one.
@@ -94,9 +84,6 @@ export interface BatchReadOptions extends ReadOptions {
    */
   readonly reuse?: boolean;
 }
-
-export const FILTER_OPTIONS = ['since', 'until', 'key', 'where'] as const;
-export type FilterOptions = Pick<ReadOptions, (typeof FILTER_OPTIONS)[number]>;
 
 export const READ_OPTIONS: ReadonlySet<string> = new Set([
   'from',
@@ -144,14 +131,8 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
   if (options.to !== undefined) checkTo(options.to, options.reverse);
-  checkFilter(options);
+  ReadFilter.of(options);
   if (typeof from === 'object') checkFromNames(from);
-}
-
-export function checkFilter(options: FilterOptions): void {
-  if (options.since !== undefined) timestampOf(options.since, 'since');
-  if (options.until !== undefined) timestampOf(options.until, 'until');
-  ContentFilter.of(options);
 }
 
 /** Whether a forward reading goes on behind removed records. */

@@ -313,8 +313,8 @@ export class RecordBatch implements Iterable<StreamRecord> {
 }
 
 /**
- * Moves records that are a small part of their frames to memory of their own, and rewrites their rows. Otherwise whoever
- * keeps a filter's few matches would keep all that it has scanned.
+ * Moves records that are a small part of their frames to memory of their own, and rewrites their rows. Otherwise
+ * whoever keeps a filter's few matches would keep all that it has scanned.
  */
 function compacted(records: RecordIndex, first: number, count: number): RecordIndex {
   const { view, fields } = records;

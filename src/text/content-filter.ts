@@ -1,4 +1,4 @@
-/** The options `key` and `where` of a read. They are judged on stored bytes, so only the records that match are parsed. */
+/** The options `key` and `where` of a read. They are judged on stored bytes, so only matches are parsed. */
 import { isUtf8 } from 'node:buffer';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
@@ -17,7 +17,7 @@ export type FieldValue = string | number | boolean | null;
 /** By the path of a field, as for `keyField`: its value, or a list of the values that it may have. */
 export type Where = Readonly<Record<string, FieldValue | readonly FieldValue[]>>;
 
-/** Which records a read returns, by their content. `limit` counts the records that match. */
+/** Which records a read returns, by their content. */
 export interface ContentOptions {
   /** Only records with this key, tombstones too; with `null`, only those without a key. Default all. */
   readonly key?: string | Uint8Array | null | undefined;
@@ -136,7 +136,7 @@ class FieldConditions {
     if (memory === undefined) return verdicts;
     const { input, valueStarts, valueKinds, kernel } = memory;
     const { bytes, positions, headerBytes } = batch.places();
-    for (let first = 0, end = 0; first < batch.length; first = Math.max(first + 1, end)) {
+    for (let first = 0, end: number; first < batch.length; first = Math.max(first + 1, end)) {
       const start = positions[first] as number;
       end = Math.min(batch.length, first + valueStarts.length);
       while (end > first && (positions[end] ?? bytes.length) - start > input.length) end = (first + end) >>> 1;

@@ -41,14 +41,17 @@ export function checkedFields({
   timestampUnit,
   dateOrder,
 }: LineFields): LineFields | undefined {
-  for (const [name, path] of Object.entries({ keyField, timestampField })) {
-    if (path !== undefined && typeof path !== 'string') throw invalid(`${name} must be a string, not ${shown(path)}`);
-  }
+  checkPath('keyField', keyField);
+  checkPath('timestampField', timestampField);
   checkChoice('timestampUnit', timestampUnit, TIMESTAMP_UNITS, timestampField);
   checkChoice('dateOrder', dateOrder, DATE_ORDERS, timestampField);
   return (keyField ?? timestampField) === undefined
     ? undefined
     : { keyField, timestampField, timestampUnit, dateOrder };
+}
+
+function checkPath(name: string, path: unknown): void {
+  if (path !== undefined && typeof path !== 'string') throw invalid(`${name} must be a string, not ${shown(path)}`);
 }
 
 function checkChoice(

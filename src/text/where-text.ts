@@ -6,7 +6,7 @@ import { conditionsOf, type FieldValue, type Where } from './content-filter.ts';
 const HELP = 'use field=value, such as user.id=7, or a JSON object, such as {"city":["Oslo","Bern"]}';
 const LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)$/;
 
-/** Adds `field=value` or a JSON object to the conditions `before`. A field that is named again may have either value. */
+/** Adds `field=value` or a JSON object to the conditions `before`. A field named again may have either value. */
 export function readWhere(text: string, before: Where = {}): Where {
   const fields = new Map(conditionsOf(before));
   for (const [path, values] of conditionsOf(text.trimStart().startsWith('{') ? parsed(text) : pairOf(text)))

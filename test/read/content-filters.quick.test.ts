@@ -4,6 +4,7 @@ import { test, type TestContext } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { OpenOptions, StreamRecord } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
+import { ReadFilter } from '../../src/read/read-filter.ts';
 import { coded, collect, openStore } from '../support/test-store.ts';
 
 const ring = { slots: 2, slotBytes: 256 * KIB };
@@ -131,6 +132,17 @@ test('a read that finds nothing lets the event loop turn, and can be aborted', a
       }
     }
   }
+});
+
+test('a feed reads no run whose times are not wanted', async (t) => {
+  const { store, stream, feed } = await opened(t, { wal: ring, compaction: false });
+  for (let day = 0; day < 10; day += 1) {
+    await stream.append('{}', { timestamp: 2e12 + day });
+    await store.flush();
+  }
+  const visited = t.mock.method(ReadFilter.prototype, 'admits');
+  assert.deepEqual(await offsetsOf(feed.read({ since: 2e12 + 7, until: 2e12 + 9 })), [7, 8]);
+  assert.equal(visited.mock.callCount(), 2);
 });
 
 test('a rare match does not keep the records around it in memory', async (t) => {

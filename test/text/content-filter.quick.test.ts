@@ -65,9 +65,10 @@ function samples(random: SeededRandom) {
   };
   const path = () => [pick(NAMES), ...some(random.below(3), () => pick(NAMES))].join('.');
   const wanted = () => (random.below(2) === 0 ? pick(WANTED) : some(pick([3, 20]), () => pick(WANTED)));
+  const condition = () => [path(), wanted()] as const;
   return {
     value,
-    where: (): Where => Object.fromEntries([[path(), wanted()], ...some(random.below(2), () => [path(), wanted()])]),
+    where: (): Where => Object.fromEntries([condition(), ...some(random.below(2), condition)]),
   };
 }
 

@@ -31,7 +31,10 @@ export function whereOption(): Option {
   const help =
     'only JSON objects with this value in a field, such as user.id=7; repeat it for more fields or for other values, ' +
     'or give a JSON object to tell 7 from "7"';
-  const parse = (text: string, before: Where[] = []): Where[] => [...before, checked(() => readWhere(text, before.at(-1)))];
+  const parse = (text: string, before: Where[] = []): Where[] => [
+    ...before,
+    checked(() => readWhere(text, before.at(-1))),
+  ];
   return new Option('--where <field=value>', help).argParser(parse);
 }
 

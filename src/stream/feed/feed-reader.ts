@@ -9,7 +9,7 @@ import { LostObjects } from '../../read/lost-objects.ts';
 import { isOutage } from '../../object/retry.ts';
 import { Patience } from '../../read/outages.ts';
 import { type Steps, stepsOf } from '../../read/steps.ts';
-import { TimeFilter } from '../../read/time-filter.ts';
+import { ReadFilter } from '../../read/read-filter.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../context.ts';
 import { interruptAtEnd } from '../stream-reader.ts';
@@ -44,7 +44,7 @@ export interface ReadFeed extends ToldFeed {
 export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
   const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
   const missed = MissedRecords.of(context, feed, options);
-  const settings = { from, to, limit, follow, onCaughtUp, signal, filter: TimeFilter.of(options) };
+  const settings = { from, to, limit, follow, onCaughtUp, signal, filter: ReadFilter.of(options) };
   const read = (halt: Halt): Steps<FeedWindow> =>
     stepsOf(new FeedCursor(context, feed, settings, halt, missed).batches());
   // The cursor applies the limit, because a batch may end early.
@@ -54,7 +54,7 @@ export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedRe
 type Optional = 'onCaughtUp' | 'signal';
 type Settings = Required<Pick<FeedReadOptions, 'from' | 'to' | 'limit' | 'follow'>> & {
   readonly [Name in Optional]: FeedReadOptions[Name];
-} & { readonly filter: TimeFilter | undefined };
+} & { readonly filter: ReadFilter | undefined };
 
 class FeedCursor {
   readonly #context: StreamContext;

@@ -9,7 +9,7 @@ import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../../base/buffer-over.ts';
 import { copyShort } from '../../base/bytes.ts';
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
-import type { TimeFilter } from '../../read/time-filter.ts';
+import type { ReadFilter } from '../../read/read-filter.ts';
 import { ABSENT } from '../../record/frame-format.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../../record/header-format.ts';
 import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
@@ -56,7 +56,7 @@ export class HeldRecords {
   bytes: number = 0;
   /** What the records that the filter has left out would have taken. */
   passedBytes: number = 0;
-  readonly filter: TimeFilter | undefined;
+  readonly filter: ReadFilter | undefined;
   #count = 0;
   readonly #limits: WindowLimits;
   readonly #addresses: Uint32Array;
@@ -68,7 +68,7 @@ export class HeldRecords {
   #copies: Slab = NO_SLAB;
   #copiesLeft = 0;
 
-  constructor(slots: number, limits: WindowLimits, filter?: TimeFilter) {
+  constructor(slots: number, limits: WindowLimits, filter?: ReadFilter) {
     this.filter = filter;
     this.end = slots;
     this.#limits = limits;

@@ -1,10 +1,10 @@
 /** How a feed is read, and what a reader gets. */
 import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { checkFilter, checkFollow, checkFromSpelling, FILTER_OPTIONS } from '../../read/read-options.ts';
+import { FILTER_OPTIONS, type FilterOptions, ReadFilter } from '../../read/read-filter.ts';
+import { checkFollow, checkFromSpelling } from '../../read/read-options.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
-import type { ContentOptions } from '../../text/content-filter.ts';
-import { type TimeInput, toTimestamp } from '../../units/values.ts';
+import { toTimestamp } from '../../units/values.ts';
 
 /** A record as it is read from a feed. */
 export interface FeedRecord extends StreamRecord {
@@ -29,15 +29,11 @@ export type FeedReadFrom =
     };
 
 /** How a feed is read. */
-export interface FeedReadOptions extends ContentOptions {
+export interface FeedReadOptions extends FilterOptions {
   /** Default `first`. */
   readonly from?: FeedReadFrom;
   /** End before this position. Default none. */
   readonly to?: number;
-  /** Only records with this timestamp or a later one. `limit` counts the records that match. Default no bound. */
-  readonly since?: TimeInput;
-  /** Only records with an earlier timestamp than this. It does not end a reading with `follow`. Default no bound. */
-  readonly until?: TimeInput;
   /** Stop after this many records. Default unlimited. */
   readonly limit?: number;
   /**
@@ -97,7 +93,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
     if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
   }
   checkFollow(options);
-  checkFilter(options);
+  ReadFilter.of(options);
   checkSignal(options.signal);
   const { onTrimmed = 'skip' } = options;
   if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");

@@ -6,7 +6,7 @@ import { readUint64, viewOf } from '../../base/bytes.ts';
 import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import type { FoundRuns } from '../../coordinator/coordinator.ts';
 import { originOf } from '../../read/fetch.ts';
-import type { RunPart } from '../../read/plan.ts';
+import { isUnwanted, type RunPart } from '../../read/plan.ts';
 import { type ChunkTaker, ScatteredChunks } from '../../read/scattered-chunks.ts';
 import type { RecordTaker } from '../../read/spill-rows.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../record/frame-format.ts';
@@ -152,7 +152,7 @@ export class WindowLoader implements ChunkTaker<Part> {
     for (const run of runs) {
       const to = Math.min(run.endOffset, end);
       if (to <= from) continue;
-      if (run.records > 0) this.#chunks.add({ strand, run, from, to });
+      if (!isUnwanted(run, this.#held.filter)) this.#chunks.add({ strand, run, from, to });
       from = strand.nextOffset(to);
     }
     return from < end && runs.length > 0 ? from : Infinity;
