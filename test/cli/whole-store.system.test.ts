@@ -102,6 +102,8 @@ test('through a server, whose metrics have the age and the duplicates', async (t
   await publisher.append(1, 'again');
   await publisher.appendMany([0, 1, 2].map((publishingId) => ({ publishingId, value: 'v' })));
   assert.match(store.metrics(), /^millrace_append_duplicates_total 3$/m);
+  await publisher.appendLines(1, 'again\nagain\nnew\n');
+  assert.match(store.metrics(), /^millrace_append_duplicates_total 5$/m);
 });
 
 test('on a shared store', { skip: 'missing' in programs && programs.missing }, async (t) => {
