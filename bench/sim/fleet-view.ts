@@ -49,6 +49,8 @@ export class FleetView {
       liveRuns,
       liveBytes,
       supersededBytes,
+      isPacked: false,
+      awaitsPacking: false,
       ...facts,
     };
   }

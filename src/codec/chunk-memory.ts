@@ -93,9 +93,14 @@ export class ChunkMemory {
     if (this.#kernel !== undefined && this.#adopted === undefined) {
       return this.#kernel.compress(this.#start, this.#gathered, at);
     }
-    const block = this.#adopted ?? compress(CODEC.lz4, this.#bytes.subarray(this.#start, this.#start + this.#gathered));
+    const block = this.#adopted ?? compress(CODEC.lz4, this.body);
     this.#bytes.set(block, at);
     return block.length;
+  }
+
+  /** The body so far, unless it was adopted. */
+  get body(): Uint8Array {
+    return this.#bytes.subarray(this.#start, this.#start + this.#gathered);
   }
 
   /** Writes the body to `at` as it is. */

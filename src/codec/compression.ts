@@ -5,7 +5,8 @@
 import { compressLz4Block, decompressLz4Block, decompressLz4Partly } from '../../wasm/lz4.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { asOutOfMemory } from '../errors/out-of-memory.ts';
-import { CHUNK_RAW_BYTES_MAX } from '../limits/limits.ts';
+import { CHUNK_RAW_BYTES_MAX, PACKED_RAW_BYTES_MAX } from '../limits/limits.ts';
+import { unpackFrames } from './packed-frames.ts';
 
 /** Codec ids on disk. An id is never given a second meaning. */
 export const CODEC = {
@@ -13,6 +14,8 @@ export const CODEC = {
   none: 0,
   /** One LZ4 block (not the LZ4 frame format), without a size in front: every format stores the raw length itself. */
   lz4: 1,
+  /** Frames as columns, compressed with zstd: see `packed-frames.ts`. */
+  packed: 2,
 } as const;
 export type Codec = (typeof CODEC)[keyof typeof CODEC];
 
@@ -21,10 +24,10 @@ const LZ4_EXPANSION_MAX = 255;
 const LZ4_EXPANSION_EXTRA = 64;
 /** The least that is decompressed at once: smaller steps cost more in calls than they save. */
 const LAZY_STEP_BYTES = 2_048;
-const MALFORMED = 'the LZ4 block is malformed';
+const MALFORMED = 'the block is malformed';
 
 export function isCodec(value: number): value is Codec {
-  return value === CODEC.none || value === CODEC.lz4;
+  return value === CODEC.none || value === CODEC.lz4 || value === CODEC.packed;
 }
 
 /**
@@ -32,7 +35,7 @@ export function isCodec(value: number): value is Codec {
  * caller then stores the input with `CODEC.none`. It is a view that the next call of this module overwrites: copy it
  * where it belongs at once.
  */
-export function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
+export function compress(codec: Exclude<Codec, typeof CODEC.packed>, bytes: Uint8Array): Uint8Array {
   if (codec === CODEC.none) return bytes;
   try {
     return compressLz4Block(bytes);
@@ -61,7 +64,8 @@ export function decompress(codec: Codec, bytes: Uint8Array, rawBytes: number, ta
 /** The same without a copy of the result: it is a view that the next call of this module may overwrite. */
 export function decompressForNow(codec: Codec, bytes: Uint8Array, rawBytes: number): Uint8Array {
   checkSizes(codec, bytes, rawBytes);
-  return codec === CODEC.none ? bytes : decoded(bytes, rawBytes, decompressLz4Block);
+  if (codec === CODEC.none) return bytes;
+  return decoded(codec, bytes, rawBytes, codec === CODEC.lz4 ? decompressLz4Block : unpackFrames);
 }
 
 /** Bytes of their full length, of which only what was reached can be read. */
@@ -73,9 +77,9 @@ export interface LazyBytes {
 
 /** As `decompressForNow`, but only as far as the result is reached. What is malformed behind that goes unnoticed. */
 export function decompressLazily(codec: Codec, bytes: Uint8Array, rawBytes: number): LazyBytes {
+  if (codec !== CODEC.lz4) return { bytes: decompressForNow(codec, bytes, rawBytes), reach() {} };
   checkSizes(codec, bytes, rawBytes);
-  if (codec === CODEC.none) return { bytes, reach: () => undefined };
-  const output = decoded(bytes, rawBytes, decompressLz4Partly);
+  const output = decoded(codec, bytes, rawBytes, decompressLz4Partly);
   let restored = 0;
   return {
     bytes: output.bytes,
@@ -89,18 +93,21 @@ export function decompressLazily(codec: Codec, bytes: Uint8Array, rawBytes: numb
 }
 
 function checkSizes(codec: Codec, bytes: Uint8Array, rawBytes: number): void {
-  if (!Number.isInteger(rawBytes) || rawBytes < 0 || rawBytes > CHUNK_RAW_BYTES_MAX) {
-    throw corruptBlock(codec, bytes, rawBytes, `the size exceeds the chunk limit of ${CHUNK_RAW_BYTES_MAX} bytes`);
+  const most = codec === CODEC.packed ? PACKED_RAW_BYTES_MAX : CHUNK_RAW_BYTES_MAX;
+  if (!Number.isInteger(rawBytes) || rawBytes < 0 || rawBytes > most) {
+    throw corruptBlock(codec, bytes, rawBytes, `the size exceeds the chunk limit of ${most} bytes`);
   }
   if (codec === CODEC.none) {
     if (bytes.length !== rawBytes)
       throw corruptBlock(codec, bytes, rawBytes, 'the sizes of an uncompressed chunk must be equal');
-  } else if (rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {
+  } else if (codec === CODEC.lz4 && rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {
     throw corruptBlock(codec, bytes, rawBytes, 'LZ4 cannot expand that far');
   }
 }
 
-function decoded<T>(bytes: Uint8Array, rawBytes: number, decode: (bytes: Uint8Array, raw: number) => T | undefined): T {
+type Decode<T> = (bytes: Uint8Array, rawBytes: number) => T | undefined;
+
+function decoded<T>(codec: Codec, bytes: Uint8Array, rawBytes: number, decode: Decode<T>): T {
   let output: T | undefined;
   let cause: unknown;
   try {
@@ -109,7 +116,7 @@ function decoded<T>(bytes: Uint8Array, rawBytes: number, decode: (bytes: Uint8Ar
     cause = error;
   }
   if (output === undefined) {
-    throw asOutOfMemory(cause) ?? corruptBlock(CODEC.lz4, bytes, rawBytes, MALFORMED, cause);
+    throw asOutOfMemory(cause) ?? corruptBlock(codec, bytes, rawBytes, MALFORMED, cause);
   }
   return output;
 }

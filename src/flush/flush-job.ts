@@ -37,7 +37,7 @@ export interface FlushJob {
   readonly objects: ObjectStoreDescriptor;
   readonly objectKey: string;
   readonly createdAt: number;
-  /** Streams whose codec is not the default. */
+  /** Streams that are flushed without LZ4. */
   readonly compression: ReadonlyMap<number, Compression>;
   /** As of the end of the filling, by stream; also of streams that have no frame in it. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;

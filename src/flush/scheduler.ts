@@ -16,6 +16,7 @@ import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
 import { LaneWords } from '../ring/lane-words.ts';
 import type { SealedSlot } from '../ring/producer.ts';
+import type { SegmentRun } from '../record/run.ts';
 import type { Compression } from '../record/stream-config.ts';
 import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { InlineFlushes } from './inline-flushes.ts';
@@ -65,7 +66,7 @@ export interface FlushOptions {
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
   readonly clock: Clock;
-  /** Streams whose codec is not the default. */
+  /** Streams that are flushed without LZ4. */
   readonly compression: () => ReadonlyMap<number, Compression>;
   /** The coordinator assigns offsets: there is no WAL whose slots a commit would release. */
   readonly relative: boolean;
@@ -80,8 +81,8 @@ export interface FlushOptions {
     answer: CommitAnswer | undefined,
     lane: FlushLane,
   ) => unknown;
-  /** What the commit of so many runs is to wait for. Default nothing. */
-  readonly admit?: ((runs: number) => Promise<void> | undefined) | undefined;
+  /** What the commit of these runs is to wait for. Default nothing. */
+  readonly admit?: ((runs: readonly SegmentRun[]) => Promise<void> | undefined) | undefined;
   /** Default every segment goes to the object store. */
   readonly inline?: InlineFlushes | undefined;
   /** Flushing cannot go on. */
@@ -361,7 +362,7 @@ export class FlushScheduler {
       else await this.#persist(() => commitLocalBatches(coordinator, unwritten, runs, batches));
       return undefined;
     }
-    const admitted = this.#hurried ? undefined : this.#options.admit?.(runs.length);
+    const admitted = this.#hurried ? undefined : this.#options.admit?.(runs);
     if (admitted !== undefined) await admitted;
     const claiming = claims === undefined ? runs : await inSlices(withClaims(runs, claims));
     const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? content : { wal }) };

@@ -64,6 +64,9 @@ export const COMPRESSED_SHARE_MAX: number = 7 / 8;
 export const REUSED_PIECE_BYTES_MIN: number = 16 * KIB;
 /** No chunk is larger, whatever its header claims: checked before anything is allocated. */
 export const CHUNK_RAW_BYTES_MAX: number = SLOT_BYTES_MAX;
+/** The frames of a packed chunk. Below the least, zstd saves less than its call costs. The most bounds memory. */
+export const PACKED_RAW_BYTES_MIN: number = KIB;
+export const PACKED_RAW_BYTES_MAX: number = 2 * MIB;
 /** Tracking that rides on a records chunk, uncompressed. */
 export const CHUNK_TRAILER_BYTES_MAX: number = 64 * MIB;
 /** Offsets, with or without a record, that one chunk covers: its header counts them in 32 bits. */

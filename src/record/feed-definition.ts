@@ -1,6 +1,6 @@
 /** A feed keeps its index in a stream of its own, whose name no user can give and whose metadata defines the feed. */
 import { INDEX_NAME_PREFIX } from '../errors/feed-names.ts';
-import { STREAM_CONFIG_DEFAULT, type StreamConfig, type StreamDescription } from './stream-config.ts';
+import { HIDDEN_STREAM_CONFIG, type StreamConfig, type StreamDescription } from './stream-config.ts';
 import { isConsumerName } from './consumer-state.ts';
 
 export { INDEX_NAME_PREFIX };
@@ -42,7 +42,7 @@ export function indexNameOf(feedName: string): string {
 }
 
 export function indexConfig(prefix: string, isUnfinished: boolean = false): StreamConfig {
-  return { ...STREAM_CONFIG_DEFAULT, metadata: isUnfinished ? { prefix, unfinished: true } : { prefix } };
+  return { ...HIDDEN_STREAM_CONFIG, metadata: isUnfinished ? { prefix, unfinished: true } : { prefix } };
 }
 
 /** `index` has a name for which `isIndexName` holds. */

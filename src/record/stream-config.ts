@@ -4,8 +4,10 @@ import { haveSameTimes, type KeyCompaction } from './key-compaction.ts';
 import type { Mutable } from './run-columns.ts';
 import { metadataText, parseMetadata, type StreamMetadata } from './stream-metadata.ts';
 
-/** Codec of chunks in segments. */
-export type Compression = 'lz4' | 'none';
+/** Codec of chunks. With `zstd`, flushes write LZ4 and compaction packs it. `lz4` is faster for random reads. */
+export type Compression = 'zstd' | 'lz4' | 'none';
+/** In the order of their numbers on disk. */
+export const COMPRESSIONS: readonly Compression[] = ['lz4', 'none', 'zstd'];
 /** What removes records: retention alone, or also a later record of the same key. */
 export type Cleanup = 'delete' | 'compact';
 
@@ -26,7 +28,7 @@ type RetentionInput = { readonly [Name in keyof Retention]: Retention[Name] | un
 
 /** The settings of a stream. */
 export interface StreamConfig {
-  /** Codec of chunks written from now on. Default `lz4`. */
+  /** Codec of chunks written from now on. Default `zstd`, which also packs older chunks. */
   readonly compression: Compression;
   /** What it keeps. Default everything. */
   readonly retention: Retention;
@@ -50,7 +52,9 @@ export interface StreamDescription {
   readonly config: StreamConfig;
 }
 
-export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'lz4', retention: {}, cleanup: 'delete' };
+export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'zstd', retention: {}, cleanup: 'delete' };
+/** The store's own streams are rewritten often, or read at random. */
+export const HIDDEN_STREAM_CONFIG: StreamConfig = { ...STREAM_CONFIG_DEFAULT, compression: 'lz4' };
 
 /** Where the Kafka listener describes a topic in the metadata of its streams. */
 export const TOPIC_MARK_KEY = '@kafka';

@@ -5,7 +5,7 @@
  * ```
  *   0 checksum u64        xxh64 of bytes [8, end of the chunk), padding included, XOR the hash of the object key
  *   8 magic u32           "MRCK"
- *  12 version u16         1; 2 where a record has headers
+ *  12 version u16         1; 2 where a record has headers; 3 where the body is packed
  *  14 type u8, codec u8
  *  16 flags u32
  *  20 stream id u32
@@ -27,13 +27,17 @@
 import { alignUp, readInt64, readUint64, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { CHUNK_VERSIONS } from '../base/format-versions.ts';
 import { CODEC, isCodec } from '../codec/compression.ts';
-import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_MAX, CHUNK_TRAILER_BYTES_MAX } from '../limits/limits.ts';
+import {
+  CHUNK_OFFSETS_MAX,
+  CHUNK_RAW_BYTES_MAX,
+  CHUNK_TRAILER_BYTES_MAX,
+  PACKED_RAW_BYTES_MAX,
+} from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 
 export const CHUNK_MAGIC = 0x4b43524d;
-const CHUNK_VERSION_PLAIN = CHUNK_VERSIONS.plain;
-/** The newest: of a chunk with the flag `headers`. */
-export const CHUNK_VERSION: number = CHUNK_VERSIONS.headers;
+/** The newest. */
+export const CHUNK_VERSION: number = CHUNK_VERSIONS.packed;
 export const CHUNK_HEADER_BYTES = 88;
 /** Chunks begin at multiples of this, so that the frames of an uncompressed body are aligned in the file. */
 export const CHUNK_ALIGNMENT = 8;
@@ -103,8 +107,9 @@ export interface ChunkHeader {
 }
 
 /** The lowest version that can hold the chunk, so that older readers refuse no more than they must. */
-export function chunkVersionOf({ flags }: ChunkHeader): number {
-  return (flags & CHUNK_FLAG.headers) === 0 ? CHUNK_VERSION_PLAIN : CHUNK_VERSION;
+export function chunkVersionOf({ codec, flags }: ChunkHeader): number {
+  if (codec === CODEC.packed) return CHUNK_VERSIONS.packed;
+  return (flags & CHUNK_FLAG.headers) === 0 ? CHUNK_VERSIONS.plain : CHUNK_VERSIONS.headers;
 }
 
 /** Writes a header without its checksum at `at`. */
@@ -173,7 +178,8 @@ export function chunkProblem(header: ChunkHeader, room: number): string | undefi
 function lengthProblem(header: ChunkHeader, room: number): string | undefined {
   const { codec, rawBytes, storedBytes, trailerBytes } = header;
   if (!isCodec(codec)) return `unknown codec ${codec}`;
-  if (rawBytes > CHUNK_RAW_BYTES_MAX) return `a body of ${rawBytes} bytes, above the bound of ${CHUNK_RAW_BYTES_MAX}`;
+  const most = codec === CODEC.packed ? PACKED_RAW_BYTES_MAX : CHUNK_RAW_BYTES_MAX;
+  if (rawBytes > most) return `a body of ${rawBytes} bytes, above the bound of ${most}`;
   if (trailerBytes > CHUNK_TRAILER_BYTES_MAX) {
     return `a trailer of ${trailerBytes} bytes, above the bound of ${CHUNK_TRAILER_BYTES_MAX}`;
   }
@@ -203,6 +209,7 @@ function contentProblem(header: ChunkHeader): string | undefined {
     return rawBytes < least ? `${recordCount} records in ${rawBytes} bytes` : undefined;
   }
   if (type !== CHUNK_TYPE.trackingDelta && type !== CHUNK_TYPE.trackingSnapshot) return `unknown chunk type ${type}`;
+  if (header.codec === CODEC.packed) return 'a packed body in a tracking chunk';
   if (offsetSpan !== 0 || header.trailerBytes !== 0) return 'offsets or a trailer in a tracking chunk';
   return undefined;
 }

@@ -15,7 +15,12 @@ import type { ChunkFacts, SegmentWriter } from './writer.ts';
 const NO_TRAILER = new Uint8Array(0);
 
 /** What decides whether a frame fits a chunk. */
-type FramePlace = Pick<FrameHeader, 'firstOffset' | 'offsetSpan' | 'frameBytes'>;
+type FramePlace = Pick<FrameHeader, 'firstOffset' | 'offsetSpan' | 'frameBytes' | 'recordCount' | 'userBytes'>;
+
+/** Packing joins frames, so a chunk is measured by its records. This covers the header and padding of one. */
+const JOINED_RECORD_BYTES = 20;
+/** The frames of publishers and those with gaps are not joined. */
+const UNJOINED_BYTES_MAX: number = 2 * CHUNK_RAW_BYTES_TARGET;
 
 export class FrameChunker {
   readonly #writer: SegmentWriter;
@@ -46,11 +51,14 @@ export class FrameChunker {
   }
 
   /** Whether the open chunk takes the frame; otherwise `writeBefore` comes before `add`. */
-  fits({ firstOffset, offsetSpan, frameBytes }: FramePlace): boolean {
+  fits({ firstOffset, offsetSpan, frameBytes, recordCount, userBytes }: FramePlace): boolean {
     const end = firstOffset + offsetSpan + this.#frameBase;
     if (end - this.#firstOffset > CHUNK_OFFSETS_MAX) return false;
     const { gathered, isOpen } = this.#writer.memory;
-    return gathered === 0 || (isOpen && gathered + frameBytes <= CHUNK_RAW_BYTES_TARGET);
+    if (gathered === 0) return true;
+    if (this.#compression !== 'zstd') return isOpen && gathered + frameBytes <= CHUNK_RAW_BYTES_TARGET;
+    const joined = this.#userBytes + userBytes + (this.#records + recordCount) * JOINED_RECORD_BYTES;
+    return joined <= CHUNK_RAW_BYTES_TARGET && gathered + frameBytes <= UNJOINED_BYTES_MAX;
   }
 
   /** Adds the frame that lies at `at` in `source`, whose view is `view`, by copying it. */
@@ -75,8 +83,8 @@ export class FrameChunker {
 
   /** Whether the open chunk takes all frames of another one; otherwise `write` comes before `addStored`. */
   fitsStored({ header }: StoredChunk): boolean {
-    const { firstOffset, offsetSpan, rawBytes } = header;
-    return this.fits({ firstOffset, offsetSpan, frameBytes: rawBytes });
+    const { firstOffset, offsetSpan, rawBytes, recordCount, userBytes } = header;
+    return this.fits({ firstOffset, offsetSpan, frameBytes: rawBytes, recordCount, userBytes });
   }
 
   /** Adds all frames of a verified chunk of records, whose trailer stays behind. */

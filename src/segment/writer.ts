@@ -9,6 +9,7 @@ import { alignUp, PAGE_BYTES, viewOf, writeUint64 } from '../base/bytes.ts';
 import { xxh64Parts } from '../codec/checksum.ts';
 import { type ChunkMemory, giveBackChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
 import { CODEC } from '../codec/compression.ts';
+import { packFrames } from '../codec/packed-frames.ts';
 import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
 import type { Compression } from '../record/stream-config.ts';
 import {
@@ -17,6 +18,7 @@ import {
   CHUNK_FIELD,
   CHUNK_FLAG,
   CHUNK_HEADER_BYTES,
+  CHUNK_TYPE,
   chunkBytes,
   type ChunkHeader,
   chunkProblem,
@@ -261,15 +263,12 @@ export class SegmentWriter {
   #build(run: RunTotals, chunk: ChunkFacts): Uint8Array {
     const { memory } = this;
     const { trailer = NO_BYTES } = chunk;
-    const rawBytes = memory.gathered;
     const at = memory.reserve(CHUNK_HEADER_BYTES + trailer.length + CHUNK_ALIGNMENT);
     const body = at + CHUNK_HEADER_BYTES;
-    const compressed = chunk.compression === 'none' ? rawBytes : memory.compressTo(body);
-    const smaller = compressed < rawBytes * COMPRESSED_SHARE_MAX;
-    if (!smaller) memory.copyTo(body);
+    const { codec, rawBytes, storedBytes } = storeBody(memory, body, chunk);
     const header: ChunkHeader = {
       type: chunk.type,
-      codec: smaller ? CODEC.lz4 : CODEC.none,
+      codec,
       flags: (run.relative ? CHUNK_FLAG.relative : 0) | (chunk.hasHeaders === true ? CHUNK_FLAG.headers : 0),
       streamId: run.streamId,
       firstOffset: chunk.firstOffset,
@@ -281,7 +280,7 @@ export class SegmentWriter {
       epoch: chunk.epoch,
       userBytes: chunk.userBytes,
       rawBytes,
-      storedBytes: smaller ? compressed : rawBytes,
+      storedBytes,
       trailerBytes: trailer.length,
       reserved: 0,
     };
@@ -320,6 +319,23 @@ export class SegmentWriter {
     }
     this.#done();
   }
+}
+
+/** Writes the gathered body to `at`. A codec is taken only if it saves enough against the one that reads faster. */
+function storeBody(
+  memory: ChunkMemory,
+  at: number,
+  { type, compression }: ChunkFacts,
+): Pick<ChunkHeader, 'codec' | 'rawBytes' | 'storedBytes'> {
+  const rawBytes = memory.gathered;
+  const compressed = compression === 'none' ? rawBytes : memory.compressTo(at);
+  const codec = compressed < rawBytes * COMPRESSED_SHARE_MAX ? CODEC.lz4 : CODEC.none;
+  const storedBytes = codec === CODEC.lz4 ? compressed : rawBytes;
+  const packs = compression === 'zstd' && type === CHUNK_TYPE.records;
+  const packed = packs ? packFrames(memory.body, memory.bytes, at, storedBytes * COMPRESSED_SHARE_MAX) : undefined;
+  if (packed !== undefined) return { codec: CODEC.packed, ...packed };
+  if (codec === CODEC.none) memory.copyTo(at);
+  return { codec, rawBytes, storedBytes };
 }
 
 function checkChunk(run: RunTotals, header: ChunkHeader): void {

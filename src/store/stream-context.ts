@@ -81,7 +81,8 @@ export function streamContext(
     configured: ({ streamId, config }) => {
       parts.wal?.erasure.noteDeadline(config.deletionDeadline);
       parts.wal?.producers.configured(streamId, config.retention.maxAge);
-      if (config.compression === 'lz4') compression.delete(streamId);
+      // Flushes write LZ4 for `zstd`, too.
+      if (config.compression !== 'none') compression.delete(streamId);
       else compression.set(streamId, config.compression);
     },
   };

@@ -105,13 +105,13 @@ async function checkRun(golden: GoldenSegment, damaged: Uint8Array, run: FooterR
 }
 
 export async function segmentSubjects(): Promise<Subject[]> {
-  const stores = ['killed', 'clean', 'compacted', 'diskless'];
+  const stores = { killed: 1, clean: 1, compacted: 1, diskless: 1, packed: 11 };
   const all: { store: string; name: string; golden: GoldenSegment }[] = [];
-  for (const store of stores) {
-    const storeId = readIdentity(goldenFiles(store), ROOT);
+  for (const [store, version] of Object.entries(stores)) {
+    const storeId = readIdentity(goldenFiles(store, version), ROOT);
     assert.ok(storeId !== undefined);
-    for (const file of filesBelow(goldenPath(store)).filter((name) => name.endsWith('.seg'))) {
-      const bytes = goldenFile(store, file);
+    for (const file of filesBelow(goldenPath(store, version)).filter((name) => name.endsWith('.seg'))) {
+      const bytes = goldenFile(store, file, version);
       const golden = await goldenSegment(bytes, file.replace('objects/', ''), storeId);
       all.push({ store, name: `${store}/${file}`, golden });
     }

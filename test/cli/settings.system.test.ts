@@ -14,7 +14,7 @@ suite('settings, consumers and the beginning of a stream', () => {
     await host.succeed(['configure', fixture.store, 'values', '--max-bytes', '1kB', '--max-age', '2s', '--yes']);
     const changed = await host.succeed(['configure', fixture.store, 'values', '--max-age', 'none', '--json']);
     const { config } = JSON.parse(changed) as { config: object };
-    assert.deepEqual(config, { compression: 'lz4', cleanup: 'delete', retention: { maxBytes: 1000 } });
+    assert.deepEqual(config, { compression: 'zstd', cleanup: 'delete', retention: { maxBytes: 1000 } });
     await host.succeed(['configure', fixture.store, 'values', '--deletion-deadline', '10m']);
     const lifted = await host.succeed(['configure', fixture.store, 'values', '--deletion-deadline', 'none', '--json']);
     assert.deepEqual((JSON.parse(lifted) as { config: object }).config, config);

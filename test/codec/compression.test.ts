@@ -80,7 +80,7 @@ describe('compression', () => {
   });
 
   it('knows exactly the ids it defines', () => {
-    assert.deepEqual([0, 1, 2, 255].map(isCodec), [true, true, false, false]);
+    assert.deepEqual([0, 1, 2, 3, 255].map(isCodec), [true, true, true, false, false]);
   });
 });
 

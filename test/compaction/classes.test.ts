@@ -79,7 +79,7 @@ test('outputs hold one class each and about the target, and a large run stays wh
       const assigner = new OutputAssigner([stream], { targetBytes, maxBytes });
       const outputs = new Map<number, PlacedParent[]>();
       for (const parent of parents) {
-        const output = assigner.place(parent);
+        const output = assigner.place(stream, parent);
         outputs.set(output, [...(outputs.get(output) ?? []), parent]);
       }
       const total = lengths.reduce((sum, length) => sum + length, 0);

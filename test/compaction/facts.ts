@@ -17,6 +17,8 @@ export function object(age: number, facts: Partial<ObjectFacts> = {}): ObjectFac
     key: `object ${String(number).padStart(8, '0')}`,
     bytes,
     generation: 0,
+    isPacked: false,
+    awaitsPacking: false,
     committedAt: START - age,
     lastTimestamp: START - age,
     claimed: false,

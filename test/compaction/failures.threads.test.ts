@@ -226,7 +226,10 @@ suite('what changes while a job runs', () => {
         if (job === undefined || hasStretches) return job;
         return { ...job, streams: job.streams.map(({ stretches: _, ...stream }) => stream) };
       };
-      const [id, bulk] = [await world.stream('s'), await world.stream('bulk', { compression: 'none' })];
+      const [id, bulk] = [
+        await world.stream('s', { compression: 'lz4' }),
+        await world.stream('bulk', { compression: 'none' }),
+      ];
       const entry = { type: TRACKING_ENTRY.offset, reference: 'r', offset: 1 };
       await world.append({ streamId: id, records: plain(4) });
       await world.append(

@@ -30,7 +30,7 @@ const runs: fc.Arbitrary<LayoutRun> = fc.record(
     firstOffset: natural,
     nextOffset: natural,
     visibleFrom: natural,
-    compression: fc.constantFrom('none' as const, 'lz4' as const),
+    compression: fc.constantFrom('none' as const, 'lz4' as const, 'zstd' as const),
     snapshot: fc.boolean(),
     keys: fc.constantFrom('all' as const, 'latest' as const, 'complete' as const),
     parents: fc.array(parents, { minLength: 1, maxLength: 4 }),

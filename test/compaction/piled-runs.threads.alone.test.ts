@@ -13,6 +13,8 @@ import { Crowd, type PartOf } from './crowd.ts';
 import { object, planJobs, viewOf } from './facts.ts';
 import { HOUR, MINUTE, plain } from './world.ts';
 
+const flushOf = (runs: number) => Array.from({ length: runs }, () => ({ records: 1, userBytes: 10 }));
+
 const STREAMS = 24;
 const limits = { stepRuns: 40, storeRuns: 10, streamInputs: 16 };
 const BOUND = limits.storeRuns + 6 * STREAMS;
@@ -248,7 +250,7 @@ suite('in the background', () => {
     const agent = crowd.world.agent({}, { limits });
     t.after(() => agent.stop());
     agent.start();
-    assert.deepEqual([agent.admit(100), agent.admit(100)], [undefined, undefined]);
+    assert.deepEqual([agent.admit(flushOf(100)), agent.admit(flushOf(100))], [undefined, undefined]);
     await crowd.until(async () => (await crowd.runs()) <= BOUND);
     assert.deepEqual(
       warn.mock.calls.map((call) => call.arguments[1]),
@@ -267,7 +269,7 @@ suite('in the background', () => {
     agent.start();
     let peak = 0;
     for (let flush = 0; flush < 200; flush += 1) {
-      await agent.admit(STREAMS);
+      await agent.admit(flushOf(STREAMS));
       await crowd.flush(1);
       peak = Math.max(peak, await crowd.runs());
     }
@@ -294,14 +296,14 @@ suite('in the background', () => {
     });
     agent.start();
     let isAdmitted = false;
-    void agent.admit(100)?.then(() => (isAdmitted = true));
+    void agent.admit(flushOf(100))?.then(() => (isAdmitted = true));
     await crowd.until(async () => (await world.coordinator.jobs()).length > 0);
     assert.ok(!isAdmitted);
     world.clock.advance(4_000);
     await crowd.until(async () => isAdmitted);
     agent.pause();
-    assert.equal(agent.admit(100), undefined);
+    assert.equal(agent.admit(flushOf(100)), undefined);
     throttled.start();
-    await throttled.admit(100);
+    await throttled.admit(flushOf(100));
   });
 });

@@ -163,7 +163,8 @@ suite('key compaction in steps', () => {
     world.clock.advance(HOUR);
     const runner: CompactionRunner = { rewrite: (job) => (world.jobs.length < 5 ? world.rewrite(job) : assert.fail()) };
     const { jobs, recordsDropped } = await world.agent({}, { limits: { keyedRecords: 8 }, runner }).compact();
-    assert.deepEqual([jobs, recordsDropped], [1, 2]);
+    // The second job packs the other streams.
+    assert.deepEqual([jobs, recordsDropped], [2, 2]);
   });
 
   for (const stepTime of [1_000, 11_000]) {

@@ -77,7 +77,13 @@ suite('manifest codecs', () => {
     await comesBack(
       streamConfig,
       fc
-        .tuple(fc.constantFrom('lz4', 'none'), fc.constantFrom('delete', 'compact'), optional, optional, optional)
+        .tuple(
+          fc.constantFrom('zstd', 'lz4', 'none'),
+          fc.constantFrom('delete', 'compact'),
+          optional,
+          optional,
+          optional,
+        )
         .map(([compression, cleanup, maxBytes, maxAge, deletionDeadline]) => ({
           compression,
           cleanup,

@@ -99,5 +99,5 @@ export function checkSpace(files: readonly StoredFile[], streams: readonly Model
 }
 
 function storedSize({ userBytes }: ModelRecord, { options }: ModelStream): number {
-  return RECORD_BYTES + (options.compression === 'lz4' ? Math.ceil(userBytes * 0.53) : userBytes);
+  return RECORD_BYTES + (options.compression !== 'none' ? Math.ceil(userBytes * 0.53) : userBytes);
 }

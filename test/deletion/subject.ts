@@ -11,7 +11,7 @@ import { checkExpired, checkRead, valueOf } from './oracle.ts';
 
 const KINDS: Readonly<Record<Name, StreamChanges>> = {
   plain: { compression: 'none' },
-  packed: { compression: 'lz4' },
+  packed: { compression: 'zstd' },
   keyed: { compression: 'lz4', cleanup: 'compact' },
 };
 

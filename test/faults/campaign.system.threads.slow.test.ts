@@ -113,9 +113,11 @@ describe('compaction in small steps', () => {
 
   // If the seed no longer reaches every kind of step, look for one that does.
   it('keeps all that was acknowledged after every power loss', async (t) => {
-    const [seed, reached] = [63, stepsDuring(t)];
-    await explore({ seed, workload: workloadOf(seed), counts: newCounts(), rings: new RingSupply() });
+    const [seed, reached] = [95, stepsDuring(t)];
+    const counts = newCounts();
+    await explore({ seed, workload: workloadOf(seed), counts, rings: new RingSupply() });
     assertReached(reached);
+    assert.ok(counts.packedSyncs > 0, 'power was lost while packed chunks were written');
   });
 });
 

@@ -9,6 +9,7 @@ import { randomSurvival } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import type { RingSupply } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
+import { PACKED_CHUNK } from '../support/stored-codecs.ts';
 import { checkStore, type Floor } from './check.ts';
 import { lossesAt } from './draws.ts';
 import type { Answer } from './footprint.ts';
@@ -63,6 +64,8 @@ export interface Counts extends TransferCounts {
   /** Of those, the write was compressed; and of those, it held several blocks. */
   tornCompressed: number;
   tornPacked: number;
+  /** Power losses during the sync of a segment with packed chunks. */
+  packedSyncs: number;
   workloads: number;
   /** Workloads during which a call of the disk failed. */
   failedCalls: number;
@@ -83,6 +86,7 @@ export function newCounts(): Counts {
     torn: 0,
     tornCompressed: 0,
     tornPacked: 0,
+    packedSyncs: 0,
     workloads: 0,
     failedCalls: 0,
     sharedRecords: 0,
@@ -129,6 +133,7 @@ export async function explore(options: ExploreOptions): Promise<void> {
     disk.onStep = ({ operation, path, position }) => {
       const during = `${operation} ${path} ${position ?? ''}`;
       counts.trace = xxh64(Buffer.from(during), counts.trace);
+      if (operation === 'sync' && path.includes('/objects/') && holdsPacked(disk, path)) counts.packedSyncs += 1;
       const { oracle, geometry } = worker;
       points.push({
         snapshot: disk.snapshot(),
@@ -164,6 +169,11 @@ export async function explore(options: ExploreOptions): Promise<void> {
   }
   await settle(time, worker.close());
   worker.environment.dispose();
+}
+
+function holdsPacked(disk: SimulatedDisk, path: string): boolean {
+  const copy = disk.copy();
+  return copy.statSync(path)?.kind === 'file' && Buffer.from(copy.contentOf(path)).includes(PACKED_CHUNK);
 }
 
 async function tryLosses(options: ExploreOptions, random: SeededRandom, points: readonly LossPoint[]): Promise<void> {

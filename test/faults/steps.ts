@@ -117,7 +117,7 @@ export function withSmallJobs(random: Random, workload: Workload): Workload {
     { do: 'appendMany', stream: KEYED, sizes: Array.from({ length: 6 + random.below(6) }, () => size), wait: true },
     { do: 'flush', wait: true },
   ];
-  const steps = [20, 700, 20].flatMap((size, round): Step[] => [
+  const steps = [20, 1_000, 20].flatMap((size, round): Step[] => [
     ...flush(size),
     ...flush(size),
     { do: 'compact', wait: random.below(3) > 0 },
@@ -169,7 +169,7 @@ function drawStep(random: Random, mode: Mode): Step {
 }
 
 function drawOptions(random: Random): StreamOptions {
-  const compression = random.below(2) === 0 ? 'lz4' : 'none';
+  const compression = (['zstd', 'lz4', 'none', 'none'] as const)[random.below(4)]!;
   const maxBytes = random.below(2) === 0 ? undefined : 5_000 + random.below(40_000);
   return maxBytes === undefined ? { compression } : { compression, retention: { maxBytes } };
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, suite, test } from 'node:test';
+import { constants, zstdCompressSync } from 'node:zlib';
 import { viewOf, writeUint64 } from '../../src/base/bytes.ts';
 import { loadChecksum, xxh64 } from '../../src/codec/checksum.ts';
 import { CODEC, compress, decompress } from '../../src/codec/compression.ts';
@@ -38,6 +39,19 @@ suite('a claim', () => {
         assert.throws(() => decompress(CODEC.lz4, bomb, claimed), corrupt, String(claimed));
       }
       assert.throws(() => decompress(CODEC.lz4, bomb.subarray(0, 1024), CHUNK_RAW_BYTES_MAX), corrupt);
+    });
+  });
+
+  test('in a packed body is refused, whatever its zstd frame says of size and window', async () => {
+    const zeros = new Uint8Array(256 * MIB);
+    const sized = zstdCompressSync(zeros);
+    const params = { [constants.ZSTD_c_contentSizeFlag]: 0, [constants.ZSTD_c_windowLog]: 27 };
+    const bombs = [sized, zstdCompressSync(zeros, { params }), zstdCompressSync(zeros.subarray(0, MIB))];
+    await withoutGrowing(() => {
+      for (const bomb of bombs) {
+        for (const claimed of [0, 1024, 2 * MIB, 256 * MIB])
+          assert.throws(() => decompress(CODEC.packed, bomb, claimed), coded('ERR_MILLRACE_SEGMENT_CORRUPT'));
+      }
     });
   });
 

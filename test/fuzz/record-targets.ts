@@ -1,7 +1,9 @@
 /** Decoders of what lies inside blocks and chunks: frames, records, tracking, compressed bodies. */
 import assert from 'node:assert/strict';
+import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { viewOf } from '../../src/base/bytes.ts';
 import { CODEC, compress, decompress } from '../../src/codec/compression.ts';
+import { packFrames } from '../../src/codec/packed-frames.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/record/frame-format.ts';
 import type { RecordHeader } from '../../src/record/header-format.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
@@ -132,4 +134,27 @@ const bodies: Target = {
   },
 };
 
-export const RECORD_TARGETS: readonly Target[] = [frames, tracking, extension, bodies];
+/** The raw length and the columns of a packed body. They are compressed here, so that edits reach the kernel. */
+const columns: Target = {
+  name: 'packed columns',
+  samples: frames.samples.flatMap((sample) => {
+    const target = Buffer.alloc(64 * 1024);
+    const packed = packFrames(Buffer.concat(Array.from({ length: 24 }, () => sample)), target, 4, target.length - 4);
+    if (packed === undefined) return [];
+    target.writeUInt32LE(packed.rawBytes);
+    const stored = target.subarray(4, 4 + packed.storedBytes);
+    return [new Uint8Array(Buffer.concat([target.subarray(0, 4), zstdDecompressSync(stored)]))];
+  }),
+  fieldsOf: () => Array.from({ length: 11 }, (_, index) => ({ at: 4 * index, bytes: 4 })),
+  repair: () => undefined,
+  run: (bytes) => {
+    if (bytes.length < 4) return;
+    const claimed = viewOf(bytes).getUint32(0, true);
+    const raw = decoded(() => decompress(CODEC.packed, zstdCompressSync(bytes.subarray(4)), claimed));
+    if (raw === undefined) return;
+    assert.equal(raw.length, claimed, 'exactly what was claimed');
+    readAll(new Uint8Array(raw));
+  },
+};
+
+export const RECORD_TARGETS: readonly Target[] = [frames, tracking, extension, bodies, columns];

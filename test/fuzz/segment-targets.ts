@@ -36,10 +36,10 @@ const OBJECT_KEY = 'a segment';
 const EXPECTED = { storeId: 'any', objectKey: OBJECT_KEY } as const;
 
 function segments(): Uint8Array[] {
-  return ['clean', 'compacted', 'diskless'].flatMap((store) =>
-    filesBelow(goldenPath(store))
+  return Object.entries({ clean: 1, compacted: 1, diskless: 1, packed: 11 }).flatMap(([store, version]) =>
+    filesBelow(goldenPath(store, version))
       .filter((name) => name.endsWith('.seg'))
-      .map((name) => goldenFile(store, name)),
+      .map((name) => goldenFile(store, name, version)),
   );
 }
 

@@ -12,6 +12,7 @@ import { BLOCK_MAGIC, readBlockHeader } from '../../src/ring/block-format.ts';
 import { TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { findBlocks } from '../../src/wal/scan.ts';
 import { readSlotHeader } from '../../src/wal/slot-format.ts';
+import { codecsByStream } from '../support/stored-codecs.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { assertIncludes, contentOfGolden } from './content.ts';
 import { copyGolden, filesBelow, goldenContent, goldenPath, readBytes } from './fixtures.ts';
@@ -75,7 +76,11 @@ suite('golden stores', () => {
       await make(dir, scratch(t, 'scratch'));
       assert.deepEqual(new Set(manifestVersions(dir)), new Set([NEWEST_VERSION]), 'a new version needs golden stores');
       for (const written of [...slotVersions(dir), ...tailVersions(dir)]) assert.equal(written, 2);
-      await assertHolds(name, dir, goldenContent(name, version));
+      // Before version 11, the default compression was LZ4.
+      const asBefore = (key: string, value: unknown): unknown =>
+        version < 11 && key === 'compression' && value === 'zstd' ? 'lz4' : value;
+      const content: unknown = JSON.parse(JSON.stringify(await contentOfGolden(name, dir), asBefore));
+      assertIncludes(content, goldenContent(name, version), name);
     });
   }
 
@@ -134,6 +139,14 @@ suite('golden stores', () => {
 
   test('of version 8 have journals in a snapshot and a log', () => {
     assert.deepEqual(manifestVersions(goldenPath('diskless', 8), /\.(log|snapshot)$/), [8, 8]);
+  });
+
+  test('of version 11 have packed chunks beside others, and need no further job', async (t) => {
+    const dir = scratch(t, 'packed');
+    copyGolden('packed', dir, 11);
+    await using store = await open({ dir, compaction: { maxAge: '36500d', tombstoneRetention: '36500d' } });
+    assert.deepEqual(await codecsByStream(store, dir), { events: ['zstd'], fast: ['lz4'], users: ['zstd'] });
+    assert.equal((await store.compact()).jobs, 0);
   });
 
   test('are small enough to have every bit changed', () => {

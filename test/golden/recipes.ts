@@ -22,6 +22,7 @@ import { makeEnding, makeEndingBackup } from './ending-recipes.ts';
 import { makeTimed, makeTimedBackup } from './timed-recipes.ts';
 import { makeFeeds, makeJournalBackup, makeJournals, makeKilledFeeds } from './feed-recipes.ts';
 import { makeGrowing } from './growing-recipe.ts';
+import { makePacked, makePackedBackup } from './packed-recipes.ts';
 import { makeStepped } from './stepped-recipe.ts';
 
 /** Far from any age at which something happens by itself. */
@@ -249,6 +250,8 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'backup', version: 9, holds: 'a backup with deleteWhenEmpty and an emptied stream', make: makeEndingBackup },
   { name: 'timed', version: 10, holds: 'streams with keyCompaction', make: makeTimed },
   { name: 'backup', version: 10, holds: 'a backup with keyCompaction', make: makeTimedBackup },
+  { name: 'packed', version: 11, holds: 'packed chunks with every kind of frame', make: makePacked },
+  { name: 'backup', version: 11, holds: 'a backup with packed chunks', make: makePackedBackup },
 ];
 
 export const NEWEST_VERSION: number = Math.max(...RECIPES.map(({ version }) => version));

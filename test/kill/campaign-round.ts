@@ -9,6 +9,7 @@ import type { Readable } from 'node:stream';
 import type { Random } from '../../src/base/random.ts';
 import { SESSION_TOKEN } from '../../src/store/directory/paths.ts';
 import { open, type WalCompression, type WalOptions } from '../../src/index.ts';
+import { holdsPackedChunk } from '../support/stored-codecs.ts';
 import { compressedBlocksIn } from '../golden/wal-blocks.ts';
 import type { Task } from './child.ts';
 import type { CuttableDisk } from './cuttable-disk.ts';
@@ -59,8 +60,11 @@ export interface Death {
   readonly counts: OperationCounts | undefined;
 }
 
-/** Throws an assertion error when the store is not what it has to be. `compressed`: its WAL held such blocks. */
-export async function killRound(options: RoundOptions): Promise<Death & { readonly compressed: boolean }> {
+/**
+ * Throws an assertion error when the store is not what it has to be. `compressed`: its WAL held such blocks. `packed`:
+ * its segments held such chunks.
+ */
+export async function killRound(options: RoundOptions): Promise<Death & { compressed: boolean; packed: boolean }> {
   const { dir, scratch, random, expectation, disk } = options;
   const workload = workloadNamed(options.workload);
   const reader = workload.reader === true && disk === undefined ? ReaderBeside.start(dir) : undefined;
@@ -68,7 +72,8 @@ export async function killRound(options: RoundOptions): Promise<Death & { readon
   await reader?.stop();
   disk?.unmount();
   disk?.mount();
-  const death = { ...ending, compressed: options.compression === 'always' && compressedBlocksIn(dir) > 0 };
+  const compressed = options.compression === 'always' && compressedBlocksIn(dir) > 0;
+  const death = { ...ending, compressed, packed: holdsPackedChunk(dir) };
   const copy = join(scratch, 'copy');
   // The first process may have been killed before it made anything.
   const copied = random.below(3) === 0 && existsSync(dir);

@@ -47,6 +47,8 @@ export interface CampaignFigures {
   readonly atOperations: number;
   /** Of the kills, those that left compressed blocks in the WAL. */
   readonly compressed: number;
+  /** Of the kills, those that left packed chunks. */
+  readonly packed: number;
   /** Records that were acknowledged, and found again. */
   readonly records: number;
   readonly transfers: Readonly<TransferFigures>;
@@ -98,6 +100,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
     kills: 0,
     atOperations: 0,
     compressed: 0,
+    packed: 0,
     records: 0,
     transfers,
     operation: every ?? 1,
@@ -133,7 +136,8 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
       const atOperations = figures.atOperations + (death.by === 'operation' ? 1 : 0);
       if (isWhole(moment, death)) counts.set(workload, death.counts);
       const [kills, compressed] = [figures.kills + 1, figures.compressed + Number(death.compressed)];
-      figures = { kills, atOperations, compressed, records: records + expectation.records, transfers, operation };
+      const counted = { kills, atOperations, compressed, packed: figures.packed + Number(death.packed) };
+      figures = { ...counted, records: records + expectation.records, transfers, operation };
       progress?.(figures);
     }
     rmSync(dir, { recursive: true, force: true });

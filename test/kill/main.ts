@@ -157,9 +157,10 @@ async function probe(fileSystem?: FileSystemName): Promise<void> {
 async function run(power?: FileSystemName): Promise<void> {
   const seed = values.seed ?? Date.now() % 2 ** 32;
   console.log(`seed ${seed}`);
-  const told = ({ kills, atOperations, compressed, records, transfers, operation }: CampaignFigures): string =>
+  const told = ({ kills, atOperations, compressed, packed, records, transfers, operation }: CampaignFigures): string =>
     `${kills} kills, ${atOperations} of them at a file operation${isEvery ? ` (up to ${operation})` : ''}, ` +
-    `${compressed} with compressed blocks, ${transfers.acknowledged} transfers, ${records} acknowledged records`;
+    `${compressed} with compressed blocks, ${packed} with packed chunks, ` +
+    `${transfers.acknowledged} transfers, ${records} acknowledged records`;
   const figures = await runCampaign({
     seed,
     weapon,

@@ -3,7 +3,7 @@
  * kill may leave the stream are known, and the stream is in one of them, exactly.
  */
 import assert from 'node:assert/strict';
-import type { Store } from '../../src/index.ts';
+import type { Compression, Store } from '../../src/index.ts';
 import type { Content } from './expectation.ts';
 import { readWhole } from './reading.ts';
 import { keyOf, markOf, valuesOf } from './values.ts';
@@ -15,16 +15,16 @@ export type Step =
   | { readonly kind: 'truncate'; readonly offset: number }
   | { readonly kind: 'trim'; readonly offset: number }
   | { readonly kind: 'delete' }
-  | { readonly kind: 'configure'; readonly compression: 'lz4' | 'none'; readonly maxAge: number };
+  | { readonly kind: 'configure'; readonly compression: Compression; readonly maxAge: number };
 
 export interface StreamState {
   readonly firstOffset: number;
   readonly values: readonly string[];
-  readonly compression: 'lz4' | 'none';
+  readonly compression: Compression;
   readonly maxAge: number | undefined;
 }
 
-const NEW_STREAM: StreamState = { firstOffset: 0, values: [], compression: 'lz4', maxAge: undefined };
+const NEW_STREAM: StreamState = { firstOffset: 0, values: [], compression: 'zstd', maxAge: undefined };
 
 /** Every state that a step may be cut off in; the last one is what it does when it is not. */
 function statesOf(state: StreamState, step: Step): readonly StreamState[] {
@@ -57,7 +57,7 @@ interface FoundStream {
   readonly firstOffset: number;
   readonly nextOffset: number;
   readonly content: Content;
-  readonly compression: 'lz4' | 'none';
+  readonly compression: Compression;
   readonly maxAge: number | undefined;
 }
 

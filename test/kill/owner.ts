@@ -34,7 +34,8 @@ async function chooseStep(name: string, { store, workload, random, nextName }: C
   if (kind === 'append') return chooseAppends(random, nextName);
   if (kind === 'configure') {
     // Records of this age are never met: what is tested is that the setting holds.
-    return { kind, compression: random.below(2) === 0 ? 'lz4' : 'none', maxAge: DAY * (1 + random.below(1_000)) };
+    const compression = (['zstd', 'zstd', 'lz4', 'none'] as const)[random.below(4)]!;
+    return { kind, compression, maxAge: DAY * (1 + random.below(1_000)) };
   }
   const { firstOffset, nextOffset } = await (await store.stream(name)).info();
   const few = 1 + random.below(Math.min(40, nextOffset - firstOffset + 1));

@@ -151,7 +151,7 @@ describe('a chunk header that lies', () => {
     ['about a trailer of 4 GiB', CHUNK_FIELD.trailerBytes, u32(0xffff_ffff), /a trailer of 4294967295 bytes/],
     ['about a trailer beyond the file', CHUNK_FIELD.trailerBytes, u32(4096), /a chunk of \d+ bytes where/],
     ['about bytes it can expand to', CHUNK_FIELD.rawBytes, u32(CHUNK_RAW_BYTES_MAX), /LZ4 cannot expand that far/],
-    ['about its raw length', CHUNK_FIELD.rawBytes, u32(1200), /the LZ4 block is malformed/],
+    ['about its raw length', CHUNK_FIELD.rawBytes, u32(1200), /the block is malformed/],
   ];
   for (const [name, field, write, expected] of lies) {
     it(name, async () => {

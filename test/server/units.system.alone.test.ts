@@ -55,7 +55,7 @@ suite('times in a query', () => {
 });
 
 suite('settings in a body', () => {
-  const base = { compression: 'lz4', cleanup: 'delete' };
+  const base = { compression: 'zstd', cleanup: 'delete' };
 
   test('take the strings of the command line', async (t) => {
     const client = await served(t);

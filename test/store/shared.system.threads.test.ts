@@ -92,7 +92,7 @@ if ('missing' in postgres) {
       const [one, other] = [await shared.open(), await shared.open()];
       const [mine, theirs] = [await one.stream('values'), await other.stream('values')];
       await mine.configure({ compression: 'none' });
-      assert.equal(theirs.config.compression, 'lz4');
+      assert.equal(theirs.config.compression, 'zstd');
       assert.equal(await other.stream('values'), theirs, 'the same handle');
       assert.equal(theirs.config.compression, 'none');
       const value = 'x'.repeat(10_000);

@@ -17,7 +17,7 @@ test('streams are listed by name with their configuration, and asking twice give
   assert.deepEqual(
     streams.map(({ name, config }) => [name, config.compression]),
     [
-      ['a', 'lz4'],
+      ['a', 'zstd'],
       ['b', 'none'],
     ],
   );
@@ -38,7 +38,7 @@ test('a deleted stream is gone with its records, and one of the same name starts
 
   const anew = await store.stream('a');
   assert.deepEqual(await collect(anew.read()), []);
-  assert.equal(anew.config.compression, 'lz4');
+  assert.equal(anew.config.compression, 'zstd');
   assert.equal(await anew.queryOffset('billing'), undefined);
   assert.equal(await anew.append('fresh'), 0);
   await refusesEverything(old, 'ERR_MILLRACE_STREAM_NOT_FOUND');

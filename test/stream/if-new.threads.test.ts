@@ -19,7 +19,7 @@ for (const kind of ['directory', 'shared']) {
       store.stream('a', { ifNew: { cleanup: 'compact' } }),
     ]);
     assert.equal(same, stream);
-    assert.deepEqual({ ...stream.config }, { compression: 'lz4', cleanup: 'delete', ...ifNew });
+    assert.deepEqual({ ...stream.config }, { compression: 'zstd', cleanup: 'delete', ...ifNew });
     assert.equal(hasConfigured(store), false);
     await stream.configure({ retention: { maxBytes: 5, maxAge: null } });
     assert.equal(hasConfigured(store), true);

@@ -68,7 +68,7 @@ suite('stream metadata', () => {
 
   test('is printed and copied with its config', async (t) => {
     const { config } = await (await (await openStore(t)).stream('orders', { metadata })).info();
-    const plain = { compression: 'lz4', retention: {}, cleanup: 'delete', metadata };
+    const plain = { compression: 'zstd', retention: {}, cleanup: 'delete', metadata };
     assert.deepEqual([config, { ...config }, structuredClone(config)], [plain, plain, plain]);
     assert.match(inspect(config), /metadata: { owner: 'billing'/);
   });
@@ -87,7 +87,7 @@ suite('stream metadata', () => {
     const options: StreamOptions = { compression: 'none', metadata: { text: 'x'.repeat(16_384) } };
     await assert.rejects(orders.configure(options), INVALID);
     await assert.rejects(store.stream('new', options), INVALID);
-    const config = { compression: 'lz4', retention: {}, cleanup: 'delete', metadata };
+    const config = { compression: 'zstd', retention: {}, cleanup: 'delete', metadata };
     assert.deepEqual(await store.streams(), [{ streamId: 1, name: 'orders', config }]);
   });
 

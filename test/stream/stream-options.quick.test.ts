@@ -4,7 +4,7 @@ import type { StreamOptions } from '../../src/index.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { coded, openStore, StoreFolder } from '../support/test-store.ts';
 
-const DEFAULTS = { compression: 'lz4', cleanup: 'delete', retention: {} };
+const DEFAULTS = { compression: 'zstd', cleanup: 'delete', retention: {} };
 
 test('a new stream takes the defaults for what is left out', async (t) => {
   const store = await openStore(t);

@@ -17,7 +17,7 @@ import {
   summed,
   surveyOf,
 } from '../../coordinator/garbage-survey.ts';
-import type { CutStamp, JobDescription, StreamRange } from '../../coordinator/job.ts';
+import { type CutStamp, type JobDescription, PACKED_MARK, type StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline, MARK_BASE, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './keep-time.ts';
@@ -39,7 +39,7 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
   const { objects, job_inputs } = database.tables;
   const text = `
     SELECT object.*, job_id FROM ${objects} AS object LEFT JOIN ${job_inputs} ON object_number = number
-    WHERE state = $1 AND generation <= $2::bigint AND bytes <= $3 AND committed_at <= $4 AND key > $5
+    WHERE state = $1 AND generation % ${PACKED_MARK} <= $2::bigint AND bytes <= $3 AND committed_at <= $4 AND key > $5
       ${filter.unclaimed === true ? 'AND job_id IS NULL' : ''}
     ORDER BY number LIMIT $6`;
   const { state = 'committed', maxGeneration = FAR, maxBytes = FAR, committedBefore = FAR, after = '' } = filter;

@@ -8,6 +8,8 @@ export type Needs = Readonly<{
   removesRuns?: boolean;
   /** False keeps input runs apart, for streams that have runs between them which cover no offset. */
   joinRuns?: boolean;
+  /** The job packs the streams that have the compression `zstd`. Otherwise it copies what is not packed yet. */
+  packs?: boolean;
   /** False forbids a temporary file for keys. */
   spills?: boolean;
   /** No uncompacted record precedes the compacted inputs, so that their tombstones hide nothing outside the job. */

@@ -18,7 +18,7 @@ import type { Sleep } from '../common/pace.ts';
 import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { needsOf } from '../common/needs.ts';
-import { isCompacted, keepsTombstones } from '../common/generation.ts';
+import { isCompacted, isPacked, keepsTombstones } from '../common/generation.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
 
 export interface JobEnvironment {
@@ -222,6 +222,7 @@ class JobRun {
       tombstoneRetention: settings.tombstoneRetention,
       streamRetentions,
       compactedAt: await this.#compactedAt(),
+      packedKeys: new Set(this.#job.inputs.filter(isPacked).map(({ key }) => key)),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
       mayWait: this.#environment.mayWait === true,

@@ -2,8 +2,9 @@
 import { required } from '../../base/assert.ts';
 import { atOnce, type Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
-import type { Job, JobStream } from '../../coordinator/job.ts';
+import { type Job, type JobStream, PACKED_MARK, plainGeneration } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
+import { isHiddenName } from '../../record/feed-definition.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import { periodEnd, periodOf, ripeAt, trustedTime } from '../common/key-lag.ts';
@@ -12,7 +13,14 @@ import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { largeRunBytes } from '../common/sizes.ts';
-import { compactedGeneration, isCompacted, jointGeneration, keepsTombstones, mergesOf } from '../common/generation.ts';
+import {
+  compactedGeneration,
+  isCompacted,
+  isPacked,
+  jointGeneration,
+  keepsTombstones,
+  mergesOf,
+} from '../common/generation.ts';
 import { classOf, compactedClass, keyedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
@@ -56,7 +64,9 @@ export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettin
   // Outputs of which everything was dropped leave holes in the numbering.
   const outputs = [...runs.keys()].flatMap((index) => {
     const contents = runs[index];
-    return contents === undefined ? [] : [{ generation: generations[index] ?? 0, runs: contents }];
+    if (contents === undefined) return [];
+    const mark = contents.some(({ compression }) => compression === 'zstd') ? PACKED_MARK : 0;
+    return [{ generation: (generations[index] ?? 0) + mark, runs: contents }];
   });
   const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
   const heldFrom = streams[0]?.parents.find(({ period }) => period !== undefined)?.run.firstOffset;
@@ -112,7 +122,7 @@ function holdBack(
 
 function classify(
   job: Job,
-  { stream: { streamId, config }, firstOffset }: JobStream,
+  { stream: { streamId, name, config }, firstOffset }: JobStream,
   parents: readonly Mutable<PlacedParent>[],
   settings: LayoutSettings,
 ): StreamParents {
@@ -148,7 +158,10 @@ function classify(
     parent.className = isCompacted(parent) || complete ? compactedClass(className) : className;
     if (takesPart || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
-  return { streamId, compression: config.compression, firstOffset, parents };
+  // Keeping packed data packed costs next to nothing.
+  const packs = needsOf(job).packs === true || parents.every(isPacked);
+  const compression = config.compression === 'zstd' && !packs ? 'lz4' : config.compression;
+  return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
 }
 
 function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mutable<PlacedParent>[] {
@@ -172,10 +185,10 @@ function inStreamOrder(left: FoundRun, right: FoundRun): number {
       : 1;
 }
 
-function groupsOf({ parents }: StreamParents, assigner: OutputAssigner, join: boolean): Group[] {
+function groupsOf(stream: StreamParents, assigner: OutputAssigner, join: boolean): Group[] {
   const groups: Group[] = [];
-  for (const parent of parents) {
-    const output = assigner.place(parent);
+  for (const parent of stream.parents) {
+    const output = assigner.place(stream, parent);
     const last = groups.at(-1);
     const before = last?.parents.at(-1);
     const follows =
@@ -220,8 +233,9 @@ function layOutRun(
 }
 
 /** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
-function generationOf(job: Job, { run, generation, keys }: PlacedParent): number {
+function generationOf(job: Job, { run, generation: stored, keys }: PlacedParent): number {
   if (isInlineKey(run.objectKey)) return 0;
+  const generation = plainGeneration(stored);
   // The count of merges must not carry into what a generation says about keys.
   const next = job.kind === 'merge' && mergesOf(generation + 1) > 0 ? generation + 1 : Math.max(1, generation);
   if (keys === 'complete') return compactedGeneration(job.kind === 'keyCompaction' ? 0 : mergesOf(next), false);

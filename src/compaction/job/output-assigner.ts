@@ -19,25 +19,35 @@ interface ClassOutputs {
 
 export class OutputAssigner {
   readonly #maxBytes: number;
-  readonly #classes: Map<string, ClassOutputs> = new Map();
+  /** By class, for the streams that are not packed and for those that are: an object is marked as a whole. */
+  readonly #sides: readonly Map<string, ClassOutputs>[];
+  readonly #packs: boolean;
   #outputs = 0;
 
   constructor(streams: readonly StreamParents[], settings: Pick<CompactionSettings, 'targetBytes' | 'maxBytes'>) {
     this.#maxBytes = settings.maxBytes;
-    const bytes = new Map<string, number>();
-    for (const { parents } of streams) {
-      for (const { className, run } of parents) bytes.set(className, (bytes.get(className) ?? 0) + run.byteLength);
+    this.#packs = streams.some(({ compression }) => compression === 'zstd');
+    const sides = [new Map<string, number>(), new Map<string, number>()];
+    for (const stream of streams) {
+      const bytes = required(sides[this.#sideOf(stream)], 'there are two sides');
+      for (const { className, run } of stream.parents)
+        bytes.set(className, (bytes.get(className) ?? 0) + run.byteLength);
     }
-    for (const names of combineClasses(bytes)) {
-      const total = names.reduce((sum, name) => sum + (bytes.get(name) ?? 0), 0);
-      const shared = { share: total / outputsFor(total, settings), output: this.#nextOutput(), bytes: 0 };
-      for (const name of names) this.#classes.set(name, shared);
-    }
+    const most = sides.every(({ size }) => size > 0) ? CLASSES_MAX / 2 : CLASSES_MAX;
+    this.#sides = sides.map((bytes) => {
+      const classes = new Map<string, ClassOutputs>();
+      for (const names of combineClasses(bytes, most)) {
+        const total = names.reduce((sum, name) => sum + (bytes.get(name) ?? 0), 0);
+        const shared = { share: total / outputsFor(total, settings), output: this.#nextOutput(), bytes: 0 };
+        for (const name of names) classes.set(name, shared);
+      }
+      return classes;
+    });
   }
 
   /** The number of the output that takes the run. Runs come by stream and offset, each once. */
-  place({ className, run }: PlacedParent): number {
-    const place = required(this.#classes.get(className), 'every class of the job was counted');
+  place(stream: StreamParents, { className, run }: PlacedParent): number {
+    const place = required(this.#sides[this.#sideOf(stream)]?.get(className), 'every class of the job was counted');
     const full = place.bytes >= place.share || place.bytes + run.byteLength > this.#maxBytes;
     if (full && place.bytes > 0) {
       place.output = this.#nextOutput();
@@ -45,6 +55,11 @@ export class OutputAssigner {
     }
     place.bytes += run.byteLength;
     return place.output;
+  }
+
+  /** Hidden streams will never need packing, so they need no outputs of their own. */
+  #sideOf({ compression, isHidden }: StreamParents): number {
+    return Number(compression === 'zstd' || (this.#packs && isHidden === true));
   }
 
   #nextOutput(): number {

@@ -47,6 +47,12 @@ export interface PlanRequest {
   readonly areGenerationsGiven?: boolean | undefined;
   /** Replaced objects stay for `DUMP_GRACE` in place of `deleteGrace`, if the deadlines allow it. */
   readonly keepsDumps?: boolean | undefined;
+  /** Whether a call of `compact` is under way, which leaves no packing for later. Default false. */
+  readonly isCall?: boolean;
+  /** The jobs pack only if they read less than this together. Default 0. */
+  readonly packedBytes?: number;
+  /** The disk space that a job may take for packing alone. Default unlimited. */
+  readonly freeBytes?: number;
   /** The objects of jobs that have steps left, with the kinds of those jobs. */
   readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
   /** The ids of the streams that replaced values keep above their `retention.maxBytes`. */

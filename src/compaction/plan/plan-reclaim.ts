@@ -53,5 +53,5 @@ function costOf({ cleanBytes, liveRuns }: ObjectFacts): number {
 }
 
 function reclaiming(kind: JobPlan['kind'], inputKeys: readonly string[]): JobPlan {
-  return { kind, inputKeys, hints: { reason: 'full disk', spills: false } };
+  return { kind, inputKeys, hints: { reason: 'full disk', spills: false, packs: true } };
 }

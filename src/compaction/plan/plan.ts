@@ -7,6 +7,7 @@ import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction, planKeyDeadlines, planOverfull } from './plan-keys.ts';
 import { planMerges } from './plan-merge.ts';
+import { withPacking } from './plan-packing.ts';
 import { planAged, planDeadlines, planDirty, planForced, planTracking } from './plan-rewrite.ts';
 import { planPiledRuns } from './plan-runs.ts';
 import { expiringTombstones, planTombstones } from './plan-tombstones.ts';
@@ -53,5 +54,6 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
     const taken = new Set(found.flatMap(({ inputKeys }) => inputKeys));
     free = free.filter(({ key }) => !taken.has(key));
   }
-  return yield* expiringTombstones(plans, view);
+  const available = free.filter(({ key }) => busy?.has(key) !== true);
+  return yield* expiringTombstones(withPacking(plans, { ...request, force, limits, available }), view);
 }

@@ -6,12 +6,11 @@ import { assert, required } from '../../base/assert.ts';
 import type { JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { RunReference } from '../../coordinator/coordinator.ts';
 import { type Mutable, numberAt, RUN_COLUMNS, unpackRun } from '../../record/run-columns.ts';
-import type { Compression } from '../../record/stream-config.ts';
+import { type Compression, COMPRESSIONS } from '../../record/stream-config.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun, PackedLayout, PackedOutput } from './layout.ts';
 import type { WrittenOutput } from './rewrite-job.ts';
-import { compactedGeneration, jointGeneration } from '../common/generation.ts';
+import { withTombstones } from '../common/generation.ts';
 
-const COMPRESSIONS: readonly Compression[] = ['none', 'lz4'];
 const KEYS: readonly LayoutRun['keys'][] = ['all', 'latest', 'complete'];
 
 /** Numbers of a run, and of a parent. */
@@ -135,7 +134,7 @@ function mapParents<T>({ runs }: PackedLayout, run: number, make: (at: number) =
 export function jobOutput(packed: PackedLayout, number: number, written: WrittenOutput): JobOutput {
   const { generation: planned, runs: count, firstRun } = required(packed.outputs[number], 'an output of the layout');
   const { key, bytes, checksum, runs: numbers, hasTombstones } = written;
-  const generation = hasTombstones ? jointGeneration(planned, compactedGeneration(0, true)) : planned;
+  const generation = hasTombstones ? withTombstones(planned) : planned;
   assert(numbers.length === count * RUN_COLUMNS, 'an output has the runs of its layout');
   const runs = Array.from({ length: count }, (_, index): JobRun => {
     const run = unpackRun(numbers, index * RUN_COLUMNS) as Mutable<JobRun>;

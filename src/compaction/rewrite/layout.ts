@@ -24,6 +24,7 @@ export interface LayoutRun {
   readonly nextOffset: number;
   /** Records below are gone, also where the run has to cover them. */
   readonly visibleFrom: number;
+  /** `zstd` only if the run is to be packed now. */
   readonly compression: Compression;
   /** The tracking of its parents is all that the stream has up to here: it becomes a snapshot. */
   readonly snapshot: boolean;
@@ -92,6 +93,8 @@ export interface PlacedParent {
 export interface StreamParents {
   readonly streamId: number;
   readonly compression: Compression;
+  /** The store's own, whose compression never changes. Default false. */
+  readonly isHidden?: boolean;
   /** Log start. */
   readonly firstOffset: number;
   readonly parents: readonly PlacedParent[];

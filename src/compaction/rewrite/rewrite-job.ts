@@ -33,6 +33,8 @@ export interface RewriteJob {
   readonly streamRetentions?: ReadonlyMap<number, number>;
   /** By key, the commit times of the inputs that keep tombstones. */
   readonly compactedAt: ReadonlyMap<string, number>;
+  /** The keys of the inputs that are packed. Default none. */
+  readonly packedKeys?: ReadonlySet<string>;
   /** Input bytes per second. */
   readonly bytesPerSecond: number;
   /** What it may hold: `compaction.jobBytes`. */

@@ -99,7 +99,7 @@ class Rewrite {
     this.#environment = environment;
     const pace = new Pace(job.bytesPerSecond, environment.clock, environment.sleep);
     this.#reader = new ParentReader(objects, job, pace, this.#account);
-    this.#rewriter = new RunRewriter(this.#reader, this.#counters, job.deadEntries);
+    this.#rewriter = new RunRewriter(this.#reader, this.#counters, job);
   }
 
   async run(): Promise<RewriteResult> {

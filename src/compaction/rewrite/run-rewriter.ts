@@ -1,11 +1,12 @@
 /**
  * Writes one run of an output from its parents. Where nothing changes in a chunk, it is passed on as it is stored, or
  * joined with its neighbours if it is small. Everything else is taken apart into frames, filtered, and put together
- * again.
+ * again. So is a large chunk that has yet to be packed.
  */
 import { viewOf } from '../../base/bytes.ts';
+import { CODEC } from '../../codec/compression.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
-import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
+import { CHUNK_RAW_BYTES_TARGET, PACKED_RAW_BYTES_MAX } from '../../limits/limits.ts';
 import { FrameFilter } from '../../record/frame-filter.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
@@ -20,7 +21,7 @@ import { type DeadEntries, PageRewriter } from './page-rewriter.ts';
 import type { KeptRecords } from './kept-records.ts';
 import type { LayoutParent, LayoutRun } from './layout.ts';
 import type { ParentReader } from './parent-reader.ts';
-import type { RewriteCounters } from './rewrite-job.ts';
+import type { RewriteCounters, RewriteJob } from './rewrite-job.ts';
 import { runName } from '../common/tracking-runs.ts';
 
 /** Smaller chunks are joined with their neighbours. */
@@ -60,19 +61,25 @@ interface ChunkShare {
   readonly to: number;
   readonly base: number;
   readonly ordinal: number;
+  /** Whether the output is to be packed, and the chunk's object is not. */
+  readonly awaitsPacking: boolean;
+  /** Whether its run is joined with no other. */
+  readonly isAlone: boolean;
 }
 
 export class RunRewriter {
   readonly #reader: ParentReader;
   readonly #counters: RewriteCounters;
   readonly #deadEntries: DeadEntries | undefined;
+  readonly #packedKeys: ReadonlySet<string> | undefined;
   readonly #filter: FrameFilter = new FrameFilter();
   readonly #body: Uint8Array = new Uint8Array(BODY_BYTES);
 
-  constructor(reader: ParentReader, counters: RewriteCounters, deadEntries?: DeadEntries) {
+  constructor(reader: ParentReader, counters: RewriteCounters, job: Pick<RewriteJob, 'deadEntries' | 'packedKeys'>) {
     this.#reader = reader;
     this.#counters = counters;
-    this.#deadEntries = deadEntries;
+    this.#deadEntries = job.deadEntries;
+    this.#packedKeys = job.packedKeys;
   }
 
   /** `tracking` is the run's snapshot or delta. */
@@ -134,10 +141,12 @@ export class RunRewriter {
       return undefined;
     }
     let ordinal = selection?.ordinalOf(parent) ?? 0;
+    const awaitsPacking = run.compression === 'zstd' && this.#packedKeys?.has(parent.objectKey) !== true;
+    const isAlone = from === run.visibleFrom && to === run.nextOffset;
     const copy = (chunk: StoredChunk): Promise<void> | undefined => {
-      const first = ordinal;
+      const share = { from, to, base: parent.firstOffset, ordinal, awaitsPacking, isAlone };
       ordinal += chunk.header.recordCount;
-      return this.#copyChunk(output, chunk, { from, to, base: parent.firstOffset, ordinal: first }, selection);
+      return this.#copyChunk(output, chunk, share, selection);
     };
     return this.#reader.forEachChunk(parent, run.streamId, copy);
   }
@@ -145,10 +154,10 @@ export class RunRewriter {
   #copyChunk(
     output: OpenOutput,
     chunk: StoredChunk,
-    { from, to, base, ordinal }: ChunkShare,
+    { from, to, base, ordinal, awaitsPacking, isAlone }: ChunkShare,
     selection: Selection | undefined,
   ): Promise<void> | undefined {
-    const { type, firstOffset, offsetSpan, frameBase, recordCount, rawBytes, trailerBytes } = chunk.header;
+    const { type, codec, firstOffset, offsetSpan, frameBase, recordCount, rawBytes, trailerBytes } = chunk.header;
     if (type !== CHUNK_TYPE.records) return undefined;
     this.#counters.recordsRead += recordCount;
     const end = firstOffset + offsetSpan;
@@ -159,8 +168,11 @@ export class RunRewriter {
     const isUnchanged =
       selection === undefined || (selection.kept.areKept(ordinal, recordCount) && !selection.datedChunks.has(ordinal));
     const whole = firstOffset >= from && end <= to && isUnchanged;
-    if (whole && rawBytes >= PASSED_CHUNK_BYTES_MIN && trailerBytes === 0) return this.#passOn(output, chunk, base);
-    if (!whole || frameBase !== 0 || rawBytes > CHUNK_RAW_BYTES_TARGET) {
+    const isLarge = rawBytes >= PASSED_CHUNK_BYTES_MIN;
+    const isFinal =
+      codec === CODEC.packed ? isLarge || isAlone : isLarge && (!awaitsPacking || rawBytes > PACKED_RAW_BYTES_MAX);
+    if (whole && isFinal && trailerBytes === 0) return this.#passOn(output, chunk, base);
+    if (!whole || frameBase !== 0 || rawBytes > CHUNK_RAW_BYTES_TARGET || (isLarge && awaitsPacking)) {
       const taken = this.#takeApart(output, chunk, from, to, ordinal, whole ? undefined : selection);
       return taken.then(() => output.chunker.cover(Math.min(end, to)));
     }

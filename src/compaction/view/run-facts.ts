@@ -11,6 +11,8 @@ import type { ObjectFacts } from './view.ts';
 export interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
   /** Chunks beyond the first of each run. */
   readonly extraChunks: number;
+  /** Whether one of its streams has the compression `zstd`. */
+  readonly hasZstd: boolean;
   /** The streams with a tracking snapshot here, ascending. Known whenever `streamIds` are. */
   readonly snapshotIds: Uint32Array | undefined;
 }
@@ -27,6 +29,7 @@ export class RunSums {
   #runs = 0;
   #bytes = 0;
   #chunks = 0;
+  #hasZstd = false;
 
   /** Runs come in the order of their segment. */
   add(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): this {
@@ -39,6 +42,7 @@ export class RunSums {
       this.#lastStreamId = run.streamId;
       const config = configs.get(run.streamId);
       if (config === undefined) continue;
+      this.#hasZstd ||= config.compression === 'zstd';
       const className = classOf(config, run.lastTimestamp, expiryBucket);
       if (config.cleanup !== 'compact') {
         this.#count(className, run.byteLength);
@@ -68,6 +72,7 @@ export class RunSums {
     return {
       cleanBytes: cleanBytesOf(this.#bytes, this.#runs, this.#chunks),
       extraChunks: this.#chunks - this.#runs,
+      hasZstd: this.#hasZstd,
       className: largest?.[0] ?? '',
       keyedParts: this.#keyedParts,
       streamIds: this.#streamIds.toUint32Array(),
@@ -97,6 +102,7 @@ export function evidentFacts(
   return {
     cleanBytes: bytes,
     extraChunks: 0,
+    hasZstd: shared.compression === 'zstd',
     className,
     keyedParts: new StreamParts(),
     streamIds: undefined,

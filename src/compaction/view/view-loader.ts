@@ -6,12 +6,14 @@ import { required } from '../../base/assert.ts';
 import { Slicer } from '../../base/slices.ts';
 import { CHANGED_STREAMS_MAX, type ConfigChanges, watchConfigs } from '../../coordinator/configs.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
+import { plainGeneration } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
 import { DeadRuns } from './dead-runs.ts';
 import { orphanedDeadlineOf, rewriteByOf } from './deadlines.ts';
 import { KnownObjects } from './known-objects.ts';
+import { isPacked } from '../common/generation.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { SupersededTracking } from './superseded-tracking.ts';
 import { configsOf, type Poll } from './view-poll.ts';
@@ -65,15 +67,17 @@ export class ViewLoader {
     const superseded = await this.#tracking.load(poll, tracked, facts, force);
     const objects: ObjectFacts[] = [];
     for (const object of listed) {
-      const { key, bytes, generation, committedAt, lastTimestamp, liveRuns, liveBytes } = object;
-      const { className, keyedParts, streamIds, extraChunks } = required(facts.get(key), 'every object has facts');
+      const { key, bytes, committedAt, lastTimestamp, liveRuns, liveBytes } = object;
+      const { className, keyedParts, streamIds, extraChunks, hasZstd } = required(facts.get(key), 'objects have facts');
       const parts = deadParts.get(key) ?? [];
       const deadBytes = parts.reduce((sum, part) => sum + part.bytes, 0);
       const dead = [deadRuns.get(key), ...parts.map(({ dates }) => dates)].filter((dates) => dates !== undefined);
       objects.push({
         key,
         bytes,
-        generation,
+        generation: plainGeneration(object.generation),
+        isPacked: isPacked(object),
+        awaitsPacking: hasZstd && !isPacked(object),
         committedAt,
         lastTimestamp,
         liveRuns,

@@ -5,7 +5,11 @@ import type { StreamParts } from './stream-parts.ts';
 export interface ObjectFacts {
   readonly key: string;
   readonly bytes: number;
+  /** Without the mark of a packed object. */
   readonly generation: number;
+  readonly isPacked: boolean;
+  /** It is not packed, and holds a stream with the compression `zstd`. */
+  readonly awaitsPacking: boolean;
   readonly committedAt: number;
   /** Largest timestamp of its records. */
   readonly lastTimestamp: number;

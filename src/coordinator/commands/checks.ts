@@ -4,7 +4,7 @@ import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OBJECT_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { checkKeyCompaction } from '../../record/key-compaction.ts';
-import { plainRetention, type StreamConfig, withLimits } from '../../record/stream-config.ts';
+import { COMPRESSIONS, plainRetention, type StreamConfig, withLimits } from '../../record/stream-config.ts';
 import type { CommitRun } from '../coordinator.ts';
 
 const EPOCH_MAX = 2 ** 32 - 1;
@@ -61,7 +61,7 @@ export function checkTrackingReference(reference: string): void {
 /** Returns the config with nothing in it but its settings: no metadata either. */
 export function checkConfig(config: StreamConfig): StreamConfig {
   const { compression, retention, cleanup, deletionDeadline } = config;
-  if (compression !== 'lz4' && compression !== 'none') throw invalid(`compression ${String(compression)} is unknown`);
+  if (!COMPRESSIONS.includes(compression)) throw invalid(`compression ${compression} is unknown`);
   if (cleanup !== 'delete' && cleanup !== 'compact') throw invalid(`cleanup ${String(cleanup)} is unknown`);
   const { maxBytes, maxAge } = retention;
   if (maxBytes !== undefined) checkInteger(maxBytes, 'retention.maxBytes');

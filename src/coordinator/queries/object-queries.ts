@@ -1,7 +1,7 @@
 /** Questions about objects and jobs, and the totals of the store. */
 import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
 import type { CoordinatorStats, CutRun, FoundRun, KeyClass, ObjectDescription, ObjectFilter } from '../coordinator.ts';
-import type { CutStamp, JobDescription, StreamRange } from '../job.ts';
+import { type CutStamp, type JobDescription, plainGeneration, type StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
 import { pageOfRows, rowsOfSliced } from '../state/object-rows.ts';
 import type { ObjectRow, StreamRow } from '../state/rows.ts';
@@ -49,7 +49,7 @@ function passes(object: ObjectRow, filter: ObjectFilter): boolean {
   const { after, unclaimed, maxGeneration = Infinity, maxBytes = Infinity, committedBefore = Infinity } = filter;
   if (after !== undefined && keyOf(object) <= after) return false;
   if (unclaimed === true && object.jobId !== undefined) return false;
-  if (object.generation > maxGeneration || object.bytes > maxBytes) return false;
+  if (plainGeneration(object.generation) > maxGeneration || object.bytes > maxBytes) return false;
   return object.committedAt <= committedBefore;
 }
 

@@ -142,8 +142,8 @@ export function parsePort(text: string): number {
 }
 
 export function parseCompression(text: string): Compression {
-  if (text === 'lz4' || text === 'none') return text;
-  throw new InvalidArgumentError('Use lz4 or none.');
+  if (text === 'zstd' || text === 'lz4' || text === 'none') return text;
+  throw new InvalidArgumentError('Use zstd, lz4 or none.');
 }
 
 function wholeNumber(text: string): number | undefined {

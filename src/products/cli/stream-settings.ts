@@ -50,7 +50,7 @@ export function withStreamSettings(command: Command): Command {
     )
     .option('--delete-when-empty', 'retention: delete the stream once --max-age has emptied it')
     .option('--no-delete-when-empty', 'keep the stream when it is empty (default)')
-    .option('--compression <codec>', 'lz4 (default) or none; applies to new data', parseCompression)
+    .option('--compression <codec>', 'zstd (default), lz4 for random reads, or none', parseCompression)
     .option('--cleanup <policy>', 'delete, or compact to keep the latest record of each key', parseCleanup)
     .option('--min-compaction-lag <duration>', 'compact: leave younger records alone, or none', parseAge)
     .option('--max-compaction-lag <duration>', 'compact: start once a record has waited so long, or none', parseAge)

@@ -1,6 +1,7 @@
 /** What is known of one object: by the coordinator, and by the object store. */
 import { inSlices, mapped } from '../../base/slices.ts';
 import type { Coordinator, FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
+import { plainGeneration } from '../../coordinator/job.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -31,7 +32,12 @@ export async function describeObject(
       details: { key },
     });
   }
-  return { ...object, runs: await namedRuns(coordinator, key), storedBytes: await objects.size(key) };
+  return { ...forUsers(object), runs: await namedRuns(coordinator, key), storedBytes: await objects.size(key) };
+}
+
+/** Without the mark of a packed object in its generation. */
+export function forUsers(object: ObjectDescription): ObjectDescription {
+  return { ...object, generation: plainGeneration(object.generation) };
 }
 
 export async function namedRuns(coordinator: Coordinator, key: string): Promise<DescribedObject['runs']> {

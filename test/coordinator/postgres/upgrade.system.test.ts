@@ -135,6 +135,7 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
     const store = await site.open({ takeOver: true }, { schema: 'golden', migrate: false });
     const orders = await store.stream('orders');
     assert.deepEqual([await texts(orders.read()), orders.config.metadata], [['a', 'b'], { team: 'billing' }]);
+    assert.deepEqual([orders.config.compression, (await store.stream('new')).config.compression], ['lz4', 'zstd']);
     assert.deepEqual([await orders.queryOffset('mail'), await orders.publisher('till').lastPublishingId()], [1, 7]);
     assert.deepEqual(await texts((await store.feed('all')).read()), ['a', 'b']);
     await useAll(store);

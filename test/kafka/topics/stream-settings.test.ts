@@ -8,7 +8,7 @@ const time = fc.constantFrom('0', '1', '5000', '9223372036854775807');
 const configs = fc.record(
   {
     'cleanup.policy': fc.constantFrom('', 'delete', 'compact', 'delete,compact'),
-    'compression.type': fc.constantFrom('producer', 'uncompressed', 'gzip'),
+    'compression.type': fc.constantFrom('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
     'min.compaction.lag.ms': time,
     'max.compaction.lag.ms': time,
     'delete.retention.ms': time,

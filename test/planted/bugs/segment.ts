@@ -48,15 +48,15 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
   {
     name: 'expansion of LZ4 not bounded',
     file: 'src/codec/compression.ts',
-    source: `if (rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {`,
-    replacement: `if (rawBytes > (bytes.length + 1) * CHUNK_RAW_BYTES_MAX * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {`,
+    source: `if (codec === CODEC.lz4 && rawBytes > bytes.length * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {`,
+    replacement: `if (codec === CODEC.lz4 && rawBytes > most * LZ4_EXPANSION_MAX + LZ4_EXPANSION_EXTRA) {`,
     breaks: BOMB,
     caughtBy: test('codec/compression', 'refuses a claim that LZ4 cannot reach from so few bytes'),
   },
   {
     name: 'raw length of a chunk not bounded',
     file: 'src/codec/compression.ts',
-    source: `if (!Number.isInteger(rawBytes) || rawBytes < 0 || rawBytes > CHUNK_RAW_BYTES_MAX) {`,
+    source: `if (!Number.isInteger(rawBytes) || rawBytes < 0 || rawBytes > most) {`,
     replacement: `if (!Number.isInteger(rawBytes) || rawBytes < 0) {`,
     breaks: BOMB,
     caughtBy: test('codec/compression', 'refuses a claim of 4 GiB before allocating it'),

@@ -85,7 +85,7 @@ suite('a deletion deadline', () => {
       const store = await host.open();
       const stream = await store.stream('s', { compression: 'none', deletionDeadline });
       await stream.appendMany(['SECRET', 'second']);
-      await (await store.stream('bulk')).append(noise(100_000));
+      await (await store.stream('bulk', { compression: 'lz4' })).append(noise(100_000));
       await store.flush();
       await stream.trim(before);
       await host.pass(2 * HOUR);
@@ -100,7 +100,7 @@ suite('a deletion deadline', () => {
     const host = new SimulatedHost(t);
     const store = await host.open();
     const stream = await store.stream('s', { compression: 'none', deletionDeadline: 30 * DAY });
-    const bulk = await store.stream('bulk');
+    const bulk = await store.stream('bulk', { compression: 'lz4' });
     await Promise.all([stream.appendMany(['SECRET', 'second']), bulk.append(noise(100_000))]);
     await store.flush();
     await stream.trim(1);

@@ -1,5 +1,5 @@
 /** Translates between Kafka's topic configs and the settings of a stream. */
-import type { KeyCompaction, StreamConfig } from '../../../index.ts';
+import type { Compression, KeyCompaction, StreamConfig } from '../../../index.ts';
 import { KEY_TIMES } from '../../../internal.ts';
 
 /** The configs that are set for a topic, by Kafka's names. */
@@ -13,6 +13,13 @@ const TIME_CONFIGS = {
   maxLag: 'max.compaction.lag.ms',
   tombstoneRetention: 'delete.retention.ms',
 } as const;
+
+/** The values of `compression.type` that ask for speed rather than for little space. */
+const FAST_COMPRESSIONS = new Map<string | undefined, Compression>([
+  ['uncompressed', 'none'],
+  ['lz4', 'lz4'],
+  ['snappy', 'lz4'],
+]);
 
 const SOURCES: Record<Setting, readonly string[]> = {
   compression: ['compression.type'],
@@ -39,7 +46,7 @@ export function settingsOf(configs: Configs): Required<Pick<StreamConfig, Settin
   const maxAge = boundOf(configs['retention.ms']);
   const maxBytes = boundOf(configs['retention.bytes']);
   return {
-    compression: configs['compression.type'] === 'uncompressed' ? 'none' : 'lz4',
+    compression: FAST_COMPRESSIONS.get(configs['compression.type']) ?? 'zstd',
     cleanup: policies.includes('compact') ? 'compact' : 'delete',
     retention: policies.includes('delete') ? { ...(maxBytes && { maxBytes }), ...(maxAge && { maxAge }) } : {},
     keyCompaction: policies.includes('compact') ? timesOf(configs) : {},
@@ -73,7 +80,8 @@ export function configsInForce(
   const configs = { ...stored };
   const meant = settingsOf(stored);
   const { maxAge, maxBytes } = retention;
-  if (meant.compression !== compression) configs['compression.type'] = compression === 'none' ? 'uncompressed' : 'lz4';
+  if (meant.compression !== compression)
+    configs['compression.type'] = compression === 'none' ? 'uncompressed' : compression;
   const expires = (maxAge ?? maxBytes) !== undefined;
   if (meant.cleanup !== cleanup || (expires && !policiesOf(stored).includes('delete'))) {
     configs['cleanup.policy'] = cleanup === 'compact' && expires ? 'compact,delete' : cleanup;
