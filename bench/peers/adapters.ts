@@ -4,6 +4,7 @@ import { betterSqlite3 } from './adapters/better-sqlite3.ts';
 import { floor } from './adapters/floor.ts';
 import { lmdb } from './adapters/lmdb.ts';
 import { millrace, millraceIn, millraceMany } from './adapters/millrace.ts';
+import { nodeSqlite } from './adapters/node-sqlite.ts';
 import { noStorage } from './adapters/no-storage.ts';
 import { redis } from './adapters/redis.ts';
 import type { Peer } from './peer.ts';
@@ -18,6 +19,7 @@ export function allPeers(against: string | undefined): Peer[] {
     millraceMany,
     lmdb,
     betterSqlite3,
+    nodeSqlite,
     asyncAppendOnlyLog,
     redis,
   ];

@@ -1,4 +1,5 @@
 /** What millrace has to reach beside the best engine that makes the same promise, and beside the reference. */
+import { MIB } from '../../src/limits/limits.ts';
 import { figureLabel, formatRatio, formatValue } from '../format.ts';
 import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
@@ -59,6 +60,12 @@ const TARGETS: readonly Budget[] = [
     { workload, figure: 'p99', bound: 'at most', limit: 1 },
     { workload, figure: 'written per operation', absolute: true, bound: 'at most', limit: 700 },
   ]),
+  { workload: 'telemetry-lines', figure: 'CPU time', bound: 'at most', limit: 0.5 },
+  { workload: 'telemetry-lines', figure: 'duration', bound: 'at most', limit: 0.4 },
+  { workload: 'telemetry-lines', figure: 'lookup CPU time', bound: 'at most', limit: 0.3 },
+  { workload: 'telemetry-rollups', figure: 'CPU time', bound: 'at most', limit: 0.7 },
+  { workload: 'telemetry-rollups', figure: 'peak memory', absolute: true, bound: 'at most', limit: 220 * MIB },
+  { workload: 'telemetry-single', figure: 'CPU time', bound: 'at most', limit: 1 },
   { workload: 'gateway', figure: 'rate', bound: 'at least', limit: 8 },
   { workload: 'topic', figure: 'rate', bound: 'at least', limit: 3 },
   { workload: 'trickle', figure: CPU_TIME, rival: 'better-sqlite3', bound: 'at most', limit: 0.4 },

@@ -4,6 +4,7 @@ import { answer, jobOf } from '../processes.ts';
 import { KIB } from '../../src/limits/limits.ts';
 import type { Values } from '../workload.ts';
 import { allPeers } from './adapters.ts';
+import { measureAtRest } from './at-rest.ts';
 import { poolOf, readPool } from './corpora.ts';
 import { diskBytes } from './disk.ts';
 import { Followers } from './following.ts';
@@ -20,6 +21,7 @@ import { warmUp } from './run-length.ts';
 import { measureService, measureTrickle } from './services/measure.ts';
 import type { ServiceName } from './services/service.ts';
 import { measureShortReads } from './services/short-reads.ts';
+import { measureTelemetry } from './telemetry/measure.ts';
 
 /** Long enough for what runs while records are flushed to have started, and to be compiled. */
 const WARM_UP_SHARE = 1 / 2;
@@ -37,6 +39,8 @@ const STEPS: Record<PeerJob['step'], Step> = {
   read,
   reopen,
   'short reads': shortReads,
+  'at rest': (peer, job) => measureAtRest(peer, poolFor(job), job),
+  telemetry: (peer, job) => measureTelemetry(peer.telemetry!, job),
   inbox: http('inbox'),
   accounts: http('accounts'),
   orders: http('orders'),

@@ -14,7 +14,16 @@ export type PeerWorkloadKind =
   | 'read'
   | 'reopen'
   | 'short reads'
+  | 'at rest'
+  | 'telemetry'
   | ServiceName;
+
+export interface TelemetryLoad {
+  /** Readings in a request. */
+  readonly perRequest: number;
+  readonly rollsUp: boolean;
+  readonly looksUp: boolean;
+}
 
 export interface PeerWorkload {
   readonly name: string;
@@ -33,6 +42,7 @@ export interface PeerWorkload {
   readonly conditional?: boolean;
   /** Milliseconds that each sync takes longer. */
   readonly syncDelay?: number;
+  readonly telemetry?: TelemetryLoad;
   /** User bytes at most, in a full run. */
   readonly bytes: number;
   readonly figures: readonly Figure[];
@@ -51,6 +61,7 @@ export interface PeerJob {
   readonly window: number;
   readonly streams: number;
   readonly conditional: boolean;
+  readonly telemetry?: TelemetryLoad | undefined;
   /** Records to append at most, or that were appended. */
   readonly records: number;
   /** Of an ingest, or of a load: it ends with whichever of both comes first. */

@@ -113,6 +113,7 @@ function describe(
   const versions = [
     ...packages.map((used) => `${used} ${installedVersion(used) ?? 'of an unknown version'}`),
     ...(program === undefined ? [] : [programVersion(program)]),
+    ...(name === 'node:sqlite' ? [`SQLite ${process.versions['sqlite']!} of Node ${process.versions.node}`] : []),
     ...(name.startsWith('millrace') ? [millraceVersion(name === AGAINST ? against : undefined)] : []),
   ];
   return { name, versions: versions.join(', '), guarantee, durable };

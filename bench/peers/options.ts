@@ -32,14 +32,14 @@ const typedPath = kind('file', 'the name of a file', (text) => {
 export const PEER_FLAGS: FlagsOf<Omit<PeerBenchOptions, keyof CommonOptions>> = {
   records: {
     ...typedPath(
-      'run six short workloads with the lines of this file, beside SQLite and lmdb, in about four minutes; ' +
+      'run seven short workloads with the lines of this file, beside SQLite and lmdb, in about five minutes; ' +
         '- is standard input; the defaults are then --seconds 2 --repeats 0 --ballast 0',
     ),
     implies: { repeats: 0, ballastBytes: 0 },
     excludes: ['judged', 'publish', 'capSeconds', 'settleMinutes'],
   },
   rounds: count(
-    'rounds; without --publish, the trickle and engines that acknowledge before syncing run only one',
+    'rounds; without --publish, the trickle, at-rest and engines that acknowledge before syncing run only one',
     PUBLISHED_ROUNDS,
     1,
   ),

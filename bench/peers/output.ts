@@ -6,6 +6,7 @@ import { spreadOf } from '../statistics.ts';
 import { stealText } from '../steal.ts';
 import { BUDGET_HEADING, budgetCells, judgeBudgets } from './budgets.ts';
 import { busyWarnings } from './busy.ts';
+import { conclusion } from './conclusion.ts';
 import { lengthsOf, type PeerDescription, type PeerResults, type PeerRow, type PeerWorkloadResult } from './results.ts';
 
 export function peerResultsText(results: PeerResults): string {
@@ -26,6 +27,7 @@ export function peerResultsText(results: PeerResults): string {
     lengthsOf(results),
     `Command: ${results.command}`,
     stealText(results.steal),
+    ...(results.records === undefined ? [] : ['', ...conclusion(results)]),
     ...busyWarnings(workloads),
   ].join('\n');
 }

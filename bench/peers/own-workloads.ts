@@ -1,7 +1,7 @@
 /** The short set of workloads that `--records` runs. */
 import { MIB } from '../../src/limits/limits.ts';
 import type { PeerWorkload } from './job.ts';
-import { FOLLOW_FIGURES, INGEST_FIGURES, JOB_FIGURES, READ_FIGURES } from './workloads.ts';
+import { AT_REST, FOLLOW_FIGURES, INGEST_FIGURES, JOB_FIGURES, READ_FIGURES } from './workloads.ts';
 
 const WINDOW = 4_096;
 /** Of the records in flight. */
@@ -48,6 +48,12 @@ export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] 
       bytes: Math.min(256 * MIB, 500_000 * recordBytes),
       // So few records would mostly show the size of the WAL.
       figures: READ_FIGURES.filter(({ name }) => name !== 'disk bytes a user byte'),
+    },
+    {
+      ...of(AT_REST.name, WINDOW, 1, ''),
+      what: 'your records, once, in one stream, after a forced compaction',
+      kind: AT_REST.kind,
+      figures: AT_REST.figures,
     },
   ];
 }

@@ -34,6 +34,8 @@ export interface Peer {
   readonly openService?: (dir: string) => Promise<ServiceStore>;
   /** Makes an empty store whose log has its final size, so that a run does not count writes that happen only once. */
   readonly preallocate?: (dir: string) => Promise<void>;
+  /** What stores the readings of the telemetry service: `ServerJob.engine`. Without it, the engine takes no part. */
+  readonly telemetry?: string | undefined;
   /** Only a build of millrace has it. */
   readonly openStore?: (dir: string) => Promise<Store>;
 }
@@ -82,6 +84,8 @@ export interface PeerLog extends PeerWriter<Buffer> {
   scan(visit: (value: Uint8Array) => void): Promise<void>;
   /** From now until it is closed, calls `visit` with each durable record of every stream, from the first. */
   follow?(visit: (stream: number, value: Uint8Array) => void): void;
+  /** Makes it as small as the engine can. Only `close` may follow. */
+  compact?(): Promise<unknown>;
   /** Calls `visit` with the records of a stream from `from` to before `to`. */
   range?(stream: number, from: number, to: number, visit: (value: Uint8Array) => void): void;
 }

@@ -11,6 +11,7 @@ import type { PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { RunLength } from './run-length.ts';
 import { SERVICE_WORKLOADS } from './services/workloads.ts';
+import { TELEMETRY_WORKLOADS } from './telemetry/workloads.ts';
 
 const RECORDS: Figure = { name: 'records', unit: 'records', better: 'higher' };
 export const INGEST_FIGURES: readonly Figure[] = [
@@ -92,6 +93,7 @@ const TEXTS = [
 export const PACED_BY = 'ingest-1k-4096';
 
 const RIVALS = ['lmdb', 'better-sqlite3'];
+const WITH_BUILT_IN = [...RIVALS, 'node:sqlite'];
 /** With small records in one stream, and in scans, SQLite has about half of lmdb's rate. */
 const BESIDE_LOG = ['lmdb', 'async-append-only-log'];
 /** The judged workloads, and the engines that can decide them. `--judged` runs these, millrace and the reference. */
@@ -99,6 +101,7 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
   ['http-inbox-128', RIVALS],
   ['http-accounts-128', RIVALS],
   ['http-orders-128', RIVALS],
+  ...TELEMETRY_WORKLOADS.map(({ name }): [string, string[]] => [name, ['node:sqlite']]),
   ['gateway', RIVALS],
   ['topic', RIVALS],
   ['trickle', ['better-sqlite3']],
@@ -135,8 +138,22 @@ function judgedWorkloads({ heapBytes }: PeerBenchOptions): ReadonlyMap<string, r
 
 const WIDE_INGEST = { kind: 'ingest', window: WIDE, streams: 1, bytes: INGEST_BYTES, figures: INGEST_FIGURES } as const;
 
+export const AT_REST: PeerWorkload = {
+  ...WIDE_INGEST,
+  name: 'at-rest',
+  what: 'real records from vega-datasets, once, in one stream, after a forced compaction',
+  kind: 'at rest',
+  corpus: 'real',
+  recordBytes: REAL_RECORD_BYTES,
+  figures: [
+    ...['text', 'gzip file', 'bytes at rest', 'WAL'].map((name): Figure => ({ name, unit: 'bytes', better: 'lower' })),
+    { name: 'ratio to gzip', unit: 'times', better: 'lower' },
+  ],
+};
+
 export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   ...HTTP_WORKLOADS,
+  ...TELEMETRY_WORKLOADS,
   ...SERVICE_WORKLOADS,
   ...TEXTS.map(({ how, ...text }): PeerWorkload => ({
     ...WIDE_INGEST,
@@ -240,6 +257,7 @@ export const PEER_WORKLOADS: readonly PeerWorkload[] = [
     bytes: READ_BYTES,
     figures: REOPEN_FIGURES,
   },
+  AT_REST,
 ];
 
 /** Those asked for, and the one that an open loop among them needs. */
@@ -256,14 +274,15 @@ export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBench
   const { name, kind, streams, conditional, shape } = workload;
   if (peer === noStorage) return HTTP_WORKLOADS.includes(workload) && workload.syncDelay === undefined;
   if (HTTP_WORKLOADS.includes(workload)) return peer.openService !== undefined;
+  if (kind === 'telemetry') return peer.telemetry !== undefined;
   if (SERVICE_WORKLOADS.includes(workload) && peer.openService === undefined) return false;
   if (kind === 'short reads' && peer.openStore === undefined) return false;
   if (shape !== undefined && peer.openText === undefined) return false;
   if (conditional === true && peer.conditions !== true) return false;
   if (streams > (peer.streamsMax ?? Infinity) || (kind !== 'ingest' && !peer.reads)) return false;
   if (peer.name === 'millrace' || peer.name === AGAINST) return true;
-  if (kind === 'follow' || kind === 'job') return RIVALS.includes(peer.name);
-  if (options.records !== undefined) return RIVALS.includes(peer.name) || options.peers.length > 0;
+  if (['follow', 'job', 'at rest'].includes(kind) && !WITH_BUILT_IN.includes(peer.name)) return false;
+  if (options.records !== undefined) return WITH_BUILT_IN.includes(peer.name) || options.peers.length > 0;
   if (!options.judged || options.peers.length > 0) return true;
   return judgedWorkloads(options).get(name)?.includes(peer.name) ?? false;
 }
@@ -288,6 +307,7 @@ export function jobFor(
     window,
     streams,
     conditional,
+    telemetry: workload.telemetry,
     records: Math.max(1, Math.floor((bytes * share) / recordBytes)),
     seconds: secondsFor(peer, workload, options),
     timed: judgedLength(peer, workload, options),
@@ -317,7 +337,7 @@ export function roundsFor(
   { kind }: PeerWorkload,
   { rounds, peerRounds, publish }: PeerBenchOptions,
 ): number {
-  if (!publish && (!peer.durable || kind === 'trickle')) return 1;
+  if (!publish && (!peer.durable || kind === 'trickle' || kind === 'at rest')) return 1;
   return isOwn(peer.name) ? rounds : Math.min(rounds, peerRounds ?? rounds);
 }
 
@@ -357,7 +377,7 @@ export function lengthText(options: PeerBenchOptions): string {
   return (
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Jobs and services do a fixed number of operations. ` +
-    `Other engines stop at ${options.capSeconds} s, except in jobs and the trickle. Other ingests last ${limit}. ` +
-    `HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
+    `Other engines stop at ${options.capSeconds} s, except in jobs, telemetry and the trickle. ` +
+    `Other ingests last ${limit}. HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
   );
 }

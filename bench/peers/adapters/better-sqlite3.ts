@@ -2,11 +2,13 @@
 import { join } from 'node:path';
 import { headersOf, type Message, PUBLISHER, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
-import type { Peer, PeerOptions, PeerWriter } from '../peer.ts';
+import type { Peer, PeerLog, PeerOptions, PeerWriter } from '../peer.ts';
 import { type Database, sqliteService } from '../services/sqlite.ts';
 
 /** What is used of the package. */
 export type Sqlite = new (path: string) => Database;
+/** What `node:sqlite` has as well. */
+export type Connection = Pick<Database, 'exec' | 'prepare' | 'close'>;
 
 /** One stream is a table by itself; many share one, in the order of arrival, with an index. */
 const SINGLE = 'CREATE TABLE IF NOT EXISTS records (sequence INTEGER PRIMARY KEY, value BLOB NOT NULL)';
@@ -15,11 +17,16 @@ const MANY = `CREATE TABLE IF NOT EXISTS records
   UNIQUE (stream, sequence))`;
 
 export function openDatabase(dir: string, table: string = MANY): Database {
-  const Database = loadPackage<Sqlite>('better-sqlite3');
-  const database = new Database(join(dir, 'log.sqlite'));
-  database.pragma('journal_mode = WAL');
-  database.pragma('synchronous = FULL');
-  database.exec(table);
+  return setUp(connect, dir, table);
+}
+
+function connect(path: string): Database {
+  return new (loadPackage<Sqlite>('better-sqlite3'))(path);
+}
+
+function setUp<Open extends Connection>(connectTo: (path: string) => Open, dir: string, table: string): Open {
+  const database = connectTo(join(dir, 'log.sqlite'));
+  database.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; ${table}`);
   return database;
 }
 
@@ -34,49 +41,56 @@ export const betterSqlite3: Peer = {
   conditions: true,
   openText,
   openService: async (dir) => sqliteService(openDatabase(dir)),
-  open: async ({ dir, streams, acknowledged }) => {
-    const database = openDatabase(dir, streams === 1 ? SINGLE : MANY);
-    const insert = database.prepare(
-      streams === 1
-        ? 'INSERT INTO records (sequence, value) VALUES (?, ?)'
-        : 'INSERT INTO records (sequence, value, stream) VALUES (?, ?, ?)',
-    );
-    const newest = database.prepare('SELECT max(sequence) AS sequence, NULL AS value FROM records');
-    const one = database.prepare('SELECT sequence, value FROM records WHERE sequence = ?');
-    const every = database.prepare('SELECT sequence, value FROM records ORDER BY sequence');
-    const ofStream = streams === 1 ? '? = 0' : 'stream = ?';
-    const some = database.prepare(
-      `SELECT value FROM records WHERE ${ofStream} AND sequence >= ? AND sequence < ? ORDER BY sequence`,
-    );
-    const countAll = (): number => (newest.get()?.sequence ?? -1) + 1;
-    const next = new Array<number>(streams).fill(0);
-    next[0] = countAll();
-    const insertGroup = database.transaction((values: readonly Buffer[], firstStream: number) => {
+  open: (options) => openLog(connect, options),
+};
+
+export async function openLog(
+  connectTo: (path: string) => Connection,
+  { dir, streams, acknowledged }: PeerOptions,
+): Promise<PeerLog> {
+  const database = setUp(connectTo, dir, streams === 1 ? SINGLE : MANY);
+  const insert = database.prepare(
+    streams === 1
+      ? 'INSERT INTO records (sequence, value) VALUES (?, ?)'
+      : 'INSERT INTO records (sequence, value, stream) VALUES (?, ?, ?)',
+  );
+  const newest = database.prepare('SELECT max(sequence) AS sequence, NULL AS value FROM records');
+  const one = database.prepare('SELECT sequence, value FROM records WHERE sequence = ?');
+  const every = database.prepare('SELECT sequence, value FROM records ORDER BY sequence');
+  const ofStream = streams === 1 ? '? = 0' : 'stream = ?';
+  const some = database.prepare(
+    `SELECT value FROM records WHERE ${ofStream} AND sequence >= ? AND sequence < ? ORDER BY sequence`,
+  );
+  const countAll = (): number => (newest.get()?.sequence ?? -1) + 1;
+  const next = new Array<number>(streams).fill(0);
+  next[0] = countAll();
+  const begin = database.prepare('BEGIN');
+  const commit = database.prepare('COMMIT');
+  return {
+    append: (values, firstStream) => {
+      begin.run();
       for (let index = 0; index < values.length; index += 1) {
         const stream = (firstStream + index) % streams;
         if (streams === 1) insert.run(next[0]!++, values[index]);
         else insert.run(next[stream]!++, values[index], stream);
       }
-    });
-    return {
-      append: (values, firstStream) => {
-        insertGroup(values, firstStream);
-        acknowledged(values.length);
-      },
-      count: async () => countAll(),
-      get: (index) => one.get(index)?.value,
-      scan: async (visit) => {
-        for (const { value } of every.iterate()) visit(value);
-      },
-      range: (stream, from, to, visit) => {
-        for (const { value } of some.iterate(stream, from, to)) visit(value);
-      },
-      close: async () => {
-        database.close();
-      },
-    };
-  },
-};
+      commit.run();
+      acknowledged(values.length);
+    },
+    count: async () => countAll(),
+    get: (index) => one.get(index)?.value,
+    scan: async (visit) => {
+      for (const { value } of every.iterate()) visit(value);
+    },
+    range: (stream, from, to, visit) => {
+      for (const { value } of some.iterate(stream, from, to)) visit(value);
+    },
+    compact: async () => database.exec('VACUUM'),
+    close: async () => {
+      database.close();
+    },
+  };
+}
 
 async function openText({ dir, streams, acknowledged }: PeerOptions, shape: Shape): Promise<PeerWriter<Message>> {
   const database = openDatabase(dir, streams === 1 ? SINGLE : MANY);

@@ -1,4 +1,5 @@
 /** lmdb: a B+tree in a memory map, written by copy on write; transactions are batched on a thread of its own. */
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { headersOf, type Message, type Shape } from '../messages.ts';
 import { loadPackage } from '../packages.ts';
@@ -19,6 +20,7 @@ interface Database {
   getBinary(key: number): Buffer | undefined;
   getRange(range: { start: number; end: number }): Iterable<{ value: Buffer }>;
   getKeysCount(range: { start: number; end: number }): number;
+  backup(path: string, compact: boolean): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -63,6 +65,8 @@ export const lmdb: Peer = {
         const start = stream * STREAM_SPAN;
         for (const { value } of database.getRange({ start: start + from, end: start + to })) visit(value);
       },
+      // The file never shrinks, so a copy without the free pages takes its place.
+      compact: () => database.backup(join(dir, 'compact.mdb'), true).then(() => rm(join(dir, 'log.mdb'))),
       close: () => database.close(),
     };
   },

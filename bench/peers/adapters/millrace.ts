@@ -3,6 +3,7 @@
  * that no process pays in memory for one that it does not run.
  */
 import { setMaxListeners } from 'node:events';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../../src/index.ts';
@@ -66,10 +67,11 @@ function buildIn(checkout: string, append: Append): Pick<Peer, 'load' | 'open'> 
   return { load: () => load(checkout), open: (options) => openStore(checkout, options, append) };
 }
 
-function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService' | 'preallocate'> {
+function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService' | 'preallocate' | 'telemetry'> {
   const open = async (dir: string): Promise<Millrace.Store> => (await load(checkout)).open({ dir });
   return {
     openStore: open,
+    telemetry: existsSync(join(checkout, 'examples', 'telemetry')) ? checkout : undefined,
     openService: async (dir) => millraceService(await open(dir)),
     preallocate: async (dir) => (await (await load(checkout)).open({ dir, wal: { preallocate: true } })).close(),
   };
@@ -107,6 +109,7 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
         for (let index = 0; index < batch.length; index += 1) visit(batch.record(index).value!);
       }
     },
+    compact: () => store.flush().then(() => store.compact({ force: true })),
     follow: (visit) => {
       setMaxListeners(0, closing.signal);
       for (const stream of streams.keys())

@@ -132,10 +132,11 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 94);
+    assert.equal(judged.length, 106);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
-    for (const { workload, rival = 'lmdb' } of judged) {
-      assert.ok(['millrace', AGAINST, ...JUDGED_WORKLOADS.get(workload)!].includes(rival));
+    for (const { workload, rival } of judged) {
+      const peers = JUDGED_WORKLOADS.get(workload)!;
+      assert.ok(rival === undefined ? peers.length > 0 : ['millrace', AGAINST, ...peers].includes(rival));
     }
     const watched = judged.filter(({ rival }) => rival === AGAINST).map(({ workload }) => workload);
     assert.deepEqual(new Set(watched), new Set(JUDGED_WORKLOADS.keys()));

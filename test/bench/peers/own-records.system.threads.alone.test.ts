@@ -70,12 +70,12 @@ suite('--records', () => {
       const engines = allPeers(undefined).filter((peer) => takesPart(peer, workload, options));
       assert.deepEqual(
         engines.map(({ name }) => name),
-        ['millrace', 'lmdb', 'better-sqlite3'],
+        ['millrace', 'lmdb', 'better-sqlite3', 'node:sqlite'],
       );
     }
     assert.deepEqual(
       ownWorkloads('pool', MIB).map(({ window }) => window),
-      [16, 16, 16, 1, 16, 16],
+      [16, 16, 16, 1, 16, 16, 16],
     );
   });
 
@@ -99,6 +99,14 @@ suite('--records', () => {
     const { nextOffset } = await (await store.stream('stream-0')).info();
     assert.equal(nextOffset, values['records']);
     assert.ok(nextOffset === 128 * KIB || values['duration']! >= 10);
+  });
+
+  test('the size at rest is that of each record once, without the WAL', async (t) => {
+    const { dir, values } = await measure(t, 'at-rest');
+    assert.equal(values['text'], KIB + 1);
+    assert.ok(values['bytes at rest']! > 0 && values['WAL']! > values['bytes at rest']!);
+    await using store = await open(dir, { readOnly: true });
+    assert.equal((await (await store.stream('stream-0')).info()).nextOffset, 1);
   });
 
   test('the steady rate is timed after a warm-up in which the WAL did not grow', async () => {
