@@ -115,7 +115,7 @@ export interface CursorStart {
   readonly found?: FoundRuns | undefined;
 }
 
-/** Yields every record from `start` on, or with `reverse` below it and newest first, in batches that are never empty. */
+/** Yields every record from `start` on, or with `reverse` below it, in batches that are never empty. */
 export function stepsFrom(...given: ConstructorParameters<typeof Cursor>): Steps<RecordBatch> {
   return new Cursor(...given).batches();
 }

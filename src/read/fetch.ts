@@ -56,7 +56,7 @@ type Step = readonly [span: ChunkSpan, isRead: boolean];
 type StartedStep = readonly [span: ChunkSpan, chunks: Promise<Iterable<StoredChunk>> | undefined];
 
 interface ScanOptions {
-  /** The offset before which it ends. Default the run's end. */
+  /** The offset before which it ends, at the run's `endOffset` at the latest. */
   readonly to?: number;
   /** The last chunk comes first. Each batch is still in forward order. */
   readonly reverse?: boolean;

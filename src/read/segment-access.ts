@@ -1,4 +1,4 @@
-/** Adds point reads to the fetcher. They go through the footer, and the chunks that they come back to stay in a cache. */
+/** Adds point reads to the fetcher. They go through the footer, and chunks that they come back to are cached. */
 import { alignUp } from '../base/bytes.ts';
 import { youngBuffers } from '../base/garbage-limit.ts';
 import { lru } from '../base/lru.ts';
@@ -33,7 +33,9 @@ export class SegmentAccess extends Fetcher {
   readonly counts: RunCounts = new RunCounts((run, from, to) => {
     // As much as these offsets take, if each has a record of the average size.
     const likely = alignUp((to - from) * Math.ceil(run.byteLength / run.records), FRAME_BYTES_TARGET);
-    return this.scan(run, from, { to, memory: new BatchMemory(), readBytes: isSmall(run, this.place) ? MIB : likely });
+    const readBytes = isSmall(run, this.place) ? MIB : likely;
+    // Records that a truncation has cut off are counted too.
+    return this.scan({ ...run, endOffset: run.nextOffset }, from, { to, memory: new BatchMemory(), readBytes });
   });
   readonly #blocks: CachingObjectStore | undefined;
   readonly #chunkMemory = new SpareMemory();

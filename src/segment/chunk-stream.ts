@@ -86,7 +86,8 @@ function checkOrder(range: ChunkRange, { header, position, bytes }: StoredChunk,
   } else if (expected !== undefined && header.firstOffset !== expected) {
     problem = `expected a chunk from offset ${expected}, found one from ${header.firstOffset}`;
   } else if (range.nextOffset !== undefined && (isLast ? end !== range.nextOffset : end > range.nextOffset)) {
-    problem = `expected ${isLast ? 'the last chunk' : 'a chunk'} up to offset ${range.nextOffset}, found one up to ${end}`;
+    const what = isLast ? 'the last chunk' : 'a chunk';
+    problem = `expected ${what} up to offset ${range.nextOffset}, found one up to ${end}`;
   }
   if (problem !== undefined) throw segmentCorrupt(range.objectKey, position, problem);
   return end;
