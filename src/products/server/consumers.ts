@@ -18,7 +18,9 @@ export async function listAllConsumers(exchange: Exchange): Promise<void> {
     return;
   }
   await lagGauge.refresh();
-  exchange.json({ consumers: lagGauge.largest(), limit: LAG_SERIES_MAX, surveyedAt: lagGauge.surveyedAt });
+  const { failingCount, surveyedAt } = lagGauge;
+  const lists = { consumers: lagGauge.largest(), failing: lagGauge.failing() };
+  exchange.json({ ...lists, failingCount, limit: LAG_SERIES_MAX, surveyedAt });
 }
 
 export async function listConsumers(exchange: Exchange): Promise<void> {

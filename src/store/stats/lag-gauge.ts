@@ -50,6 +50,7 @@ export class LagGauge {
   readonly #source: LagSource;
   readonly #background: Background;
   #largest: readonly Lag[] = [];
+  #failing: readonly Lag[] = [];
   #ages: Ages = new Map();
   #surveyedAt: number | undefined;
   #surveying: Promise<boolean> | undefined;
@@ -84,6 +85,16 @@ export class LagGauge {
     return keepLargest(lags).map((lag) => named(lag, this.#ages));
   }
 
+  /** The consumers that retry or have dead letters, whatever their lag. Those with most dead letters come first. */
+  failing(): NamedLag[] {
+    return this.#failing.slice(0, LAG_SERIES_MAX).map((lag) => named(lag, this.#ages));
+  }
+
+  /** Also counts those beyond `LAG_SERIES_MAX`. */
+  get failingCount(): number {
+    return this.#failing.length;
+  }
+
   /** Every consumer, by name. It takes a survey of its own, which neither rests nor hides a failure. */
   async list(signal?: AbortSignal): Promise<NamedLag[]> {
     const lags: Lag[] = [];
@@ -97,9 +108,11 @@ export class LagGauge {
 
   metrics(): Metric[] {
     const largest = this.largest();
+    const listed = new Set(largest.map(labelOf));
+    const withFailing = [...largest, ...this.failing().filter((lag) => !listed.has(labelOf(lag)))];
     type Field = 'lag' | 'waiting' | 'deadLetters' | 'oldestUnreadAge';
-    const samplesOf = (field: Field): { labels: Record<string, string>; value: number }[] =>
-      largest.flatMap((lag) => {
+    const samplesOf = (field: Field, lags = largest): { labels: Record<string, string>; value: number }[] =>
+      lags.flatMap((lag) => {
         const [value, source] = [lag[field], 'feed' in lag ? { feed: lag.feed } : { stream: lag.stream }];
         return value === undefined ? [] : { labels: { ...source, consumer: lag.reference }, value };
       });
@@ -121,13 +134,13 @@ export class LagGauge {
         name: 'millrace_consumer_waiting_records',
         type: 'gauge',
         help: 'Records that consume() has taken from a stream or a feed and not finished. The lag includes them.',
-        samples: samplesOf('waiting'),
+        samples: samplesOf('waiting', withFailing),
       },
       {
         name: 'millrace_consumer_dead_letters_total',
         type: 'counter',
         help: 'Records that consume() has made dead letters since the consumer began.',
-        samples: samplesOf('deadLetters'),
+        samples: samplesOf('deadLetters', withFailing),
       },
       {
         name: 'millrace_consumer_oldest_unread_age_seconds',
@@ -153,13 +166,20 @@ export class LagGauge {
       const revision = this.#source.revision && (await this.#source.revision());
       const mayHaveChanged = revision === undefined || this.#revisions.some((earlier) => earlier !== revision);
       if (mayHaveChanged) {
-        for await (const stream of this.#source.all('gauge')) add(lags, stream);
+        const failing: Lag[] = [];
+        for await (const found of this.#source.all('gauge')) {
+          const [stream, consumers, unreadTime] = found;
+          add(lags, found);
+          failing.push(...consumers.filter(isFailing).map((consumer) => ({ stream, unreadTime, ...consumer })));
+        }
+        this.#failing = failing.sort(worstFirst);
         this.#largest = keepLargest(lags);
         this.#revisions = [this.#revisions[1], revision];
       }
       this.#surveyedAt = startedAt;
       // Last, because only the ages need the object store: its outage must not take the lags away.
-      this.#ages = (await this.#agesOf(this.#largest).catch(unlessCoded)) ?? new Map();
+      const listed = [...this.#largest, ...this.#failing.slice(0, LAG_SERIES_MAX)];
+      this.#ages = (await this.#agesOf(listed).catch(unlessCoded)) ?? new Map();
       if (mayHaveChanged) this.#duration = clock.monotonic() - begun;
     } catch (error) {
       // An outage leaves the lags as they were, and their timestamp tells of it.
@@ -193,6 +213,10 @@ function keyOf({ stream, reference }: Lag): string {
   return JSON.stringify([stream, reference]);
 }
 
+function labelOf(lag: NamedLag): string {
+  return JSON.stringify(['feed' in lag ? [lag.feed] : lag.stream, lag.reference]);
+}
+
 function named(lag: Lag, ages: Ages): NamedLag {
   const { stream, unreadTime: _unreadTime, ...consumer } = lag;
   const source = isIndexName(stream) ? { feed: stream.slice(INDEX_NAME_PREFIX.length) } : { stream };
@@ -211,6 +235,14 @@ function keepLargest(lags: Lag[]): Lag[] {
   lags.sort((a, b) => b.lag - a.lag || byName(a, b));
   lags.splice(LAG_SERIES_MAX);
   return lags;
+}
+
+function isFailing({ deadLetters = 0, nextRetryAt }: ConsumerOffset): boolean {
+  return deadLetters > 0 || nextRetryAt !== undefined;
+}
+
+function worstFirst(a: Lag, b: Lag): number {
+  return (b.deadLetters ?? 0) - (a.deadLetters ?? 0) || b.lag - a.lag || byName(a, b);
 }
 
 function byName(a: Lag, b: Lag): number {
