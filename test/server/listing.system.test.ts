@@ -28,6 +28,13 @@ suite('listing over HTTP', () => {
     assert.deepEqual(await list(client, 'prefix=a'), [[], undefined, 4]);
   });
 
+  test('search ignores case, and counts its matches on all pages', async (t) => {
+    const client = await withStreams(t, ['Öl-1', 'a', 'röl', 'öl-2', 'öl-3']);
+    const query = `search=${encodeURIComponent('ÖL')}&after=r%C3%B6l&limit=2`;
+    assert.deepEqual(await list(client, query), [['Öl-1', 'öl-2'], 'öl-2', 5]);
+    assert.equal((await client.get(`/v1/streams?${query}`)).json()['matches'], 4);
+  });
+
   test('a page reads one row more than it holds, and contains reads pages until it has enough', async (t) => {
     const client = await withStreams(t, numbered(2_500, 's', 1_000));
     const listings = t.mock.method(client.store, 'streams');

@@ -84,6 +84,13 @@ suite('previews', () => {
     assert.deepEqual([text?.['key'], text?.['keyBytes']], ['a lo', 10]);
     assert.deepEqual([bytes?.['value'], bytes?.['valueBytes']], [{ base64: '/wECAw==' }, 5]);
     assert.deepEqual([tombstone?.['value'], tombstone?.['key']], [null, null]);
+    const followed = async (query: string, field: string): Promise<string[]> => {
+      const events = await client.get(`/v1/streams/orders/follow?from=0&limit=3${query}`);
+      return events.text.split('\n').flatMap((line) => (line.startsWith(field) ? line.slice(field.length) : []));
+    };
+    const records = (await followed('&preview=4', 'data: ')).slice(0, 3).map((line): unknown => JSON.parse(line));
+    assert.deepEqual(records, [text, bytes, tombstone]);
+    assert.deepEqual(await followed('&preview=4', 'id: '), await followed('', 'id: '));
   });
 });
 

@@ -17,6 +17,7 @@ import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
 import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
 import { partsOf } from './page.ts';
+import { previewLinesOf, previewOf } from './preview-lines.ts';
 import { readOptionsOf } from './read.ts';
 
 /** How long the start may take to be found, before the answer begins without it. */
@@ -90,6 +91,7 @@ async function send(
   skips: boolean,
 ): Promise<void> {
   const { response } = exchange;
+  const preview = previewOf(exchange);
   const tell = (): void => {
     if (response.headersSent && !response.writableEnded) response.write(position.tell());
   };
@@ -109,7 +111,7 @@ async function send(
   await within(START_WAIT, started);
   const events = function* (batch: RecordBatch): Generator<string> {
     position.delivered();
-    for (const part of partsOf(batch)) yield eventsOf(part, position);
+    for (const part of partsOf(batch)) yield eventsOf(part, position, preview);
   };
   await sendEvents(exchange, batches, () => position.tell(), events);
 }
@@ -138,11 +140,13 @@ function startReading(stream: Stream, options: ReadOptions, position: FollowPosi
   return { batches: begun, started: Promise.race([started, read]) };
 }
 
-function eventsOf(batch: RecordBatch, position: FollowPosition): string {
+/** An id is that of the whole record, also with a `preview`. */
+function eventsOf(batch: RecordBatch, position: FollowPosition, preview: number): string {
+  const previews = preview === 0 ? undefined : previewLinesOf(batch, preview).split('\n');
   let events = '';
   for (let index = 0; index < batch.length; index += 1) {
     const line = jsonRecordOf(batch, index);
-    events += `id: ${position.idOf(batch, index, line)}\ndata: ${line}\n\n`;
+    events += `id: ${position.idOf(batch, index, line)}\ndata: ${previews?.[index] ?? line}\n\n`;
   }
   return events;
 }

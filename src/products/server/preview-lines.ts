@@ -1,7 +1,16 @@
 /** Records as lines that hold the beginnings of keys and values, for people who look at a page and not at megabytes. */
 import { isUtf8 } from 'node:buffer';
 import type { RecordBatch } from '../../index.ts';
+import { KIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
+import type { Exchange } from './exchange.ts';
+
+const PREVIEW_BYTES_MAX: number = 64 * KIB;
+
+/** The bytes that the query asks for, or 0 for whole records. */
+export function previewOf(exchange: Exchange): number {
+  return exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
+}
 
 /** As `jsonLinesOf`, with `bytes` of each key, of each value and of the headers together, and with their lengths. */
 export function previewLinesOf(batch: RecordBatch, bytes: number): string {

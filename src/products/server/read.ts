@@ -4,7 +4,6 @@ import { messageOf } from '../../base/any-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { ReadFrom, ReadOptions, RecordBatch, Where } from '../../index.ts';
 import type { FilterOptions, ReadStart } from '../../internal.ts';
-import { KIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { readWhere } from '../../text/where-text.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
@@ -14,15 +13,13 @@ import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
 import { Page, streamSource } from './page.ts';
 import { passes } from './preconditions.ts';
-import { previewLinesOf } from './preview-lines.ts';
+import { previewLinesOf, previewOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
 import { placeOf } from './query-time.ts';
 
 const LINES_MEDIA_TYPE = 'application/x-ndjson';
 /** Records of an answer unless the request says otherwise. */
 const LIMIT_DEFAULT = 1_000;
-/** The most that is shown of a key or value whose beginning alone was asked for. */
-const PREVIEW_BYTES_MAX: number = 64 * KIB;
 
 /** Clients refuse headers that are much longer: such a key is told of by its length. */
 const HEADER_KEY_BYTES_MAX = 2_048;
@@ -47,7 +44,7 @@ export async function readRange(exchange: Exchange): Promise<void> {
   };
   const token = tokenOf(exchange);
   const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
-  const preview = exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
+  const preview = previewOf(exchange);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
   const started = (start: ReadStart): void => history?.checkStart(start);
   const givesUp = (offset: number, passedBytes: number): boolean =>

@@ -28,6 +28,7 @@ const FEED = '/v1/feeds/{feed}';
 const FEED_CONSUMER = `${FEED}/consumers/{consumer}`;
 const PLACE = ['from', 'to', 'since', 'until', 'key', 'where', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
+const LIST = ['prefix', 'after', 'contains', 'search', 'details', 'limit'];
 const HISTORY = [HISTORY_HEADER];
 const FIELDS = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 const APPEND = [
@@ -75,7 +76,7 @@ export const ROUTES: readonly Route[] = [
   guarded('getOverview', 'GET', '/v1/overview', getOverview, ['since']),
   guarded('getStreamOverview', 'GET', '/v1/overview/streams', getStreamOverview),
   guarded('getFeedOverview', 'GET', '/v1/overview/feeds', getFeedOverview, ['page']),
-  guarded('listStreams', 'GET', '/v1/streams', listStreams, ['prefix', 'after', 'contains', 'details', 'limit']),
+  guarded('listStreams', 'GET', '/v1/streams', listStreams, LIST),
   taking(HISTORY, guarded('getStream', 'GET', STREAM, getStream)),
   checking(guarded('putStream', 'PUT', STREAM, putStream)),
   guarded('patchStream', 'PATCH', STREAM, patchStream),
@@ -88,7 +89,7 @@ export const ROUTES: readonly Route[] = [
   guarded('commitBatch', 'POST', '/v1/batch', commitBatch),
   taking(HISTORY, guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE)),
   checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),
-  taking(HISTORY, guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history'])),
+  taking(HISTORY, guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history', 'preview'])),
   guarded('listAllConsumers', 'GET', '/v1/consumers', listAllConsumers, ['all']),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
   guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),

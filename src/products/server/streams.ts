@@ -18,12 +18,12 @@ const LIST_MAX = 1_000;
 const DETAILS_MAX = 100;
 const TRIM_NAMES: ReadonlySet<string> = new Set(['before', 'wait']);
 
-/** `prefix`, `after`, `contains`: which names. `details`: with counts, and what consumers have left to read. */
+/** `prefix`, `after`, `contains`, `search`: which names. `details`: with counts, and what consumers have left. */
 export async function listStreams(exchange: Exchange): Promise<void> {
   const details = exchange.queryFlag('details');
   const limit = exchange.queryNumber('limit', LIST_DEFAULT, 1, details ? DETAILS_MAX : LIST_MAX);
   // One more than the page tells whether there is a next one.
-  const rest = await exchange.patiently(firstMatches(exchange, limit + 1));
+  const { rest, matches } = await exchange.patiently(firstMatches(exchange, limit + 1));
   const page = rest.slice(0, limit);
   const streams = details
     ? await Promise.all(page.map(({ name }) => detailsOf(exchange, name)))
@@ -32,24 +32,32 @@ export async function listStreams(exchange: Exchange): Promise<void> {
     // One that was deleted meanwhile is not there any more.
     streams: streams.filter((stream) => stream !== undefined),
     total: await exchange.context.store.streamCount(),
+    matches,
     ...(rest.length > limit ? { next: page.at(-1)?.name } : {}),
   });
 }
 
-/** Only `contains` has no index: it reads names until it has enough, or the client has gone. */
-async function firstMatches(exchange: Exchange, limit: number): Promise<StreamDescription[]> {
+/** No index helps `contains`, which reads names until it has enough, or `search`, which counts all its `matches`. */
+async function firstMatches(
+  exchange: Exchange,
+  limit: number,
+): Promise<{ rest: StreamDescription[]; matches?: number }> {
   const { store } = exchange.context;
-  const range = { prefix: exchange.query('prefix'), after: exchange.query('after') };
+  const prefix = exchange.query('prefix');
+  const after = exchange.query('after') ?? '';
   const contains = exchange.query('contains') ?? '';
-  if (contains === '') return store.streams({ ...range, limit });
-  const { gone } = exchange;
-  const matches: StreamDescription[] = [];
-  for await (const page of streamPages(store, range)) {
-    gone.throwIfAborted();
-    matches.push(...page.filter(({ name }) => name.includes(contains)));
-    if (matches.length >= limit) break;
+  const search = exchange.query('search')?.toLowerCase() ?? '';
+  if (contains === '' && search === '') return { rest: await store.streams({ prefix, after, limit }) };
+  const rest: StreamDescription[] = [];
+  let matches = 0;
+  for await (const page of streamPages(store, search === '' ? { prefix, after } : { prefix })) {
+    exchange.gone.throwIfAborted();
+    const found = page.filter(({ name }) => name.includes(contains) && name.toLowerCase().includes(search));
+    matches += found.length;
+    if (rest.length < limit) rest.push(...found.filter(({ name }) => name > after));
+    if (rest.length >= limit && search === '') break;
   }
-  return matches;
+  return search === '' ? { rest } : { rest, matches };
 }
 
 async function detailsOf(exchange: Exchange, name: string): Promise<object | undefined> {
