@@ -3,10 +3,15 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, suite, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Browser, Page } from 'playwright-core';
+import type { Stream } from '../../src/index.ts';
+import { consume } from '../../src/products/consume/index.ts';
 import { serve } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
+import { until } from '../support/child-processes.ts';
 import { startChromium } from '../support/chromium.ts';
+import { startKafka } from '../support/kafka.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { numbered } from '../support/test-store.ts';
 import { leaveWaiting } from '../support/waiting-records.ts';
@@ -17,6 +22,7 @@ const TOKEN = 'a-token-of-sufficient-length';
 const IMAGE = '<img src=x onerror="document.title=1">';
 const SCRIPT = '</script><script>document.title=1</script>';
 const HOSTILE = [IMAGE, SCRIPT];
+const PATIENCE = 120_000;
 const NARROW = { width: 400, height: 800 };
 const WIDE = { width: 1280, height: 800 };
 
@@ -41,6 +47,7 @@ async function openPage(
   assert.ok('browser' in chromium);
   const context = await chromium.browser.newContext({ viewport: WIDE, ...options });
   atEnd(t, () => context.close());
+  context.setDefaultTimeout(PATIENCE);
   const page = await context.newPage();
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));
@@ -99,16 +106,52 @@ async function refreshes(page: Page, count: number): Promise<void> {
   for (let done = 0; done < count; done += 1) await page.waitForRequest(/v1\/overview\?/);
 }
 
+function isInWindow(page: Page, selector: string): Promise<boolean> {
+  const box = `document.querySelector(${JSON.stringify(selector)}).getBoundingClientRect()`;
+  return page.evaluate(`(({ top, bottom }) => top >= 0 && bottom > 0 && bottom <= innerHeight)(${box})`);
+}
+
+const OFFSETS = "[...document.querySelectorAll('#records th')].map((cell) => Number(cell.textContent))";
+const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, index) => from + index);
+
+async function expectOffsets(page: Page, expected: readonly number[]): Promise<void> {
+  const shown = (): Promise<number[]> => page.evaluate(OFFSETS);
+  await until('the rows', async () => String(await shown()) === String(expected), PATIENCE).catch(() => undefined);
+  assert.deepEqual(await shown(), expected);
+}
+
+async function search(page: Page, fields: Record<string, string>): Promise<void> {
+  for (const [id, text] of Object.entries(fields)) await page.fill(`#${id}`, text);
+  await page.press('#from', 'Enter');
+}
+
+/** Refreshes at once, instead of within a second. */
+async function refresh(page: Page): Promise<void> {
+  const answered = page.waitForResponse(/v1\/streams\/[^/]+$/);
+  await page.evaluate("document.dispatchEvent(new Event('refresh'))");
+  await answered;
+}
+
+/** The page of the stream `orders`, which has these records. */
+async function browsing(t: TestContext, records: Parameters<Stream['appendMany']>[0], query = '', viewport = WIDE) {
+  const client = await served(t);
+  const orders = await client.store.stream('orders');
+  await orders.appendMany(records);
+  return { client, orders, ...(await openPage(t, `${client.server.url}/#/streams/orders${query}`, { viewport })) };
+}
+
 test('the overview leads with failures and lag, and calls no live byte dead', { skip: reason }, async (t) => {
   const { store, server } = await filled(t);
   await store.flush();
   await store.compact();
   const { page, errors } = await openPage(t, server.url);
   await page.waitForSelector('#largest a:text("orders")');
-  assert.deepEqual(
-    [await textOf(page, '#behind'), await textOf(page, '#busiest')],
-    ['billing on orders60', 'orders65'],
-  );
+  assert.match(await textOf(page, '#behind'), /^billing on orders60 · \d+ (ms|s|min)$/);
+  assert.equal(await textOf(page, '#busiest'), 'orders65');
+  await page.waitForSelector('#disk dt:text-is("WAL")');
+  const { walBytes } = await store.diskUsage();
+  const shown = `import('/assets/format.js').then(({ bytes }) => bytes(${walBytes}))`;
+  assert.equal(await textOf(page, '#disk dt:text-is("WAL") + dd'), await page.evaluate(shown));
   assert.match(await textOf(page, '#disk'), /Dead, until rewritten0 B/);
   assert.match(await textOf(page, '#overview section'), /Failures\s*None/);
   const stats = { ...store.stats(), background: { expiry: { failures: 2, lastError: 'ERR_X', lastSuccessAt: 0 } } };
@@ -150,14 +193,16 @@ suite('dashboard: feeds', { skip: reason }, () => {
 });
 
 suite('dashboard: many streams', { skip: reason }, () => {
-  test('searches by prefix and pages both ways, by keyboard alone', async (t) => {
+  test('searches, whatever the case and the outer spaces, and pages both ways, by keyboard alone', async (t) => {
     const { page, errors } = await openPage(t, (await crowded(t)).server.url, { viewport: NARROW });
     const focused = (): Promise<string> => page.evaluate<string>('document.activeElement.id');
     await expectRows(page, 'audit', 'order-148');
+    assert.ok(await isInWindow(page, '#filter'));
     await page.focus('#filter');
-    await page.keyboard.type('order-');
+    await page.keyboard.type(' DER- ');
     await expectRows(page, 'order-100', 'order-149');
-    for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
+    assert.ok(await isInWindow(page, '#streams tr:first-child'));
+    for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
     await expectRows(page, 'order-150', 'order-199');
     await expectAccessible(page, 'a page in the middle');
     assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
@@ -168,25 +213,27 @@ suite('dashboard: many streams', { skip: reason }, () => {
     await expectRows(page, 'order-150', 'order-199');
     for (const key of ['Shift+Tab', 'Enter']) await page.keyboard.press(key);
     await expectRows(page, 'order-100', 'order-149');
-    assert.deepEqual([await textOf(page, '#streams-count'), await focused()], ['122', 'streams-next']);
+    assert.deepEqual([await textOf(page, '#streams-count'), await focused()], ['120 of 122', 'streams-next']);
     assert.deepEqual(errors, []);
   });
 
-  test('a refresh lists one page, and does not repeat a search that scans', async (t) => {
+  test('a refresh lists one page, and rests after a search for longer than that took', async (t) => {
     const client = await crowded(t);
     const listings = t.mock.method(client.store, 'streams');
     const { page } = await openPage(t, client.server.url);
     await expectRows(page, 'audit', 'order-148');
-    await page.fill('#filter', 'order-21');
-    await expectRows(page, 'order-210', 'order-219');
     assert.deepEqual([...new Set(listings.mock.calls.map(({ arguments: [options] }) => options?.limit))], [51]);
-    await page.check('#filter-anywhere');
+    listings.mock.restore();
+    const streams = client.store.streams.bind(client.store);
+    const scans = t.mock.method(client.store, 'streams', async (options = {}) => {
+      await sleep(300);
+      return streams(options);
+    });
     await page.fill('#filter', 'r-7');
     await expectRows(page, 'user-7', 'user-7');
-    assert.ok(await page.isVisible('#streams-paused'));
-    listings.mock.resetCalls();
+    scans.mock.resetCalls();
     await refreshes(page, 2);
-    assert.equal(listings.mock.callCount(), 0);
+    assert.equal(scans.mock.callCount(), 0);
   });
 });
 
@@ -253,21 +300,19 @@ suite('dashboard: consumers and times', { skip: reason }, () => {
     await (await client.store.stream('orders')).appendMany(hourly);
     const { page } = await openPage(t, `${client.server.url}/#/streams/orders`, { timezoneId: 'Asia/Tokyo' });
     const jump = async (time: string, expected: string): Promise<void> => {
-      await page.fill('#time', time);
-      await page.press('#time', 'Enter');
+      await search(page, { since: time });
       await page.waitForSelector(expected);
     };
     const first = (offset: number): string => `#records tr:first-child[data-key="${offset}"]`;
     await page.check('#tail');
-    await jump('yesterday', '#time:invalid');
+    await jump('yesterday', '#records-notice:has-text("Since must be a time")');
     await jump('2026-01-02', first(24));
     assert.equal(await page.isChecked('#tail'), false);
-    await jump('2026-02-30', '#records-notice');
+    await jump('2026-02-30', '#records-notice:has-text("Since must be a time")');
     await jump('2026-01-01 05:00:00.001', first(6));
     await jump('2026-01-01T05:00+02:00', first(3));
-    await jump('2027-01-01', 'text=No records at or after this time.');
-    await page.click('#older');
-    await page.waitForSelector(first(75));
+    await jump('2027-01-01', 'text=No records here match the filters.');
+    await jump('', first(75));
   });
 });
 
@@ -283,7 +328,7 @@ suite('dashboard', { skip: reason }, () => {
     await (await client.store.stream('orders')).appendMany(numbered(35));
     await row.getByText('100', { exact: true }).waitFor();
     await page.fill('#filter', 'nothing');
-    await page.getByText('No stream name starts with “nothing”.').waitFor();
+    await page.getByText('No stream has “nothing” in its name.').waitFor();
     assert.deepEqual(errors, []);
   });
 
@@ -350,6 +395,11 @@ suite('dashboard', { skip: reason }, () => {
     await (await client.store.stream('long')).append('v'.repeat(10_000));
     const { page } = await openPage(t, client.server.url);
     await page.waitForSelector('dialog[open]');
+    for (let presses = 0; presses < 2; presses += 1) {
+      await page.keyboard.press('Escape');
+      await page.waitForSelector('dialog[open]');
+    }
+    assert.match(await textOf(page, '#token-hint'), /^The token is stored/);
     await page.keyboard.type('not the token');
     await page.keyboard.press('Enter');
     await page.getByText('Invalid token.').waitFor();
@@ -360,6 +410,9 @@ suite('dashboard', { skip: reason }, () => {
     const saved = page.waitForEvent('download');
     await page.getByRole('button', { name: 'download' }).click();
     assert.equal(readFileSync(await (await saved).path(), 'utf8'), 'v'.repeat(10_000), 'what was cut can be had whole');
+    await page.check('#tail');
+    await (await client.store.stream('long')).append('live');
+    await expectOffsets(page, [0, 1]);
     await page.getByRole('link', { name: 'All streams' }).click();
     await page.focus('#theme');
     await page.keyboard.press('Enter');
@@ -467,11 +520,248 @@ suite('dashboard: what it says is true', { skip: reason }, () => {
     await orders.append('first');
     const { page } = await openPage(t, `${client.server.url}/#/streams/orders`);
     await page.getByText('first', { exact: true }).waitFor();
-    await Promise.all([page.waitForResponse(/\/records\?/), page.check('#tail')]);
+    await Promise.all([page.waitForResponse(/\/follow\?/), page.check('#tail')]);
     await orders.append('second');
     await page.getByText('second', { exact: true }).waitFor();
     await orders.truncate({ after: 0 });
     await orders.append('replaced');
     await page.getByText('replaced', { exact: true }).waitFor();
+  });
+});
+
+suite('dashboard: the records that are there', { skip: reason, concurrency: 3 }, () => {
+  test('Live shows every record once with the newest in sight, and goes on after a pause', async (t) => {
+    const { page, orders, errors } = await browsing(t, numbered(5), '', NARROW);
+    await page.check('#tail');
+    for (let round = 0; round < 10; round += 1) await orders.appendMany(numbered(10, 'line\u2028break'));
+    await expectOffsets(page, range(0, 105));
+    assert.ok(await isInWindow(page, '#records tr:last-child'));
+    assert.ok(await isInWindow(page, '#tail'));
+    await page.uncheck('#tail');
+    await orders.appendMany(numbered(200));
+    await refresh(page);
+    await page.waitForSelector('#about dd:text-is("305")');
+    await expectOffsets(page, range(0, 105));
+    await page.check('#tail');
+    await expectOffsets(page, range(0, 305));
+    assert.deepEqual(errors, []);
+  });
+
+  test('Live counts what it skips of 100,000 records a second, and keeps 1,000 rows', async (t) => {
+    const { page, orders, client } = await browsing(t, ['first']);
+    await expectOffsets(page, [0]);
+    const burst = numbered(100_000);
+    // Live asks once a second. Tied to that, the load stays the same on a slow machine.
+    page.on('request', (request) => request.url().includes('/follow?') && orders.appendMany(burst));
+    await page.check('#tail');
+    await page.waitForSelector('#records:has(.gap):not(:has([data-key="0"]))');
+    page.removeAllListeners('request');
+    const offset = await orders.append('last');
+    await page.waitForSelector(`#records tr:last-child[data-key="${offset}"]`);
+    const rows = await page.evaluate<[string, string][]>(
+      "[...document.querySelectorAll('#records tr')].map((row) => [row.dataset.key, row.textContent])",
+    );
+    assert.equal(rows.length, 1_000);
+    let next = Number(rows[0]?.[0]);
+    for (const [key, text] of rows) {
+      assert.equal(Number(key), next);
+      next += Number(/^Live skipped ([\d,]+) records here/.exec(text)?.[1]?.replaceAll(',', '') ?? 1);
+    }
+    assert.match(await textOf(page, '#records-note'), /^Live skipped [\d,]+ records in total/);
+    await page.getByRole('link', { name: 'All streams' }).click();
+    await until('the follower has left', async () => (await client.get('/v1/overview')).json()['followers'] === 0);
+  });
+
+  test('a new stream of the same name shows none of the old records, also in Live', async (t) => {
+    const { page, client } = await browsing(t, ['old', 'old']);
+    const replace = async (values: string[]): Promise<void> => {
+      await client.store.deleteStream('orders');
+      await (await client.store.stream('orders')).appendMany(values);
+    };
+    await expectOffsets(page, [0, 1]);
+    await page.getByRole('link', { name: 'All streams' }).click();
+    await replace(['new', 'new', 'new']);
+    await page.goBack();
+    await expectOffsets(page, [0, 1, 2]);
+    assert.deepEqual(await page.locator('#records pre').allTextContents(), ['new', 'new', 'new']);
+    await page.check('#tail');
+    await replace(numbered(4));
+    await expectOffsets(page, [0, 1, 2, 3]);
+    assert.deepEqual(await page.locator('#records pre').allTextContents(), numbered(4));
+    await client.store.deleteStream('orders');
+    await page.waitForSelector('#notice:text("Stream not found.")');
+    await expectOffsets(page, []);
+  });
+
+  test('failures are listed whatever the lag, the worst first, with a count of the others', async (t) => {
+    const { store, server } = await served(t);
+    const fail = async (name: string, records: number): Promise<void> => {
+      const stream = await store.stream(name);
+      await stream.appendMany(numbered(records));
+      const stop = new AbortController();
+      const options = { backoff: () => false as const, failed: () => undefined, signal: stop.signal };
+      const running = consume(stream, 'mail', () => Promise.reject(new Error('down')), options);
+      await until('all is dead', async () => (await stream.lags()).some((c) => c.deadLetters === records && !c.lag));
+      stop.abort();
+      await running;
+    };
+    await Promise.all(range(1, 8).map((records) => fail(`failing-${records}`, records)));
+    for (const name of ['a', 'b', 'c']) {
+      const stream = await store.stream(name);
+      await stream.appendMany(numbered(2));
+      await Promise.all(numbered(401).map((consumer) => stream.storeOffset(consumer, 0)));
+    }
+    const { page } = await openPage(t, server.url);
+    await page.waitForSelector('#failures dd');
+    assert.deepEqual(await page.locator('#failures > div').allTextContents(), [
+      ...[7, 6, 5, 4, 3].map((letters) => `mail on failing-${letters}${letters} dead letters`),
+      'More failing consumers2',
+    ]);
+    await page.getByRole('link', { name: 'More failing consumers' }).click();
+    await page.waitForSelector('#lags tr:nth-child(7) a:text-is("failing-1")');
+    assert.match(store.metrics(), /^millrace_consumer_dead_letters_total\{stream="failing-1",consumer="mail"\} 1$/m);
+  });
+
+  test('two times select all records between them in a stream that is not sorted, and no others', async (t) => {
+    const hours = range(0, 200).map((index) => (index * 7) % 24);
+    const records = hours.map((hour) => ({ value: 'v', timestamp: Date.UTC(2026, 0, 1, hour) }));
+    const { page } = await browsing(t, records);
+    const matches = range(0, 200).filter((offset) => [3, 4, 5, 6].includes(hours[offset] ?? 0));
+    await search(page, { since: '2026-01-01 03:00', until: '2026-01-01 07:00' });
+    await expectOffsets(page, matches.slice(0, 25));
+    await page.click('#newer');
+    await expectOffsets(page, matches.slice(25));
+    assert.ok(await page.isDisabled('#newer'));
+    await search(page, { since: '2026-01-02' });
+    await page.waitForSelector('#records-notice:text("Since must not be later than Until.")');
+  });
+
+  test('a search goes on where the server has ended a page early', async (t) => {
+    const { page } = await browsing(t, numbered(40));
+    await expectOffsets(page, range(15, 40));
+    const headers = { 'millrace-more': 'true', 'millrace-next': 'before=30' };
+    await page.route(/before=40.*since/, (route) => route.fulfill({ headers, body: '' }));
+    await page.evaluate("location.hash += '?since=2020-01-01'");
+    await expectOffsets(page, range(5, 30));
+  });
+
+  test('the address holds the offset and the filters by key and field, which Live keeps', async (t) => {
+    const record = (id: number) => ({ key: id % 2 === 0 ? `a&b ${IMAGE}` : 'odd', value: `{"n":${id % 500}}` });
+    const { page, orders } = await browsing(t, range(0, 2_000).map(record));
+    await search(page, { from: ' 1,233 ' });
+    await expectOffsets(page, range(1_233, 1_258));
+    await search(page, { from: '1', key: `a&b ${IMAGE}`, where: 'n=4' });
+    await expectOffsets(page, [4, 504, 1_004, 1_504]);
+    await page.reload();
+    await expectOffsets(page, [4, 504, 1_004, 1_504]);
+    assert.equal(await page.inputValue('#key'), `a&b ${IMAGE}`);
+    await page.check('#tail');
+    await orders.appendMany([record(3), record(4), record(6)]);
+    await expectOffsets(page, [4, 504, 1_004, 1_504, 2_001]);
+    await page.click('#records a:text-is("504")');
+    await expectOffsets(page, range(504, 529));
+    await page.goBack();
+    await expectOffsets(page, [4, 504, 1_004, 1_504, 2_001]);
+    await search(page, { where: 'n>4' });
+    await page.waitForSelector('#records-notice:has-text("Field cannot be")');
+    await search(page, { from: '1,2' });
+    await page.waitForSelector('#records-notice:text("From must be an offset, such as 1,233.")');
+  });
+
+  test('an empty page takes new records, and loses those that are trimmed', async (t) => {
+    const { page, orders } = await browsing(t, []);
+    await page.getByText('No records here.').waitFor();
+    await orders.appendMany(['a', 'b']);
+    await refresh(page);
+    await expectOffsets(page, [0, 1]);
+    assert.ok(await page.isHidden('#records-note'));
+    await orders.trim(2);
+    await refresh(page);
+    await page.getByText('No records here.').waitFor();
+    await expectOffsets(page, []);
+  });
+
+  test('an offset that was compacted, trimmed or never written has a note', async (t) => {
+    const records = ['a', 'b', 'c', 'b'].map((key) => ({ key, value: key }));
+    const { page, orders, client } = await browsing(t, records, '?from=1');
+    await expectOffsets(page, [1, 2, 3]);
+    assert.ok(await page.isHidden('#records-note'));
+    await orders.configure({ cleanup: 'compact' });
+    await client.store.flush();
+    await client.store.compact({ force: true });
+    await page.getByText('The record at offset 1 was removed.').waitFor();
+    await expectOffsets(page, [2, 3]);
+    await orders.trim(3);
+    await search(page, { from: '0' });
+    await page.getByText('The record at offset 0 was removed.').waitFor();
+    await expectOffsets(page, [3]);
+    await search(page, { from: '1000' });
+    await page.getByText('No record has the offset 1,000 yet.').waitFor();
+  });
+
+  test('a binary value is shown whole, and control characters are never invisible', async (t) => {
+    const { page } = await browsing(t, [Buffer.alloc(2_000, 255), Buffer.of(0, 0, 0, 42)]);
+    await page.click('#records summary');
+    assert.equal((await page.innerText('#records details pre')).match(/ ff/g)?.length, 2_000);
+    assert.match(await textOf(page, '#records tr:last-child pre'), /^0000 {2}00 00 00 2a /);
+    await page.selectOption('#view', 'text');
+    assert.equal(await textOf(page, '#records tr:last-child pre'), String.raw`\x00\x00\x00*`);
+  });
+
+  test('a server that stops is noticed at the newest row and by a download, and Live goes on after it', async (t) => {
+    const { page, orders, client } = await browsing(t, numbered(30), '', NARROW);
+    await page.check('#tail');
+    await orders.append('v'.repeat(10_000));
+    await expectOffsets(page, range(5, 31));
+    await client.server.close();
+    await page.getByRole('button', { name: 'download' }).click();
+    await page.getByText('The download failed. The server does not answer.').waitFor();
+    await page.waitForSelector('#notice');
+    assert.ok((await page.evaluate<number>('scrollY')) > 100 && (await isInWindow(page, '#notice')));
+    await orders.append('meanwhile');
+    client.server = await serve(client.store, { port: Number(new URL(client.server.url).port) });
+    await refresh(page);
+    await expectOffsets(page, range(5, 32));
+    assert.equal(await page.locator('.notice:visible').count(), 0);
+  });
+
+  for (const kind of ['a shared store', 'a read-only server']) {
+    test(`${kind} shows the records, the consumers and the replaced streams of another writer`, async (t) => {
+      const options = kind === 'a shared store' ? (await sharedStores()).options : undefined;
+      const writer = await served(t, {}, options);
+      const orders = await writer.store.stream('orders');
+      await orders.appendMany(numbered(3).map((value) => ({ value, timestamp: Date.now() - 50 * 3_600_000 })));
+      await orders.storeOffset('billing', 0, { durable: true });
+      const other = await serve(await writer.folder.open(options ?? { readOnly: true }), { port: 0 });
+      atEnd(t, () => other.close());
+      const { page } = await openPage(t, `${other.url}/#/streams/orders`);
+      await page.waitForSelector('#consumers tr:has-text("billing") td:text-is("2 d 2 h")');
+      await page.check('#tail');
+      await orders.append('later');
+      await expectOffsets(page, [0, 1, 2, 3]);
+      await writer.store.deleteStream('orders');
+      await (await writer.store.stream('orders')).appendMany(numbered(5, 'new'));
+      await expectOffsets(page, range(0, 5));
+      assert.deepEqual(await page.locator('#records pre').allTextContents(), numbered(5, 'new'));
+    });
+  }
+
+  test('Kafka groups are listed with their lag and its age, also before their first record', async (t) => {
+    const { store, server } = await served(t);
+    const records = numbered(3).map((value) => ({ value, timestamp: Date.now() - 50 * 3_600_000 }));
+    await (await store.stream('orders')).appendMany(records);
+    const client = await (await startKafka(t, {}, store)).connect();
+    for (const [committedOffset, groupId] of ['idle', 'busy'].entries()) {
+      const topics = [
+        { name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: BigInt(committedOffset) }] },
+      ];
+      await client.call('OffsetCommit', 8, { groupId, topics });
+    }
+    const { page } = await openPage(t, `${server.url}/#/consumers`);
+    await page.waitForSelector('#lags tr');
+    const rows = await page.locator('#lags tr').allTextContents();
+    assert.deepEqual(rows, ['idleordersnone32 d 2 h', 'busyorders022 d 2 h']);
+    await page.click('#lags a');
+    await page.waitForSelector('#consumers tr:has-text("idle") td:text-is("2 d 2 h")');
   });
 });

@@ -18,48 +18,71 @@ function read() {
 }
 
 export class Problem extends Error {
-  constructor(status, code, detail) {
+  constructor({ status, code, detail, retryable }) {
     super(detail);
-    this.status = status;
-    this.code = code;
+    Object.assign(this, { status, code, retryable });
   }
 }
 
-async function request(path) {
+/** What the server says of a stream that is gone is for programs: how to make one. */
+export function describe(error) {
+  if (!(error instanceof Problem)) return 'The server does not answer. What is still shown may be out of date.';
+  if (error.code === 'ERR_MILLRACE_STREAM_NOT_FOUND') return 'Stream not found.';
+  return error.status === 400 ? error.message : `${error.message} (${error.code ?? error.status})`;
+}
+
+/** Throws a `Problem` for what the server refuses. A request with a `signal` has no timeout. */
+export async function get(path, { history, signal } = {}) {
   for (;;) {
     const sent = token;
-    const headers = sent === undefined ? {} : { authorization: `Bearer ${sent}` };
-    const response = await fetch(path, { headers, cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS) });
-    if (response.status !== 401) return response;
+    const headers = {
+      ...(sent && { authorization: `Bearer ${sent}` }),
+      ...(history && { 'millrace-history': history }),
+    };
+    const response = await fetch(path, {
+      headers,
+      cache: 'no-store',
+      signal: signal ?? AbortSignal.timeout(TIMEOUT_MS),
+    });
+    if (response.ok) return response;
+    const { status, statusText } = response;
+    if (status !== 401) throw new Problem({ status, detail: statusText, ...(await response.json().catch(() => ({}))) });
     if (sent === token) await askForToken(sent !== undefined);
   }
 }
 
-/** Throws a `Problem` for what the server refuses. */
-async function checked(path) {
-  const response = await request(path);
-  if (response.ok) return response;
-  const { code, detail } = await response.json().catch(() => ({}));
-  throw new Problem(response.status, code, detail ?? response.statusText);
+export const getJson = async (path) => (await get(path)).json();
+
+export async function linesOf(response) {
+  const lines = (await response.text()).split('\n');
+  return lines.filter((line) => line !== '').map((line) => JSON.parse(line));
 }
 
-export const getJson = async (path) => (await checked(path)).json();
-
-export async function getLines(path) {
-  const text = await (await checked(path)).text();
-  return text
-    .split('\n')
-    .filter((line) => line !== '')
-    .map((line) => JSON.parse(line));
+/** Server-sent events. An `EventSource` would not carry the token. */
+export async function* eventsOf(response) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const blocks = (rest + chunk.value).split('\n\n');
+    rest = blocks.pop();
+    for (const block of blocks) {
+      const [, name, data] = /^(?:event: (\w+)|id: \S+)\ndata: (.*)$/s.exec(block) ?? [];
+      if (name === 'problem') throw new Problem(JSON.parse(data));
+      if (data !== undefined) yield { name, data: JSON.parse(data) };
+    }
+  }
 }
 
 /** Saves what is at a path as a file. A link alone would not carry the token. */
 export async function download(path, name) {
-  const address = URL.createObjectURL(await (await checked(path)).blob());
+  const address = URL.createObjectURL(await (await get(path)).blob());
   const link = element('a', { href: address, download: name });
   link.click();
   URL.revokeObjectURL(address);
 }
+
+// Escape gives no token, and without one there is nothing to show.
+byId('token-dialog').addEventListener('close', ({ target }) => asking && target.showModal());
 
 function askForToken(isWrong) {
   asking ??= new Promise((resolve) => {
@@ -76,7 +99,7 @@ function askForToken(isWrong) {
       asking = undefined;
       resolve();
     };
-    dialog.addEventListener('close', done, { once: true });
+    byId('token-form').addEventListener('submit', done, { once: true });
     dialog.showModal();
   });
   return asking;

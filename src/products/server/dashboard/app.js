@@ -1,7 +1,7 @@
 /** The page: which view the address names, and asking again as long as somebody looks. */
-import { Problem } from './api.js';
+import { describe, Problem } from './api.js';
 import { ConsumersView } from './consumers.js';
-import { byId, setText } from './dom.js';
+import { byId, setNote, setText } from './dom.js';
 import { Overview } from './overview.js';
 import { StreamView } from './stream.js';
 import { bindTheme } from './theme.js';
@@ -15,10 +15,10 @@ let timer;
 /** Answers to questions of a view that was left are dropped. */
 let turn = 0;
 
-/** `#/streams/{name}` names a stream, `#/consumers` all consumers, anything else the overview. */
+/** `#/streams/{name}?{query}` names a stream, `#/consumers` all consumers, anything else the overview. */
 function viewOfAddress() {
   if (location.hash === '#/consumers') return views['all-consumers'];
-  const [, name] = /^#\/streams\/([^/]+)$/.exec(location.hash) ?? [];
+  const [, name] = /^#\/streams\/([^/?]+)(?:\?|$)/.exec(location.hash) ?? [];
   if (name === undefined) return views.overview;
   try {
     views.stream.name = decodeURIComponent(name);
@@ -42,16 +42,6 @@ function setState(state, text) {
   setText(node, text);
 }
 
-function notice(text) {
-  byId('notice').hidden = text === undefined;
-  setText(byId('notice'), text ?? '');
-}
-
-/** What the server says of a stream that is gone is for programs: how to make one. */
-function textOf({ code, status, message }) {
-  return code === 'ERR_MILLRACE_STREAM_NOT_FOUND' ? 'Stream not found.' : `${message} (${code ?? status})`;
-}
-
 async function refresh() {
   clearTimeout(timer);
   const mine = ++turn;
@@ -63,12 +53,13 @@ async function refresh() {
     hasHead = true;
     const view = viewOfAddress();
     await view.refresh(() => mine === turn);
-    if (mine === turn) notice(undefined);
+    if (mine === turn) setNote(byId('notice'), undefined);
   } catch (error) {
     if (mine !== turn) return;
     wait = RETRY_MS;
     const isProblem = error instanceof Problem;
-    notice(isProblem ? textOf(error) : 'The server does not answer. What is still shown may be out of date.');
+    setNote(byId('notice'), describe(error));
+    views.stream.leave();
     // A refusal of one stream says nothing of the store.
     if (!isProblem || !hasHead) {
       setState('lost', isProblem ? 'Unavailable' : 'No connection');
@@ -81,6 +72,7 @@ async function refresh() {
 function navigate() {
   const view = viewOfAddress();
   show(view);
+  views.stream.leave();
   view.enter();
   void refresh();
 }
@@ -91,13 +83,15 @@ document.querySelector('.skip').addEventListener('click', (event) => {
   event.preventDefault();
   byId('main').focus();
 });
-window.addEventListener('hashchange', () => {
+window.addEventListener('hashchange', ({ oldURL, newURL }) => {
   navigate();
+  if (oldURL.split('?')[0] === newURL.split('?')[0]) return;
   byId('main').focus({ preventScroll: true });
   window.scrollTo(0, 0);
 });
 document.addEventListener('visibilitychange', () => {
-  if (!document.hidden) void refresh();
+  if (document.hidden) views.stream.leave();
+  else void refresh();
 });
 document.addEventListener('refresh', () => void refresh());
 navigate();

@@ -1,35 +1,40 @@
 /** What an operator looks at first: failures, consumers that lag, and the streams that stand out. */
 import { getJson } from './api.js';
-import { byId, element, setRows, setText } from './dom.js';
+import { ageOf, keyOf, survey } from './consumers.js';
+import { byId, element, setNote, setRows, setText } from './dom.js';
 import { bytes, count, plural, span } from './format.js';
 import { addressOf } from './streams.js';
 
 const INTERVAL_MS = 5_000;
 const LISTED = 5;
+const UNCHECKED = 'Not all streams are checked yet.';
 
 export class Attention {
   #dueAt = 0;
-  #consumers = [];
+  #lags = { failing: [] };
 
   reset() {
     this.#dueAt = 0;
   }
 
   async refresh(overview, isCurrent) {
-    this.#drawFailures(overview);
-    if (performance.now() < this.#dueAt) return;
-    const [lags, top] = await Promise.all([getJson('/v1/consumers'), getJson('/v1/overview/streams')]);
+    // The store's own failures are shown even if the survey is slow or fails.
+    drawFailures(overview, this.#lags);
+    const lags = await survey();
     if (!isCurrent()) return;
-    this.#dueAt = performance.now() + INTERVAL_MS;
-    this.#consumers = lags.consumers;
-    this.#drawFailures(overview);
+    this.#lags = lags;
+    drawFailures(overview, lags);
     const behind = lags.consumers.filter(({ lag }) => lag > 0).slice(0, LISTED);
-    const streamRow = (name, text) => ({ name, text, href: addressOf(name) });
     draw(
       'behind',
-      behind.map((consumer) => consumerRow(consumer, count(consumer.lag))),
-      lags.surveyedAt === undefined ? 'Not all streams are checked yet.' : 'No consumer is behind.',
+      behind.map((consumer) => consumerRow(consumer, `${count(consumer.lag)} · ${ageOf(consumer)}`)),
+      lags.surveyedAt === undefined ? UNCHECKED : 'No consumer is behind.',
     );
+    if (performance.now() < this.#dueAt) return;
+    const top = await getJson('/v1/overview/streams');
+    if (!isCurrent()) return;
+    this.#dueAt = performance.now() + INTERVAL_MS;
+    const streamRow = (name, text) => ({ name, text, href: addressOf(name) });
     draw(
       'busiest',
       top.busiest.map(({ name, records }) => streamRow(name, count(records))),
@@ -47,16 +52,18 @@ export class Attention {
     for (const id of ['failures', 'behind', 'busiest']) draw(id, [], 'Unknown: no current data from the server.');
     this.reset();
   }
+}
 
-  #drawFailures(overview) {
-    const ofConsumers = this.#consumers.flatMap((consumer) => {
-      const { nextRetryAt, deadLetters } = consumer;
-      const texts = [nextRetryAt && 'retrying', deadLetters && plural(deadLetters, 'dead letter')].filter(Boolean);
-      return texts.length === 0 ? [] : consumerRow(consumer, texts.join(', '));
-    });
-    const none = overview.isReadOnly ? "None here. The writer's are unknown." : 'None since the store was opened.';
-    draw('failures', [...failuresOf(overview), ...ofConsumers.slice(0, LISTED)], none);
-  }
+function drawFailures(overview, { failing, failingCount, surveyedAt }) {
+  const rows = failing.slice(0, LISTED).map((consumer) => {
+    const { nextRetryAt, deadLetters } = consumer;
+    const texts = [nextRetryAt && 'retrying', deadLetters && plural(deadLetters, 'dead letter')];
+    return consumerRow(consumer, texts.filter(Boolean).join(', '));
+  });
+  if (failingCount > LISTED)
+    rows.push({ name: 'More failing consumers', text: count(failingCount - LISTED), href: '#/consumers' });
+  const none = overview.isReadOnly ? "None here. The writer's are unknown." : 'None since the store was opened.';
+  draw('failures', [...failuresOf(overview), ...rows], surveyedAt === undefined ? UNCHECKED : none);
 }
 
 function failuresOf({ failure, flush, background = {}, compaction, ownership }) {
@@ -74,14 +81,13 @@ function failuresOf({ failure, flush, background = {}, compaction, ownership }) 
 
 function consumerRow({ reference, stream, feed }, text) {
   const href = stream === undefined ? '#/consumers' : addressOf(stream);
-  return { name: `${reference} on ${stream ?? `feed ${feed}`}`, text, href };
+  return { key: keyOf({ reference, stream, feed }), name: `${reference} on ${stream ?? `feed ${feed}`}`, text, href };
 }
 
 function draw(id, rows, none) {
   const make = ({ name, href }) =>
     element('div', {}, element('dt', {}, href === undefined ? name : element('a', { href }, name)), element('dd'));
   const fill = (row, { text }) => setText(row.lastElementChild, text);
-  setRows(byId(id), rows, ({ name }) => name, make, fill);
-  byId(`${id}-none`).hidden = rows.length > 0;
-  setText(byId(`${id}-none`), none);
+  setRows(byId(id), rows, ({ key, name }) => key ?? name, make, fill);
+  setNote(byId(`${id}-none`), rows.length === 0 && none);
 }

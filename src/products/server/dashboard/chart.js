@@ -90,8 +90,8 @@ export class Chart {
     // An empty scale would read as zero.
     this.#root.style.setProperty('visibility', this.#unknown.hidden ? 'visible' : 'hidden');
     this.#root.replaceChildren(
-      ...this.#grid(width, highest, y),
       ...this.#series.flatMap((series) => this.#line(series, end, y)),
+      ...this.#grid(width, highest, y),
       ...this.#cursor(end, y),
     );
     this.#read();

@@ -1,27 +1,44 @@
-/** The consumers of all streams and feeds, those furthest behind first. */
+/** The consumers of all streams and feeds, those that fail first, then those furthest behind. */
 import { getJson } from './api.js';
 import { byId, element, setBar, setRows, setText } from './dom.js';
-import { count, time } from './format.js';
+import { count, span, time, UNKNOWN } from './format.js';
 import { addressOf } from './streams.js';
 
 /** An answer may take the server a look at every stream. */
 const INTERVAL_MS = 5_000;
 
+let latest;
+let dueAt = 0;
+
+/** The consumers that lag most, and those that fail. All views share the answer. */
+export async function survey() {
+  if (performance.now() < dueAt) return latest;
+  latest = await getJson('/v1/consumers');
+  if (latest.surveyedAt !== undefined) dueAt = performance.now() + INTERVAL_MS;
+  return latest;
+}
+
+export const keyOf = ({ stream, feed, reference }) => JSON.stringify([stream, feed, reference]);
+
+export function ageOf({ lag, oldestUnreadAge }) {
+  if (lag === 0 || oldestUnreadAge === 0) return '–';
+  return oldestUnreadAge === undefined ? UNKNOWN : span(oldestUnreadAge);
+}
+
 export class ConsumersView {
   name = 'Consumers';
-  #dueAt = 0;
 
   enter() {
-    this.#dueAt = 0;
+    dueAt = 0;
   }
 
   async refresh(isCurrent) {
-    if (performance.now() < this.#dueAt) return;
-    const { consumers, limit, surveyedAt } = await getJson('/v1/consumers');
+    const { consumers: lagging, failing, limit, surveyedAt } = await survey();
     if (!isCurrent()) return;
     const isSurveyed = surveyedAt !== undefined;
-    if (isSurveyed) this.#dueAt = performance.now() + INTERVAL_MS;
-    setText(byId('lags-count'), consumers.length < limit ? count(consumers.length) : `the ${count(limit)} largest`);
+    const consumers = [...new Map([...failing, ...lagging].map((each) => [keyOf(each), each])).values()];
+    const others = lagging.length < limit ? 'by lag' : `the ${count(limit)} largest lags`;
+    setText(byId('lags-count'), `${count(consumers.length)}: those that fail, then ${others}`);
     setText(
       byId('lags-age'),
       isSurveyed
@@ -29,13 +46,13 @@ export class ConsumersView {
         : 'Not all streams are checked yet, so consumers may be missing.',
     );
     byId('lags-empty').hidden = consumers.length > 0 || !isSurveyed;
-    const largest = consumers[0]?.lag || 1;
-    const keyOf = ({ stream, feed, reference }) => JSON.stringify([stream, feed, reference]);
+    const largest = lagging[0]?.lag || 1;
     setRows(byId('lags'), consumers, keyOf, makeRow, (row, consumer) => {
       const { offset, lag } = consumer;
       setText(row.children[2], offset < 0 ? 'none' : count(offset));
       setText(row.children[3].firstElementChild, count(lag));
       setBar(row.children[3].lastElementChild, [{ share: lag / largest, tone: 'one' }]);
+      setText(row.children[4], ageOf(consumer));
       fillRetryCells(row, consumer);
     });
   }
@@ -50,6 +67,7 @@ function makeRow({ stream, feed, reference }) {
     element('td', {}, source),
     element('td', { class: 'number' }),
     element('td', { class: 'number' }, element('span'), element('div', { class: 'stack', 'aria-hidden': 'true' })),
+    element('td', { class: 'number' }),
     ...retryCells(),
   );
 }

@@ -18,6 +18,12 @@ export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
+/** A paragraph that is hidden while it has no text. */
+export function setNote(node, text) {
+  node.hidden = !text;
+  setText(node, text || '');
+}
+
 /** Names and values of a description list; the elements are kept as long as the names are the same. */
 export function setPairs(list, pairs) {
   const names = pairs.map(([name]) => name).join('\n');
@@ -35,19 +41,16 @@ export function setPairs(list, pairs) {
 
 /** Rows of a table by key: those that stay keep their elements, and the focus in them. `fill` sets the cells. */
 export function setRows(body, items, keyOf, make, fill) {
+  const keys = items.map((item) => String(keyOf(item)));
   const known = new Map([...body.children].map((row) => [row.dataset.key, row]));
+  // These go first: otherwise every row behind them would be moved.
+  for (const key of new Set(known.keys()).difference(new Set(keys))) known.get(key).remove();
   items.forEach((item, index) => {
-    const key = String(keyOf(item));
-    let row = known.get(key);
-    known.delete(key);
-    if (row === undefined) {
-      row = make(item);
-      row.dataset.key = key;
-    }
-    fill(row, item);
+    const row = known.get(keys[index]) ?? make(item);
+    row.dataset.key ??= keys[index];
+    fill?.(row, item);
     if (body.children[index] !== row) body.insertBefore(row, body.children[index] ?? null);
   });
-  for (const row of known.values()) row.remove();
 }
 
 /** Parts of a bar, each with its share of the whole, from 0 to 1. */

@@ -2,7 +2,7 @@
 import { getJson } from './api.js';
 import { Attention } from './attention.js';
 import { Chart } from './chart.js';
-import { byId, element, setBar, setPairs, setRows, setText } from './dom.js';
+import { byId, element, setBar, setNote, setPairs, setRows, setText } from './dom.js';
 import { FeedList } from './feeds.js';
 import { bytes, compact, count, duration, plural, span, UNKNOWN } from './format.js';
 import { StreamList } from './streams.js';
@@ -63,10 +63,10 @@ export class Overview {
     else if (this.#samples.length === 0) this.#drawActivity([], 'Unknown until the first sample.');
     else this.#drawActivity(this.#samples);
     drawRing(overview);
-    drawDisk(overview);
     drawGenerations(overview.generations);
     drawCompaction(overview);
     await Promise.all([
+      getJson('/v1/disk').then((disk) => drawDisk(overview, disk)),
       this.#attention.refresh(overview, isCurrent),
       this.#streams.refresh(isCurrent, !overview.isReadOnly),
     ]);
@@ -106,8 +106,7 @@ function drawScope({ isReadOnly, isShared, producers }) {
   if (isReadOnly) note = 'Read-only: ingest, latency and the ring are known only to the writer.';
   else if (own !== undefined)
     note = `${others} may also write to this store: their ingest, latency and rings are unknown here.`;
-  byId('scope').hidden = note === '';
-  setText(byId('scope'), note);
+  setNote(byId('scope'), note);
   const suffix = isReadOnly || own === undefined ? '' : ` of this ${own}`;
   setText(byId('ingest-title'), `Ingest${suffix}`);
   setText(byId('latency-title'), `Ack latency${suffix}`);
@@ -137,8 +136,7 @@ function drawRing({ ring, wal, flush, isReadOnly }) {
   ]);
 }
 
-function drawDisk({ objects, ring, wal, compaction }) {
-  const log = ring === undefined || wal === undefined ? 0 : ring.slots * ring.slotBytes;
+function drawDisk({ objects, compaction }, { walBytes, totalBytes }) {
   // As `millrace_dead_bytes`, which is known once compaction has looked. `objects.liveBytes` leaves out footers.
   const dead = compaction?.survey?.deadBytes;
   const live = Math.max(0, objects.committedBytes - (dead ?? 0));
@@ -154,7 +152,8 @@ function drawDisk({ objects, ring, wal, compaction }) {
     ['Dead, until rewritten', dead === undefined ? UNKNOWN : bytes(dead), 'two'],
     ['Pending deletion', bytes(objects.deletingBytes), 'three'],
     ['All segments', bytes(total)],
-    ...(log === 0 ? [] : [['WAL, at most', bytes(log)]]),
+    ...(walBytes === undefined ? [] : [['WAL', bytes(walBytes)]]),
+    ['Total', bytes(totalBytes)],
   ]);
 }
 

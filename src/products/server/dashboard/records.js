@@ -1,22 +1,28 @@
 /** A record as a row: keys, values and headers as text, pretty JSON or hexadecimal digits. Always as text nodes. */
-import { download } from './api.js';
-import { element } from './dom.js';
+import { describe, download } from './api.js';
+import { element, setText } from './dom.js';
 import { bytes, plural, time } from './format.js';
 import { prettyJson } from './json.js';
+import { addressOf } from './streams.js';
 
 const HEX_ROW_BYTES = 16;
-const HEX_ROWS_MAX = 64;
+/** Control characters that a browser would not show. */
+const INVISIBLE = /[^\P{Cc}\t\n\r]/gu;
 /** Longer values open on demand. */
 const LINES_SHOWN = 3;
 const CHARACTERS_SHOWN = 180;
 
-/** `path`: of the stream, for the whole value. */
-export function recordRow(record, view, path) {
+/** `name` and `path` are the stream's, for the links to the record and to its whole value. */
+export function recordRow(record, view, { name, path }) {
   const { offset, timestamp, key, value, keyBytes, valueBytes } = record;
   return element(
     'tr',
     {},
-    element('th', { scope: 'row', class: 'number' }, String(offset)),
+    element(
+      'th',
+      { scope: 'row', class: 'number' },
+      element('a', { href: `${addressOf(name)}?from=${offset}` }, String(offset)),
+    ),
     element('td', { class: 'time' }, time(timestamp)),
     element('td', { class: 'bytes' }, ...contentNodes(key, view, 'no key'), ...restOfKey(key, keyBytes)),
     element(
@@ -55,17 +61,24 @@ function restOfKey(key, keyBytes) {
 function rest({ offset, value }, valueBytes, path) {
   if (value === null || bytesOf(value).length >= valueBytes) return [];
   const link = element('button', { type: 'button', class: 'link' }, 'download');
-  link.addEventListener('click', () => void download(`${path}/records/${offset}`, `record-${offset}`));
-  return [element('p', { class: 'muted' }, `preview, ${bytes(valueBytes)} in total · `, link)];
+  const failure = element('span', { class: 'failure', role: 'alert' });
+  link.addEventListener('click', () => {
+    setText(failure, '');
+    download(`${path}/records/${offset}`, `record-${offset}`).catch((error) => {
+      setText(failure, ` The download failed. ${describe(error)}`);
+    });
+  });
+  return [element('p', { class: 'muted' }, `preview, ${bytes(valueBytes)} in total · `, link, failure)];
 }
 
 function contentNodes(content, view, absent) {
   if (content === null) return [element('span', { class: 'absent' }, absent)];
-  const isBinary = typeof content !== 'string';
+  const isBinary = typeof content !== 'string' || (view === 'auto' && content.search(INVISIBLE) >= 0);
   if (content === '') return [element('span', { class: 'absent' }, 'empty')];
   if (isBinary || view === 'hex') return [hexNode(bytesOf(content))];
   const pretty = view === 'auto' ? prettyJson(content) : undefined;
-  return [textNode(pretty ?? content, pretty === undefined ? 'plain' : 'json')];
+  const text = content.replace(INVISIBLE, (control) => `\\x${hexOf(control.charCodeAt(0))}`);
+  return [textNode(pretty ?? text, pretty === undefined ? 'plain' : 'json')];
 }
 
 function textNode(text, kind) {
@@ -78,16 +91,17 @@ function textNode(text, kind) {
   return element('details', {}, element('summary', { class: kind }, start), element('pre', { class: kind }, text));
 }
 
+const hexOf = (byte) => byte.toString(16).padStart(2, '0');
+
 /** Position, digits and printable characters, sixteen bytes a row. */
 function hexNode(content) {
   const rows = [];
-  for (let at = 0; at < content.length && rows.length < HEX_ROWS_MAX; at += HEX_ROW_BYTES) {
+  for (let at = 0; at < content.length; at += HEX_ROW_BYTES) {
     const part = [...content.subarray(at, at + HEX_ROW_BYTES)];
-    const digits = part.map((byte) => byte.toString(16).padStart(2, '0')).join(' ');
+    const digits = part.map(hexOf).join(' ');
     const text = part.map((byte) => (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : '·')).join('');
     rows.push(`${at.toString(16).padStart(4, '0')}  ${digits.padEnd(HEX_ROW_BYTES * 3 - 1)}  ${text}`);
   }
-  if (rows.length * HEX_ROW_BYTES < content.length) rows.push('…');
   const all = element('pre', { class: 'hex' }, rows.join('\n'));
   if (rows.length <= LINES_SHOWN) return all;
   return element('details', {}, element('summary', {}, `${rows[0]} …`), all);

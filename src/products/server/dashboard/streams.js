@@ -1,9 +1,11 @@
 /** The list of streams, a page at a time, with the lag of their consumers. */
 import { getJson } from './api.js';
-import { byId, element, setRows, setText } from './dom.js';
+import { byId, element, setNote, setRows, setText } from './dom.js';
 import { bytes, compact, count, plural, UNKNOWN } from './format.js';
 
 const PAGE = 50;
+/** A search scans all names, so it is repeated only after this many times its duration. */
+const REST_FACTOR = 20;
 const CONSUMERS_SHOWN = 4;
 const LABELS = ['records', 'records/s', 'size', 'stored'];
 
@@ -11,11 +13,9 @@ export const addressOf = (name) => `#/streams/${encodeURIComponent(name)}`;
 
 export class StreamList {
   #text = '';
-  /** Whether the text may be anywhere in a name. The server has to scan for that, so it is asked once a page. */
-  #isScan = false;
   /** The `after` of every page up to this one, without the first. */
   #trail = [];
-  /** Set once the page has arrived; `next` is the `after` of the following one. */
+  /** Set once the page has arrived; `next` is the `after` of the following one, and `dueAt` the time to ask again. */
   #shown;
   /** Next offset and time of the last look at each stream of the page, for rates. */
   #seen = new Map();
@@ -26,7 +26,6 @@ export class StreamList {
       clearTimeout(timer);
       timer = setTimeout(() => this.#search(), 150);
     });
-    byId('filter-anywhere').addEventListener('change', () => this.#search());
     byId('streams-first').addEventListener('click', () => this.#turn([]));
     byId('streams-previous').addEventListener('click', () => this.#turn(this.#trail.slice(0, -1)));
     byId('streams-next').addEventListener('click', () => {
@@ -36,10 +35,7 @@ export class StreamList {
   }
 
   #search() {
-    const isAnywhere = byId('filter-anywhere').checked;
-    byId('filter').placeholder = isAnywhere ? 'Name contains' : 'Name starts with';
-    this.#text = byId('filter').value;
-    this.#isScan = isAnywhere && this.#text !== '';
+    this.#text = byId('filter').value.trim();
     this.#turn([]);
   }
 
@@ -61,19 +57,18 @@ export class StreamList {
   }
 
   async refresh(isCurrent, hasRates) {
-    if (!isCurrent() || (this.#isScan && this.#shown !== undefined)) return;
+    if (!isCurrent() || performance.now() < this.#shown?.dueAt) return;
+    const begun = performance.now();
     const query = new URLSearchParams({ details: 'true', limit: String(PAGE) });
-    if (this.#text !== '') query.set(this.#isScan ? 'contains' : 'prefix', this.#text);
+    if (this.#text !== '') query.set('search', this.#text);
     if (this.#trail.length > 0) query.set('after', this.#trail.at(-1));
-    const { streams, total, next } = await getJson(`/v1/streams?${query}`);
+    const { streams, total, matches, next } = await getJson(`/v1/streams?${query}`);
     if (!isCurrent()) return;
-    this.#shown = { next };
-    setText(byId('streams-count'), count(total));
-    byId('streams-paused').hidden = !this.#isScan;
-    byId('streams-empty').hidden = streams.length > 0;
-    setText(byId('streams-empty'), this.#emptyText());
-    drawPager(this.#trail.length, next !== undefined);
     const now = performance.now();
+    this.#shown = { next, dueAt: this.#text === '' ? 0 : now + REST_FACTOR * (now - begun) };
+    setText(byId('streams-count'), matches === undefined ? count(total) : `${count(matches)} of ${count(total)}`);
+    setNote(byId('streams-empty'), streams.length === 0 && this.#emptyText());
+    drawPager(this.#trail.length, next !== undefined);
     setRows(
       byId('streams'),
       streams,
@@ -87,8 +82,7 @@ export class StreamList {
 
   #emptyText() {
     if (this.#trail.length > 0) return 'No more streams.';
-    if (this.#text === '') return 'No streams yet.';
-    return this.#isScan ? `No stream has “${this.#text}” in its name.` : `No stream name starts with “${this.#text}”.`;
+    return this.#text === '' ? 'No streams yet.' : `No stream has “${this.#text}” in its name.`;
   }
 
   #rate({ name, nextOffset, epoch }, now) {
