@@ -2,10 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { snappyUncompress } from 'hyparquet';
 import { textMemory } from '../../src/codec/text-memory.ts';
 import { linesOf } from '../../src/text/kernel-writer.ts';
-import { compressByKernel } from '../../src/text/snappy.ts';
 import { assertSameTexts } from '../support/both-paths.ts';
 import { stagedOf } from '../support/staged-records.ts';
 import { shortOrLong } from '../support/length.ts';
@@ -57,22 +55,4 @@ test("records beyond the kernel's memory give the same lines and columns", async
     const lines = linesOf(staged.toBatch(), form, () => assert.fail('the kernel takes these'));
     assert.equal(String(lines).split('\n').length, staged.length + 1);
   }
-});
-
-test("the library reads the kernel's Snappy", async () => {
-  const compress = (bytes: Buffer) => {
-    const parts: Buffer[] = [];
-    assert.ok(compressByKernel(bytes, (part) => parts.push(Buffer.from(part))));
-    return Buffer.concat(parts);
-  };
-  const part = fc.tuple(fc.uint8Array({ maxLength: 3_000, size: 'max' }), fc.nat(70_000));
-  const property = fc.property(fc.array(part, { maxLength: 4 }), (parts) => {
-    const bytes = Buffer.concat(parts.map(([unit, length]) => Buffer.alloc(length, unit.length > 0 ? unit : 0)));
-    const [compressed, restored] = [compress(bytes), Buffer.alloc(bytes.length)];
-    if (bytes.length === 0) assert.deepEqual([...compressed], [0]);
-    else snappyUncompress(compressed, restored);
-    assert.ok(restored.equals(bytes));
-  });
-  await fc.assert(property);
-  assert.ok(compress(Buffer.alloc(1_000_000, 'some text, ')).length < 50_000);
 });

@@ -16,7 +16,6 @@
 #include "text/json-elements.h"
 
 #include "text/format.h"
-#include "text/snappy.h"
 #include "text/where.h"
 
 /* The line behind the row that begins at `line`. */

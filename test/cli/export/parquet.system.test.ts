@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
+import { zstdDecompressSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { parquetMetadata, parquetReadObjects } from 'hyparquet';
 import { switchTextKernel } from '../../../src/codec/text-memory.ts';
@@ -30,19 +31,19 @@ const times = (length: number, make: (index: number) => Partial<Given>): Given[]
   }));
 const digest = (index: number) => Buffer.from(createHash('sha256').update(String(index)).digest('hex'));
 
-async function fileOf(streams: Streams): Promise<ArrayBuffer> {
+async function fileOf(streams: Streams, offsetOf: (index: number) => number): Promise<ArrayBuffer> {
   const encoder = await parquetEncoder();
   const parts: Buffer[] = [];
   for (const [name, records] of Object.entries(streams)) {
-    const batch = stagedOf(records).toBatch(records.map((_, index) => index));
+    const batch = stagedOf(records).toBatch(records.map((_, index) => offsetOf(index)));
     for (const part of encoder.add(name, batch)) parts.push(Buffer.from(part));
   }
   return new Uint8Array(Buffer.concat([...parts, encoder.end()])).buffer;
 }
 
 /** Returns the file's row groups. */
-async function assertReadsBack(streams: Streams) {
-  const file = await fileOf(streams);
+async function assertReadsBack(streams: Streams, offsetOf = (index: number) => index) {
+  const file = await fileOf(streams, offsetOf);
   const metadata = parquetMetadata(file);
   // Without its annotation, the reader leaves JSON as it was written.
   const schema = metadata.schema.map((each) =>
@@ -51,7 +52,8 @@ async function assertReadsBack(streams: Streams) {
       : each,
   );
   const parsers = { timestampFromMilliseconds: (time: bigint) => time };
-  const rows = await parquetReadObjects({ file, metadata: { ...metadata, schema }, utf8: false, parsers });
+  const compressors = { ZSTD: (bytes: Uint8Array) => new Uint8Array(zstdDecompressSync(bytes)) };
+  const rows = await parquetReadObjects({ file, metadata: { ...metadata, schema }, utf8: false, parsers, compressors });
   const split = (bytes: Buffer | null) =>
     bytes && isUtf8(bytes) ? [String(bytes), null] : [null, bytes && [...bytes]];
   const both = (text: unknown, bytes: unknown) => [text ?? null, bytes ? [...(bytes as Uint8Array)] : null];
@@ -64,8 +66,8 @@ async function assertReadsBack(streams: Streams) {
     ],
   );
   const expected = Object.entries(streams).flatMap(([name, records]) =>
-    records.map(({ key, value, timestamp, headers }, offset) => [
-      ...[name, BigInt(offset), Math.abs(timestamp) < 1e13 ? BigInt(timestamp) : null, BigInt(timestamp)],
+    records.map(({ key, value, timestamp, headers }, index) => [
+      ...[name, BigInt(offsetOf(index)), Math.abs(timestamp) < 1e13 ? BigInt(timestamp) : null, BigInt(timestamp)],
       ...[split(key), split(value), headers.map(([header, content]) => [header, split(content)])],
     ]),
   );
@@ -148,6 +150,15 @@ test('times in short runs stay plain, because they compress better than their in
     group!.columns.slice(2, 4).map(({ meta_data }) => meta_data!.encodings),
     [['PLAIN'], ['PLAIN']],
   );
+});
+
+test('offsets take next to no space, and those with gaps or beyond 32 bits read back', async () => {
+  const [group] = await assertReadsBack({ s: times(30_000, () => ({})) });
+  assert.ok(group!.columns[1]!.meta_data!.total_compressed_size < 100n);
+  for (const base of [0, 2 ** 31 - 500, 2 ** 52]) {
+    const offsetOf = (index: number) => base + index * index;
+    await assertReadsBack({ one: times(300, () => ({})), other: times(2, () => ({})) }, offsetOf);
+  }
 });
 
 test('values that were made to collide stay plain', () => {

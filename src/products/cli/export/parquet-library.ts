@@ -1,9 +1,9 @@
 /** The parts of `hyparquet-writer` that write a file's structure. The package is optional. */
 import type { ByteWriter } from 'hyparquet-writer';
 import type { writePageHeader } from 'hyparquet-writer/src/datapage.js';
+import type { deltaBinaryPack } from 'hyparquet-writer/src/delta.js';
 import type { writeRleBitPackedHybrid } from 'hyparquet-writer/src/encoding.js';
 import type { writeMetadata } from 'hyparquet-writer/src/metadata.js';
-import type { snappyCompress } from 'hyparquet-writer/src/snappy.js';
 import { loaded } from '../../command/open-place.ts';
 
 export interface Library {
@@ -11,7 +11,7 @@ export interface Library {
   readonly writePageHeader: typeof writePageHeader;
   readonly writeRleBitPackedHybrid: typeof writeRleBitPackedHybrid;
   readonly writeMetadata: typeof writeMetadata;
-  readonly snappyCompress: typeof snappyCompress;
+  readonly deltaBinaryPack: typeof deltaBinaryPack;
 }
 
 export type Metadata = Parameters<typeof writeMetadata>[1];
@@ -19,7 +19,7 @@ export type ChunkMetadata = NonNullable<Metadata['row_groups'][number]['columns'
 export type PageHeader = Parameters<typeof writePageHeader>[1];
 
 const PACKAGE = 'hyparquet-writer';
-const MODULES: readonly string[] = ['bytewriter', 'datapage', 'encoding', 'metadata', 'snappy'];
+const MODULES: readonly string[] = ['bytewriter', 'datapage', 'delta', 'encoding', 'metadata'];
 
 /** Throws `ERR_MILLRACE_UNSUPPORTED` if the package is not installed. */
 export async function loadLibrary(): Promise<Library> {

@@ -41,14 +41,14 @@ const HEADER = ['headers', 'list', 'element'] as const;
 /** In the order of the schema. */
 const LEAVES: Readonly<Record<ColumnName, Leaf>> = {
   stream: { path: ['stream'], type: 'BYTE_ARRAY' },
-  offset: { path: ['offset'], type: 'INT64', isPlain: true },
+  offset: { path: ['offset'], type: 'INT64', encoding: 'DELTA_BINARY_PACKED' },
   time: { path: ['time'], type: 'INT64' },
   timestamp: { path: ['timestamp'], type: 'INT64' },
   key: { path: ['key'], type: 'BYTE_ARRAY' },
   keyBytes: { path: ['key_bytes'], type: 'BYTE_ARRAY' },
-  value: { path: ['value'], type: 'BYTE_ARRAY', isPlain: true },
-  valueText: { path: ['value_text'], type: 'BYTE_ARRAY', isPlain: true },
-  valueBytes: { path: ['value_bytes'], type: 'BYTE_ARRAY', isPlain: true },
+  value: { path: ['value'], type: 'BYTE_ARRAY', encoding: 'PLAIN' },
+  valueText: { path: ['value_text'], type: 'BYTE_ARRAY', encoding: 'PLAIN' },
+  valueBytes: { path: ['value_bytes'], type: 'BYTE_ARRAY', encoding: 'PLAIN' },
   headerName: { path: [...HEADER, 'name'], type: 'BYTE_ARRAY' },
   headerText: { path: [...HEADER, 'value'], type: 'BYTE_ARRAY' },
   headerBytes: { path: [...HEADER, 'value_bytes'], type: 'BYTE_ARRAY' },
