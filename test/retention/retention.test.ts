@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { openMemoryCoordinator } from '../../src/testing/index.ts';
+import { openIn, openMemoryCoordinator, SimulatedEnvironment, SimulatedTime } from '../../src/testing/index.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { openOver } from '../coordinator/fixture.ts';
 import { retentionOf } from '../support/retention.ts';
+import { SMALL_WAL } from '../support/test-store.ts';
 import { CHANGES, PASSES, race } from './races.ts';
 import { wholeRunsCases } from './whole-runs-cases.ts';
 
@@ -47,4 +48,22 @@ test("records expire while the coordinator's time is ahead, as on a disk too ful
   await retention.pass(false);
   assert.equal((await coordinator.streamTotals(streamId)).firstOffset, 20);
   await coordinator.close();
+});
+
+test('the trims of one commit share a look at the totals of the store', async () => {
+  const time = new SimulatedTime();
+  const environment = new SimulatedEnvironment({ fileSystem: new SimulatedDisk(), time });
+  await using store = await openIn(environment, { dir: '/store', wal: SMALL_WAL });
+  const names = Array.from({ length: 200 }, (_, index) => `s${index}`);
+  const streams = await Promise.all(names.map((name) => store.stream(name, { retention: { maxAge: HOUR } })));
+  await Promise.all(streams.map((stream) => stream.append('old')));
+  await store.flush();
+  const looks = (): number => store.stats().coordinator['stats']?.durations.count ?? 0;
+  const before = looks();
+
+  time.passAtOnce(2 * HOUR);
+  await store.compact();
+
+  for (const stream of streams) assert.equal((await stream.info()).firstOffset, 1);
+  assert.ok(looks() > before && looks() - before < streams.length / 2, `${looks() - before} looks`);
 });

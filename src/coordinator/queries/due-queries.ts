@@ -1,5 +1,5 @@
 /** What timers ask about all streams. Each answer costs its size. */
-import { type Sliced, visit } from '../../base/slices.ts';
+import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
@@ -59,6 +59,11 @@ export function* someConfigured(
   return isFound;
 }
 
+export function* dueStreams(state: State, now: number, unit: 'runs' | 'records'): Sliced<number[]> {
+  const due = yield* (unit === 'runs' ? streamsWithExcessRuns : streamsWithExpiredRecords)(state, now);
+  return yield* mapped(due, 0.2, (streamId) => streamId);
+}
+
 /** Streams whose oldest run retention may let go. `postgres/due-streams.ts` has the same rules in SQL. */
 export function* streamsWithExcessRuns(state: State, now: number): Sliced<Iterable<number>> {
   const isLimited = ({ retention }: StreamConfig): boolean => (retention.maxAge ?? retention.maxBytes) !== undefined;
@@ -80,7 +85,7 @@ function firstExcess(state: State, stream: StreamRow): number {
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */
-export function* streamsWithExpiredRecords(state: State, now: number): Sliced<Iterable<number>> {
+function* streamsWithExpiredRecords(state: State, now: number): Sliced<Iterable<number>> {
   return (yield* buildIndex(state, firstExpiry, ({ retention }) => retention.maxAge !== undefined)).below(now);
 }
 
