@@ -126,6 +126,22 @@ test('background merges copy while appends are fast, and pack later', async (t) 
   );
 });
 
+test('appends that never slow down put packing off only for an hour', async (t) => {
+  const world = await World.open();
+  const streamId = await world.stream('events');
+  await world.append({ streamId, records: plain(2_000) });
+  const agent = world.agent({ interval: 100 });
+  t.after(() => agent.stop());
+  world.clock.advance(HOUR);
+  void agent.admit([{ records: 1, userBytes: 2 ** 50 }]);
+  agent.start();
+  await until('the object is packed', async () => {
+    void agent.admit([{ records: 1, userBytes: 2 ** 50 }]);
+    world.clock.advance(10);
+    return (await world.coordinator.listObjects({ state: 'committed' })).every(isPacked);
+  });
+});
+
 test('appends are fast by the cores that they leave, and count less as time passes', () => {
   const clock = new ManualClock(0);
   const loads = [2, 8].map((cores) => new AppendLoad(clock, cores));
@@ -162,6 +178,17 @@ suite('the planner', () => {
     assert.deepEqual(plans(backlog), ['packing 1 true']);
     assert.equal(plans(backlog, { isCall: true }).length, 2);
     assert.deepEqual([plans(backlog, { freeBytes: 99 * MIB }), plans(backlog, { packedBytes: 99 * MIB })], [[], []]);
+  });
+
+  test('packs only overdue objects while appends are fast, except for a call', () => {
+    const waiting = [object(59 * MINUTE, { awaitsPacking: true, generation: 1 })];
+    assert.deepEqual(plans(waiting, { isLoaded: true }), []);
+    assert.deepEqual(plans(waiting, { isLoaded: true, isCall: true }), ['packing 1 true']);
+    const overdue = many(1, { generation: 2, bytes: 100 * MIB });
+    assert.deepEqual(plans([...overdue, ...many(2, {})], { isLoaded: true }), [
+      'first generation 2 false',
+      'packing 1 true',
+    ]);
   });
 
   test('lets merges copy while more are due than can run, except for a call', () => {

@@ -49,6 +49,8 @@ export interface PlanRequest {
   readonly keepsDumps?: boolean | undefined;
   /** Whether a call of `compact` is under way, which leaves no packing for later. Default false. */
   readonly isCall?: boolean;
+  /** Whether appends need the CPU time that packing would take. Default false. */
+  readonly isLoaded?: boolean;
   /** The jobs pack only if they read less than this together. Default 0. */
   readonly packedBytes?: number;
   /** The disk space that a job may take for packing alone. Default unlimited. */
