@@ -17,7 +17,7 @@ const HEADINGS = {
   Publisher: 'Publisher',
   JsonStream: 'JsonStream',
   Producer: 'Producer',
-  ProducerStream: 'ProducerStream',
+  ProducerStream: 'Producer',
   StoreEvents: 'Events',
   OpenOptions: 'Open options',
   WalOptions: 'Open options',

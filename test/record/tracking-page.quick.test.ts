@@ -23,7 +23,7 @@ const docs = new URL('../../docs/', import.meta.url);
 const page = new FormatPage(readFileSync(new URL('internals/formats/tracking.md', docs), 'utf8'));
 /** Without the breaks between lines. */
 const prose = page.text.replaceAll(/\s+/g, ' ');
-const guide = readFileSync(new URL('reference/offset-tracking.md', docs), 'utf8').replaceAll(/\s+/g, ' ');
+const manual = ['consumers', 'api'].map((name) => readFileSync(new URL(`reference/${name}.md`, docs), 'utf8')).join('');
 
 const EXAMPLE: readonly TrackingEntry[] = [
   { type: TRACKING_ENTRY.cut, offset: 7 },
@@ -54,16 +54,15 @@ test('types and bounds are those of the code', () => {
   assert.ok(prose.includes(PUBLISHERS_MAX.toLocaleString('en-US')));
 });
 
-test('the guide names the defaults and bounds of the code', () => {
+test('the manual names the defaults and bounds of the code', () => {
   const { budget, maxInterval } = TRACKING_SETTINGS_DEFAULT;
   for (const fact of [
-    `The default, ${budget}, allows ${budget * 100} bytes`,
-    `${maxInterval.toLocaleString('en-US')} ms by default`,
-    `1 to ${REFERENCE_BYTES_MAX} bytes`,
-    `| consumers of a stream | ${REFERENCES_MAX.toLocaleString('en-US')} |`,
-    `| publishers of a stream | ${PUBLISHERS_MAX.toLocaleString('en-US')} |`,
-    `at most ${TRACKING_RUNS_MAX} deltas`,
+    `| \`tracking.budget\` | ${budget} |`,
+    `| \`tracking.maxInterval\` | ${maxInterval / 1_000} s |`,
+    `consumer or publisher | 1 to ${REFERENCE_BYTES_MAX} bytes`,
+    `| Consumers of a stream | ${REFERENCES_MAX.toLocaleString('en-US')}.`,
+    `| Publishers of a stream | ${PUBLISHERS_MAX.toLocaleString('en-US')}.`,
   ]) {
-    assert.ok(guide.includes(fact), fact);
+    assert.ok(manual.includes(fact), fact);
   }
 });
