@@ -41,7 +41,7 @@ export type { FeedDescription, FeedInfo } from './record/feed-definition.ts';
 export type { FeedOptions } from './store/feed-rules.ts';
 export type { Batch } from './stream/batch.ts';
 export type { AppendCondition } from './append/expected-offset.ts';
-export type { ContentOptions, FieldValue, Where } from './text/content-filter.ts';
+export type { FieldValue, Where } from './text/content-filter.ts';
 export type { LineFields } from './text/field-lines.ts';
 export type { AppendControl } from './stream/append-control.ts';
 export type { FilterOptions } from './read/read-filter.ts';

@@ -100,11 +100,6 @@ export class SegmentAccess extends Fetcher {
     }
   }
 
-  /** First offset of the first chunk of the run with a record at or after `timestamp`. */
-  async findTimestamp(run: FoundRun, timestamp: number): Promise<number | undefined> {
-    return (await this.index(run)).offsetSince(timestamp);
-  }
-
   /** The one chunk of a run that carries tracking: a snapshot is its first, anything else lies in or on its last. */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
     try {

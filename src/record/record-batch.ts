@@ -222,10 +222,6 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
   between(since: number, until: number): RecordBatch {
     const times = this.#index.fields.timestamps.subarray(this.#start, this.#start + this.length);
-    let leading = 0;
-    while (leading < times.length && (times[leading] as number) >= since && (times[leading] as number) < until)
-      leading += 1;
-    if (leading === times.length) return this;
     const indexes: number[] = [];
     for (let index = 0; index < times.length; index += 1) {
       if ((times[index] as number) >= since && (times[index] as number) < until) indexes.push(index);

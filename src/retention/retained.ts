@@ -83,7 +83,7 @@ async function* leadingStretches(
       continue;
     }
     if (run.firstTimestamp >= cutoff) return;
-    const younger = run.lastTimestamp < cutoff ? undefined : await segments.findTimestamp(run, cutoff);
+    const younger = run.lastTimestamp < cutoff ? undefined : (await segments.index(run)).offsetSince(cutoff);
     const start = Math.max(from, Math.min(younger ?? Infinity, run.endOffset));
     if (start > from) yield { endOffset: start, epoch, objectKey, isFuture: false };
     if (start === run.endOffset) continue;

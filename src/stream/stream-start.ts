@@ -236,7 +236,7 @@ async function offsetInRuns(
     if (offset === undefined) return undefined;
     const [run] = (await coordinator.findRuns(streamId, offset, ONE_RUN)).runs;
     if (run === undefined) return offset;
-    const inRun = (await segments.findTimestamp(run, timestamp)) ?? offset;
+    const inRun = (await segments.index(run)).offsetSince(timestamp) ?? offset;
     // A chunk behind a cut was replaced by what was appended there since.
     return Math.min(Math.max(offset, inRun), run.endOffset);
   });

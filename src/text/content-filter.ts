@@ -1,13 +1,9 @@
-/** The options `key` and `where` of a read. They are judged on stored bytes, so only matches are parsed. */
+/** The option `where` of a read. It is judged on stored bytes, so only matches are parsed. */
 import { isUtf8 } from 'node:buffer';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { quote } from '../errors/quote.ts';
-import { ABSENT } from '../record/frame-format.ts';
-import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../record/header-format.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { keyBytes } from '../record/record-input.ts';
-import type { RecordContent } from '../record/record-walk.ts';
 import { JsonField, LEVELS_MAX } from './json-field.ts';
 import { afterSpace, JsonProblem, OPEN_BRACE, OPEN_BRACKET, scanJson } from './json-scanner.ts';
 
@@ -16,17 +12,6 @@ export type FieldValue = string | number | boolean | null;
 
 /** By the path of a field, as for `keyField`: its value, or a list of the values that it may have. */
 export type Where = Readonly<Record<string, FieldValue | readonly FieldValue[]>>;
-
-/** Which records a read returns, by their content. */
-export interface ContentOptions {
-  /** Only records with this key, tombstones too; with `null`, only those without a key. Default all. */
-  readonly key?: string | Uint8Array | null | undefined;
-  /**
-   * Only records whose value is a JSON object with these fields, such as `{ city: ['Oslo', 'Bern'], 'user.id': 7 }`.
-   * They are compared as by `===` after `JSON.parse`, and a missing field equals nothing. Default all.
-   */
-  readonly where?: Where | undefined;
-}
 
 /** Verdicts of `where.h`. */
 const UNSURE = 0;
@@ -37,68 +22,16 @@ const KERNEL_NAMES_MAX = 256;
 
 type Condition = readonly [path: string, values: readonly FieldValue[]];
 
-export class ContentFilter {
-  readonly #key: Uint8Array | null | undefined;
-  readonly #where: FieldConditions | undefined;
-
-  private constructor({ key, where }: ContentOptions) {
-    const bytes = key === undefined ? undefined : keyBytes(key);
-    this.#key = bytes && Buffer.from(bytes);
-    this.#where = where === undefined ? undefined : new FieldConditions(conditionsOf(where));
-  }
-
-  /** `undefined` for a read with neither option. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
-  static of(options: ContentOptions): ContentFilter | undefined {
-    return options.key === undefined && options.where === undefined ? undefined : new ContentFilter(options);
-  }
-
-  /** The matching records of a forward batch. */
-  apply(batch: RecordBatch): RecordBatch {
-    const keyed = this.#key === undefined ? batch : this.#withKey(batch);
-    return this.#where?.apply(keyed) ?? keyed;
-  }
-
-  /** For a record that is in no batch. */
-  includes(view: DataView, { contentAt, keyWord, valueBytes }: RecordContent): boolean {
-    const content = Buffer.from(
-      view.buffer,
-      view.byteOffset + contentAt,
-      keyFieldBytes(keyWord) + Math.max(0, valueBytes),
-    );
-    const hasKey =
-      headerCount(keyWord) > 0
-        ? this.#isKey(content, KEY_PREFIX_BYTES, innerKeyBytes(view, contentAt))
-        : this.#isKey(content, 0, keyWord === ABSENT ? -1 : keyWord);
-    return hasKey && (this.#where?.includes(content.subarray(keyFieldBytes(keyWord))) ?? true);
-  }
-
-  #withKey(batch: RecordBatch): RecordBatch {
-    const matches: number[] = [];
-    for (let cursor = batch.cursor(), index = 0; cursor.next(); index += 1)
-      if (this.#isKey(cursor.bytes, cursor.keyAt, cursor.keyBytes)) matches.push(index);
-    return batch.pick(matches);
-  }
-
-  /** A `length` of -1 stands for no key. */
-  #isKey(bytes: Buffer, at: number, length: number): boolean {
-    const key = this.#key;
-    if (key === undefined || key === null) return key === undefined || length < 0;
-    if (length !== key.length) return false;
-    // From the end, where keys with a common prefix differ. A call of `compare` costs more than most keys do.
-    for (let index = length - 1; index >= 0; index -= 1) if (bytes[at + index] !== key[index]) return false;
-    return true;
-  }
-}
-
 /** The kernel judges the usual values, and the scanner those that it is not sure of. */
-class FieldConditions {
+export class FieldConditions {
   readonly #fields: readonly JsonField<boolean>[];
   /** By field: its path and its values, as `where.h` takes them. Absent if they are not for the kernel. */
   readonly #names: readonly (readonly string[])[] | undefined;
   /** While the memory has this count of fillings, the names are still in it. */
   #filling = -1;
 
-  constructor(conditions: readonly Condition[]) {
+  constructor(where: Where) {
+    const conditions = conditionsOf(where);
     this.#fields = conditions.map(([path, values]) => new JsonField(path, isOneOf(new Set(values))));
     const names = conditions.map(([path, values]) => [
       path,

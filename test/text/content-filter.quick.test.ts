@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import { switchTextKernel } from '../../src/codec/text-memory.ts';
 import type { FieldValue, Where } from '../../src/index.ts';
-import { ContentFilter } from '../../src/text/content-filter.ts';
+import { ReadFilter } from '../../src/read/read-filter.ts';
 import { readWhere } from '../../src/text/where-text.ts';
 import { stagedOf } from '../support/staged-records.ts';
 import { coded } from '../support/test-store.ts';
@@ -101,11 +101,11 @@ function checker(values: readonly (Buffer | null)[]): (where: Where) => number {
     const expected = objects.flatMap((object, index) => (object !== undefined && has(object) ? [index] : []));
     for (const isOn of [false, true]) {
       switchTextKernel(isOn);
-      const filter = ContentFilter.of({ where })!;
+      const filter = ReadFilter.of({ where })!;
       const alone = values.flatMap((value, index) => {
         const view = new DataView(value?.buffer ?? new ArrayBuffer(0), value?.byteOffset);
         const content = { contentAt: 0, keyWord: 0, valueBytes: value?.length ?? -1, timestamp: 0 };
-        return filter.includes(view, content) ? [index] : [];
+        return filter.admits(view, content) ? [index] : [];
       });
       const together = Array.from(filter.apply(batch), ({ offset }) => offset);
       assert.deepEqual({ alone, together }, { alone: expected, together: expected }, JSON.stringify([where, isOn]));
@@ -164,9 +164,9 @@ test('a filter that could be meant otherwise is refused', () => {
     ...values.map((a) => ({ a })),
   ];
   for (const where of wheres)
-    assert.throws(() => ContentFilter.of({ where } as never), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'where'));
+    assert.throws(() => ReadFilter.of({ where } as never), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'where'));
   for (const key of [7, ['a'], '\ud800'])
-    assert.throws(() => ContentFilter.of({ key } as never), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'key'));
+    assert.throws(() => ReadFilter.of({ key } as never), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'key'));
 });
 
 test('where as text', () => {
