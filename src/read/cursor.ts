@@ -337,8 +337,13 @@ class Cursor {
 
   #readBytes(): number {
     if (this.#reverse) return Math.max(READ_BYTES_REVERSE, Math.min(READ_BYTES, this.#takenBytes));
-    const records = Math.min(this.#options.limit ?? Infinity, this.#to - this.#from);
+    const records = Math.min(this.#toRead(this.#options.limit ?? Infinity), this.#to - this.#from);
     return this.#target.readBytes ?? (records <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
+  }
+
+  /** How many records may have to be read to deliver so many. */
+  #toRead(records: number): number {
+    return this.#filter?.isByContent === true ? Infinity : records;
   }
 
   #isInMemory(): boolean {
@@ -381,7 +386,8 @@ class Cursor {
       yield this.#skipTo(found.firstOffset);
     }
     const lowest = Math.max(this.#from, found.firstOffset);
-    const prefetch = segments.prefetch(found.runs, { from: lowest, to: this.#to, limit: this.#left, filter });
+    const limit = this.#toRead(this.#left);
+    const prefetch = segments.prefetch(found.runs, { from: lowest, to: this.#to, limit, filter });
     for (const held of found.runs) {
       const voidFrom = reverse ? Infinity : tail.unflushed.voidFrom(streamId, found.epoch);
       const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;

@@ -64,6 +64,20 @@ test('a cold process fetches each run that it wants once, side by side, and asks
   }
 });
 
+test('a limit does not slow the search for a key or a field', async (t) => {
+  const { open, requests } = await written(t, 70);
+  const long = await (await open()).stream('long', { compression: 'none' });
+  await long.appendMany(Array.from({ length: 1_500 }, () => 'x'.repeat(1_000)));
+  for (const name of ['s', 'long']) {
+    const cost = async (options: ReadOptions) => {
+      assert.deepEqual(await texts((await (await open({ cacheBytes: 0 })).stream(name)).read(options)), []);
+      return requests();
+    };
+    for (const filter of [{ key: 'k' }, { where: { n: 1 } }])
+      assert.deepEqual(await cost({ ...filter, limit: 1 }), await cost(filter));
+  }
+});
+
 test('tracking state is loaded side by side, without sizes', async (t) => {
   const { open, requests } = remote(t, { compaction: false });
   const store = await open();
