@@ -27,7 +27,7 @@ export function telemetryServer(telemetry) {
   }
 
   async function answer(request) {
-    if (request.url === '/lag') return [200, { lag: await telemetry.lag() }];
+    if (request.url === '/lag') return [200, { lag: telemetry.lag() }];
     const [, device, what, query] = ROUTE.exec(request.url) ?? [];
     if (device === undefined) return [404, { error: 'use /devices/ID/readings, /devices/ID/minutes or /lag' }];
     if (request.method === 'POST' && what === 'readings') return ingest(request, device, parse(query));

@@ -6,21 +6,32 @@ const DAY = 24 * 60 * MINUTE;
 const LINE_OPTIONS = { timestampField: 'time', timestampUnit: 'ms' };
 /** Bounds the rollup's memory, and the work that a crash repeats. */
 const READINGS_PER_COMMIT = 10_000;
+/** Lets a round of the rollup cover more readings. */
+const PAUSE = 500;
 
 export async function openTelemetry(store) {
-  const feed = await store.feed('devices', { prefix: 'device.' });
+  // The devices whose readings the rollup has yet to see. After a start, that may be any.
+  const streams = await store.streams({ prefix: 'device.' });
+  let waiting = new Set(streams.map(({ name }) => name.slice('device.'.length)));
+  let rolling = new Set();
+
   return {
     /** Resolves once the lines are durable. `sequence` is the number that the device gave the first one. */
     async ingest(device, sequence, lines) {
       const stream = await streamOf(store, `device.${device}`);
       const { records, duplicates } = await stream.publisher('device').appendLines(sequence, lines, LINE_OPTIONS);
+      waiting.add(device);
       return { records, duplicates };
     },
 
     /** Takes `since`, `until`, `where` and `limit`. Returns the lines as they were sent. */
     async readings(device, filter) {
       const stream = await store.findStream(`device.${device}`);
-      return Array.fromAsync(stream?.read(filter) ?? [], ({ value }) => String(value));
+      const lines = [];
+      for await (const batch of stream?.readBatches({ ...filter, reuse: true }) ?? []) {
+        for (const { value } of batch) lines.push(value.toString());
+      }
+      return lines;
     },
 
     /** Adds up the parts that the rollup has stored. */
@@ -36,54 +47,50 @@ export async function openTelemetry(store) {
         .sort((left, right) => left.time - right.time);
     },
 
-    /** The number of readings that `minutes` does not include yet. */
-    async lag() {
-      return (await feed.info()).nextPosition - ((await feed.queryOffset('rollup')) ?? -1) - 1;
-    },
+    /** The number of devices whose latest readings `minutes` may not include yet. */
+    lag: () => waiting.union(rolling).size,
 
     /** Adds up a field of the readings until `signal` aborts. */
-    rollUp: (field, signal) => rollUp(store, feed, field, signal),
+    async rollUp(field, signal) {
+      while (!signal.aborted) {
+        rolling = waiting;
+        waiting = new Set();
+        await rollUp(store, rolling, field);
+        rolling.clear();
+        await sleep(PAUSE);
+      }
+    },
   };
 }
 
-async function rollUp(store, feed, field, signal) {
-  // Only what came since the last commit is in memory.
-  const devices = new Map();
+/** The sums and the offsets that they include are stored together or not at all, so each reading counts once. */
+async function rollUp(store, devices, field) {
+  let batch = store.batch();
   let readings = 0;
-  let position;
-
-  // The sums and the position that they include are stored together or not at all, so each reading counts once.
-  async function commit() {
-    if (readings === 0) return;
-    const batch = store.batch();
-    for (const [name, minutes] of devices) {
-      const stream = await streamOf(store, name.replace('device.', 'rollup.'));
-      const days = Map.groupBy(minutes.values(), ([minute]) => startOfDay(minute * MINUTE));
-      const records = [...days].map(([timestamp, value]) => ({ timestamp, value }));
-      batch.append(stream.json(), records);
+  for (const device of devices) {
+    const source = await store.stream(`device.${device}`);
+    const target = (await streamOf(store, `rollup.${device}`)).json();
+    for await (const part of source.readBatches({ from: { reference: 'rollup' }, onTrimmed: 'skip', reuse: true })) {
+      batch.append(target, sumsOf(part, field)).storeOffset(source, 'rollup', part.nextOffset - 1);
+      readings += part.length;
+      if (readings < READINGS_PER_COMMIT) continue;
+      await batch.commit();
+      batch = store.batch();
+      readings = 0;
     }
-    await batch.storeOffset(feed, 'rollup', position).commit();
-    devices.clear();
-    readings = 0;
   }
+  if (readings > 0) await batch.commit();
+}
 
-  // The pause lets the next commit cover more readings.
-  const onCaughtUp = () => commit().then(() => sleep(50));
-  const options = { from: { reference: 'rollup' }, follow: true, onCaughtUp, signal };
-  try {
-    for await (const batch of feed.json().readBatches(options)) {
-      for (const { stream, timestamp, value } of batch) {
-        if (!Number.isFinite(value[field])) continue;
-        const minutes = devices.getOrInsertComputed(stream, () => new Map());
-        add(minutes, Math.floor(timestamp / MINUTE), 1, value[field]);
-      }
-      position = batch.nextPosition - 1;
-      readings += batch.length;
-      if (readings >= READINGS_PER_COMMIT) await commit();
-    }
-  } catch (error) {
-    if (error.name !== 'AbortError') throw error;
+/** One record for each day, with the totals of its minutes. */
+function sumsOf(readings, field) {
+  const minutes = new Map();
+  for (const { timestamp, value } of readings) {
+    const number = JSON.parse(value.toString())[field];
+    if (Number.isFinite(number)) add(minutes, Math.floor(timestamp / MINUTE), 1, number);
   }
+  const days = Map.groupBy(minutes.values(), ([minute]) => startOfDay(minute * MINUTE));
+  return [...days].map(([timestamp, value]) => ({ timestamp, value }));
 }
 
 /** Finding a stream first saves checking the options in every request. */
