@@ -44,8 +44,8 @@ export class KernelReader {
   readonly #options: ReaderOptions;
   readonly #lastId: LastId;
   readonly #headers: Uint8Array;
-  /** Weak, because the lines may be views of a caller's large chunk. */
-  readonly #loaded = new WeakMap<PackedValues, Loaded>();
+  /** It does not refer to the lines, which may be views of a caller's large chunk. */
+  #loaded: Loaded | undefined;
   /** The kinds of warning that the reader has had a line for. */
   #doubts = 0;
 
@@ -100,8 +100,8 @@ export class KernelReader {
   /** `undefined` if the line is longer than the input. */
   #load(lines: PackedValues, from: number, table: TableShape | undefined): Loaded | undefined {
     const memory = this.#memory;
-    const known = this.#loaded.get(lines);
-    if (known?.filling === memory.fillings && from < known.to) return known;
+    const known = this.#loaded;
+    if (known?.filling === memory.fillings && lines.filling === known.filling && from < known.to) return known;
     const { bytes, ranges } = lines;
     const start = ranges[2 * from] as number;
     const room = memory.input.length;
@@ -115,9 +115,9 @@ export class KernelReader {
     memory.kernel.loaded(to - from, start);
     this.#configure(table);
     memory.fillings += 1;
-    const loaded = { from, to, filling: memory.fillings };
-    this.#loaded.set(lines, loaded);
-    return loaded;
+    lines.filling = memory.fillings;
+    this.#loaded = { from, to, filling: memory.fillings };
+    return this.#loaded;
   }
 
   #configure(table: TableShape | undefined): void {
