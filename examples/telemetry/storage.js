@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
+const STREAM_OPTIONS = { ifNew: { retention: { maxAge: '365d' } } };
 const LINE_OPTIONS = { timestampField: 'time', timestampUnit: 'ms' };
 /** Bounds the rollup's memory, and the work that a crash repeats. */
 const READINGS_PER_COMMIT = 10_000;
@@ -14,12 +15,15 @@ export async function openTelemetry(store) {
   const streams = await store.streams({ prefix: 'device.' });
   let waiting = new Set(streams.map(({ name }) => name.slice('device.'.length)));
   let rolling = new Set();
+  const publishers = new Map();
 
   return {
     /** Resolves once the lines are durable. `sequence` is the number that the device gave the first one. */
     async ingest(device, sequence, lines) {
-      const stream = await streamOf(store, `device.${device}`);
-      const { records, duplicates } = await stream.publisher('device').appendLines(sequence, lines, LINE_OPTIONS);
+      if (!publishers.has(device)) {
+        publishers.set(device, (await store.stream(`device.${device}`, STREAM_OPTIONS)).publisher('device'));
+      }
+      const { records, duplicates } = await publishers.get(device).appendLines(sequence, lines, LINE_OPTIONS);
       waiting.add(device);
       return { records, duplicates };
     },
@@ -69,7 +73,7 @@ async function rollUp(store, devices, field) {
   let readings = 0;
   for (const device of devices) {
     const source = await store.stream(`device.${device}`);
-    const target = (await streamOf(store, `rollup.${device}`)).json();
+    const target = (await store.stream(`rollup.${device}`, STREAM_OPTIONS)).json();
     for await (const part of source.readBatches({ from: { reference: 'rollup' }, onTrimmed: 'skip', reuse: true })) {
       batch.append(target, sumsOf(part, field)).storeOffset(source, 'rollup', part.nextOffset - 1);
       readings += part.length;
@@ -91,11 +95,6 @@ function sumsOf(readings, field) {
   }
   const days = Map.groupBy(minutes.values(), ([minute]) => startOfDay(minute * MINUTE));
   return [...days].map(([timestamp, value]) => ({ timestamp, value }));
-}
-
-/** Finding a stream first saves checking the options in every request. */
-async function streamOf(store, name) {
-  return (await store.findStream(name)) ?? store.stream(name, { ifNew: { retention: { maxAge: '365d' } } });
 }
 
 /** A total is `[minute, count, sum]`, with the minute counted from 1970. */
