@@ -14,9 +14,9 @@ export async function measureAtRest({ open, groups }: Peer, pool: readonly Buffe
   await producer.run(log, { ...job, groups, records: pool.length, seconds: Infinity });
   await log.compact!();
   await log.close();
-  const wal = log.walBytes?.() ?? 0;
-  const bytes = diskBytes(job.dir) - wal;
+  const reserved = log.reservedBytes?.() ?? 0;
+  const bytes = diskBytes(job.dir) - reserved;
   const text = Buffer.concat(pool.flatMap((record) => [record, NEWLINE]));
   const gzip = gzipSync(text).length;
-  return { 'bytes at rest': bytes, WAL: wal, text: text.length, 'gzip file': gzip, 'ratio to gzip': bytes / gzip };
+  return { 'bytes at rest': bytes, reserved, text: text.length, 'gzip file': gzip, 'ratio to gzip': bytes / gzip };
 }

@@ -21,7 +21,9 @@ export function conclusion(results: PeerResults): string[] {
   return [
     ...(verdicts.includes('win') ? [`For these records, millrace is ahead of every peer in ${where('win')}.`] : []),
     ...(verdicts.includes('loss') ? [`millrace is behind the best peer in ${where('loss')}.`] : []),
-    ...(open === 0 ? [] : [`It is level, or the rounds leave it open, in ${open} of ${verdicts.length} figures.`]),
+    ...(open === 0
+      ? []
+      : [`Of the ${verdicts.length} figures, ${open} ${open === 1 ? 'is' : 'are'} tied or undecided.`]),
     ...diskSentences(results),
   ];
 }
@@ -34,6 +36,6 @@ function diskSentences({ workloads }: PeerResults): string[] {
   const sizes = rows.map((row) => `${size('bytes at rest', row)} in ${row.peer}`);
   return [
     `At rest, ${size('text')} of these lines take ${LIST.format([...sizes, `${size('gzip file')} in a gzip file`])}.`,
-    `millrace also keeps its WAL, here ${size('WAL')}, which stops growing at 128 MiB by default.`,
+    `millrace also set ${size('reserved')} aside, for a full disk and for its WAL, which stops growing at 128 MiB.`,
   ];
 }

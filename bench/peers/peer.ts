@@ -84,6 +84,8 @@ export interface PeerLog extends PeerWriter<Buffer> {
   scan(visit: (value: Uint8Array) => void): Promise<void>;
   /** From now until it is closed, calls `visit` with each durable record of every stream, from the first. */
   follow?(visit: (stream: number, value: Uint8Array) => void): void;
+  /** The disk space that is set aside, and holds no record at rest. */
+  reservedBytes?(): number;
   /** Makes it as small as the engine can. Only `close` may follow. */
   compact?(): Promise<unknown>;
   /** Calls `visit` with the records of a stream from `from` to before `to`. */

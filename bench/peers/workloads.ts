@@ -146,7 +146,11 @@ export const AT_REST: PeerWorkload = {
   corpus: 'real',
   recordBytes: REAL_RECORD_BYTES,
   figures: [
-    ...['text', 'gzip file', 'bytes at rest', 'WAL'].map((name): Figure => ({ name, unit: 'bytes', better: 'lower' })),
+    ...['text', 'gzip file', 'bytes at rest', 'reserved'].map((name): Figure => ({
+      name,
+      unit: 'bytes',
+      better: 'lower',
+    })),
     { name: 'ratio to gzip', unit: 'times', better: 'lower' },
   ],
 };

@@ -123,6 +123,29 @@ suite('the report', () => {
     assert.doesNotMatch(reportPage(own), /Worst/);
   });
 
+  test("ends the text about the user's records with the wins, the losses and the disk", () => {
+    const sizes = (bytes: number) =>
+      Object.fromEntries(
+        Object.entries({ text: 8, 'gzip file': 1.5, 'bytes at rest': bytes, reserved: 4 }).map(([name, mebibytes]) => [
+          name,
+          [mebibytes * 2 ** 20],
+        ]),
+      );
+    const rows = [
+      { peer: 'millrace', samples: sizes(1.2) },
+      { peer: 'fast', samples: sizes(9) },
+    ];
+    const workloads = [...peers.workloads, { name: 'at-rest', what: '', figures: [], rows }];
+    const text = peerResultsText({ ...peers, workloads, records: 'The records are yours.' });
+    assert.deepEqual(text.split('\n').slice(-5), [
+      'For these records, millrace is ahead of every peer in write rate (ingest-1k-4096).',
+      'millrace is behind the best peer in write rate (untargeted).',
+      'Of the 4 figures, 2 are tied or undecided.',
+      'At rest, 8.0 MiB of these lines take 1.2 MiB in millrace, 9.0 MiB in fast and 1.5 MiB in a gzip file.',
+      'millrace also set 4.0 MiB aside, for a full disk and for its WAL, which stops growing at 128 MiB.',
+    ]);
+  });
+
   test('shows one commit', () => {
     assert.match(headline, /new commit/);
     assert.doesNotMatch(page, /old commit|777/);

@@ -3,7 +3,7 @@
  * that no process pays in memory for one that it does not run.
  */
 import { setMaxListeners } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../../src/index.ts';
@@ -109,6 +109,7 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
         for (let index = 0; index < batch.length; index += 1) visit(batch.record(index).value!);
       }
     },
+    reservedBytes: () => walBytes(options) + statSync(join(options.dir, 'RESERVE')).size,
     compact: () => store.flush().then(() => store.compact({ force: true })),
     follow: (visit) => {
       setMaxListeners(0, closing.signal);

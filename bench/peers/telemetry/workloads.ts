@@ -3,7 +3,7 @@ import type { Figure } from '../../workload.ts';
 import type { PeerWorkload } from '../job.ts';
 
 /** Mean size of a flight, rounded. */
-const FLIGHT_BYTES = 81;
+const FLIGHT_BYTES = 83;
 
 const COSTS: readonly Figure[] = [
   { name: 'CPU time', unit: 'seconds', better: 'lower' },

@@ -104,7 +104,7 @@ suite('--records', () => {
   test('the size at rest is that of each record once, without the WAL', async (t) => {
     const { dir, values } = await measure(t, 'at-rest');
     assert.equal(values['text'], KIB + 1);
-    assert.ok(values['bytes at rest']! > 0 && values['WAL']! > values['bytes at rest']!);
+    assert.ok(values['bytes at rest']! > 0 && values['bytes at rest']! < MIB && values['reserved']! > MIB);
     await using store = await open(dir, { readOnly: true });
     assert.equal((await (await store.stream('stream-0')).info()).nextOffset, 1);
   });
