@@ -16,7 +16,7 @@ import { fileNameOf, type Page, pageAt, programOf, ROOT, runnablePages, scriptOf
 
 const RUN_MS_MAX = 300_000;
 /** Pages that are about other machines or programs: all of their snippets are fragments. */
-const FRAGMENT_PAGES = ['docs/reference/diskless.md', 'docs/reference/kafka.md', 'docs/reference/postgres.md'];
+const FRAGMENT_PAGES = ['docs/reference/kafka.md'];
 /** Its comments say exactly what it prints. */
 const CHECKED_PAGE = 'docs/reference/api.md';
 /** Runs each program in the directory given with it. */

@@ -25,7 +25,7 @@ export interface Past {
 /** Some services throttle with 400 or 403. */
 const THROTTLING = /Throttl|TooManyRequests|SlowDown|^(Request|Bandwidth)LimitExceeded$/;
 
-/** `docs/reference/s3.md` lists them too. */
+/** These answers are never an outage. */
 const DEFINITE_NAMES: ReadonlySet<string> = new Set([
   ...['NoSuchBucket', 'NoSuchKey', 'NoSuchUpload', 'InvalidObjectState', 'QuotaExceeded'],
   ...['AccessDenied', 'AllAccessDisabled', 'AccountProblem', 'UserSuspended', 'Unauthorized'],

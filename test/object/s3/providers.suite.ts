@@ -19,7 +19,7 @@ import { THREADS_IF_LONG } from '../../support/single-thread.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../../support/test-store.ts';
 import { freshOptions, largeBytes, rawClient } from './s3-fixture.ts';
 
-const MANUAL = join(import.meta.dirname, '..', '..', '..', 'docs', 'reference', 's3.md');
+const MANUAL = join(import.meta.dirname, '..', '..', '..', 'docs', 'guides', 'shared-store.md');
 
 /** For bucket `my-bucket` and prefix `millrace/`. */
 export function leastPolicy(): { Statement: object[] } {
