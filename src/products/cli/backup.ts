@@ -13,11 +13,11 @@ import { describeSpared } from '../../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { noteRemaining } from './deletion-note.ts';
-import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface BackupOptions {
   readonly keep?: number;
@@ -27,7 +27,7 @@ interface BackupOptions {
 }
 
 export function backupCommand(): Command {
-  return new Command('backup')
+  return new Subcommand('backup')
     .summary('back up a store')
     .description(
       'Copies a store into a directory or a bucket. Backups are atomic, and after the first only new segments ' +
@@ -40,11 +40,8 @@ export function backupCommand(): Command {
     .option('--discard <n,...>', 'remove these spared backups, which --keep leaves alone', parseNumbers)
     .addOption(objectsOption())
     .option('--json', 'print the report as a JSON object')
-    .addHelpText(
-      'after',
-      examples('millrace backup ./data /mnt/backups/data --keep 7', 'millrace backup ./data s3://my-bucket/data/'),
-    )
-    .action((dir: string, target: string, options: BackupOptions) => backup(dir, target, options));
+    .examples('millrace backup ./data /mnt/backups/data --keep 7', 'millrace backup ./data s3://my-bucket/data/')
+    .action(backup);
 }
 
 function parseNumbers(text: string, earlier: readonly number[] = []): number[] {

@@ -1,17 +1,17 @@
 /** `millrace backups`: what backups a target holds, and whether they are intact. */
 import { existsSync } from 'node:fs';
 import { Command } from 'commander';
-import { bytes, counted, table, time } from '../command/text.ts';
-import { EXIT, usageError } from '../command/usage.ts';
+import { bytes, table, time } from '../command/text.ts';
+import { usageError } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { describeSpared } from '../../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { isBucket, parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { withProgress } from './progress.ts';
-import { problemLine } from './verify.ts';
+import { Subcommand } from './subcommand.ts';
+import { printVerified } from './verify.ts';
 
 interface BackupsOptions {
   readonly verify?: true;
@@ -22,7 +22,7 @@ interface BackupsOptions {
 const HEADING = ['backup', 'made', 'streams', 'records', 'segments', 'bytes', 'store'] as const;
 
 export function backupsCommand(): Command {
-  return new Command('backups')
+  return new Subcommand('backups')
     .summary('list or verify the backups in a target')
     .description(
       'Lists the complete backups in a target. With --verify, checks every byte of one, by default the latest.',
@@ -31,10 +31,7 @@ export function backupsCommand(): Command {
     .option('--verify', 'verify a backup; exit code 1 if it is corrupt')
     .option('--backup <n>', 'number of the backup to verify', parsePositive)
     .option('--json', 'print a JSON object')
-    .addHelpText(
-      'after',
-      examples('millrace backups /mnt/backups/data', 'millrace backups /mnt/backups/data --verify && echo intact'),
-    )
+    .examples('millrace backups /mnt/backups/data', 'millrace backups /mnt/backups/data --verify && echo intact')
     .action((target: string, options: BackupsOptions) => {
       if (options.verify === true) return verify(target, options);
       if (options.backup !== undefined) throw usageError('--backup requires --verify');
@@ -77,13 +74,5 @@ async function verify(target: string, { backup, json }: BackupsOptions): Promise
       verifyBackup(place, { signal, progress, ...(backup === undefined ? {} : { backup }) }),
     ),
   );
-  const { objects, bytes: size, chunks, records, problems } = report;
-  if (problems.length > 0) process.exitCode = EXIT.failed;
-  if (json === true) {
-    await printJson({ intact: problems.length === 0, objects, bytes: size, chunks, records, problems });
-    return;
-  }
-  for (const problem of problems) await print(problemLine(problem));
-  const verdict = problems.length === 0 ? 'intact' : counted(problems.length, 'problem');
-  await print(`${verdict}: ${counted(records, 'record')} in ${counted(objects, 'segment')} (${bytes(size)})\n`);
+  await printVerified(report, json === true);
 }

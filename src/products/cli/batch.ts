@@ -4,13 +4,11 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { LINE_BYTES_DEFAULT } from '../../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
 import { decoded } from '../lines/input-decoder.ts';
-import { examples } from './help.ts';
 import { refuseDirectory } from './input-source.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson, warn } from './output.ts';
-import { objectsOption } from './place.ts';
-import { inlineOption, type StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { accessStore, inlineOption, storeCommand, type StoreLocation } from './store-command.ts';
+import type { StoreOptions } from './store-access.ts';
 
 const INPUT = `
 The input is the body of POST /v1/batch. Records are objects as read --json
@@ -27,14 +25,10 @@ export function batchCommand(): Command {
         'at all, and prints the first offset of each append. The streams must exist. Exits with 3 if one is not at ' +
         'its expectedOffset. Requires exclusive access to the directory, or a URL.',
     )
-    .addOption(objectsOption())
     .addOption(inlineOption())
     .option('--json', 'print {"firstOffsets"} as a JSON object')
     .addHelpText('after', INPUT)
-    .addHelpText(
-      'after',
-      examples('millrace batch ./data < transfer.json', 'millrace batch http://127.0.0.1:6455 --json < transfer.json'),
-    )
+    .examples('millrace batch ./data < transfer.json', 'millrace batch http://127.0.0.1:6455 --json < transfer.json')
     .action(async (store: StoreLocation, options: StoreOptions) => {
       const body = await readInput();
       // A first signal lets the commit finish, so that its outcome is known.
@@ -58,14 +52,10 @@ async function readInput(): Promise<Buffer> {
 
 async function commit(location: StoreLocation, body: Buffer, options: StoreOptions): Promise<void> {
   const { json } = options;
-  const store = await accessStore(location, 'write', options);
-  try {
-    const { firstOffsets, warnings = [] } = await store.commitBatch(body);
-    for (const warning of warnings) warn(warning, json === true);
-    const offsets = firstOffsets.length === 0 ? '' : `; first offsets: ${firstOffsets.join(', ')}`;
-    // Before closing: the batch is durable even if the last flush fails.
-    await (json === true ? printJson({ firstOffsets }) : print(`batch committed${offsets}\n`));
-  } finally {
-    await store.close();
-  }
+  await using store = await accessStore(location, 'write', options);
+  const { firstOffsets, warnings = [] } = await store.commitBatch(body);
+  for (const warning of warnings) warn(warning, json === true);
+  const offsets = firstOffsets.length === 0 ? '' : `; first offsets: ${firstOffsets.join(', ')}`;
+  // Before closing: the batch is durable even if the last flush fails.
+  await (json === true ? printJson({ firstOffsets }) : print(`batch committed${offsets}\n`));
 }

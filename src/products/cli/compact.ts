@@ -6,11 +6,11 @@ import type { CompactSummary, Store } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { type CompactionFlags, compactionOption, tuningOf } from './compaction-options.ts';
 import { judgeDeletion, notingDeletions } from './deletion-note.ts';
-import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
-import { openPlace, type Place, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface CompactOptions extends PlaceOptions, CompactionFlags {
   readonly stream?: string;
@@ -28,7 +28,7 @@ interface CompactResult extends CompactSummary {
 const PROGRESS_INTERVAL = 200;
 
 export function compactCommand(): Command {
-  return withPlace(new Command('compact'))
+  return withPlace(new Subcommand('compact'))
     .summary('merge and clean up segments')
     .description(
       'Runs compaction until nothing is due: applies retention, merges small segments, and keeps the latest ' +
@@ -48,36 +48,29 @@ export function compactCommand(): Command {
     .addOption(compactionOption().conflicts(['pause', 'resume']))
     .addOption(requireOwnerOption().conflicts(['pause', 'resume']))
     .option('--json', 'print the summary as a JSON object')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace compact ./data',
-        'millrace compact ./data --stream orders --force',
-        `millrace compact ${PLACE_EXAMPLE} --pause`,
-      ),
+    .examples(
+      'millrace compact ./data',
+      'millrace compact ./data --stream orders --force',
+      `millrace compact ${PLACE_EXAMPLE} --pause`,
     )
     .action((dir: string | undefined, options: CompactOptions) => {
-      const place = placeOf(dir, options);
-      if (options.pause === true || options.resume === true) return pause(place, options);
-      return notingDeletions(options.json === true, () => compact(place, options), true);
+      if (options.pause === true || options.resume === true) return pause(dir, options);
+      return notingDeletions(options.json === true, () => compact(dir, options), true);
     });
 }
 
 /** Works beside the process that has the store open. */
-async function pause(place: Place, { pause: paused = false, json }: { pause?: boolean; json?: true }): Promise<void> {
-  const store = await openPlace(place, true);
-  try {
-    await store.setCompactionPaused(paused);
-  } finally {
-    await store.close();
-  }
+async function pause(dir: string | undefined, options: CompactOptions): Promise<void> {
+  const { pause: paused = false, json } = options;
+  await using store = await openPlace(dir, options, true);
+  await store.setCompactionPaused(paused);
   if (json === true) await printJson({ paused });
   else await print(paused ? 'compaction is paused for all processes, until --resume\n' : 'compaction is resumed\n');
 }
 
-async function compact(place: Place, options: CompactOptions): Promise<void> {
+async function compact(dir: string | undefined, options: CompactOptions): Promise<void> {
   const { stream, force, json, requireOwner = false } = options;
-  const store = await openPlace(place, false, { requireOwner, ...tuningOf(options) });
+  const store = await openPlace(dir, options, false, { requireOwner, ...tuningOf(options) });
   if (options.compaction) note('the store remembers these options, for all streams and later commands', json === true);
   let result: CompactResult;
   try {
@@ -96,31 +89,19 @@ async function compact(place: Place, options: CompactOptions): Promise<void> {
 
 async function withProgress<T>(store: Store, work: () => Promise<T>): Promise<T> {
   const progress = startProgress('compact', undefined);
-  const update = async (): Promise<void> => {
-    const { compaction } = store.stats();
-    progress.update(compaction?.readBytes ?? 0, `read, ${bytes(compaction?.writtenBytes ?? 0)} written`);
-  };
-  const timer = setInterval(() => {
-    // The store may close in between; the figures are an ornament.
-    update().catch(() => undefined);
+  using _timer = setInterval(() => {
+    try {
+      const { compaction } = store.stats();
+      progress.update(compaction?.readBytes ?? 0, `read, ${bytes(compaction?.writtenBytes ?? 0)} written`);
+    } catch {
+      // The store may close in between; the figures are an ornament.
+    }
   }, PROGRESS_INTERVAL);
-  try {
-    return await work();
-  } finally {
-    clearInterval(timer);
-    progress.end();
-  }
+  return await work().finally(() => progress.end());
 }
 
-function describe({
-  jobs,
-  inputs,
-  outputs,
-  readBytes,
-  writtenBytes,
-  recordsDropped,
-  deletingBytes,
-}: CompactResult): string {
+function describe(result: CompactResult): string {
+  const { jobs, inputs, outputs, readBytes, writtenBytes, recordsDropped, deletingBytes } = result;
   const waiting = deletingBytes === 0 ? '' : `, ${bytes(deletingBytes)} wait for deletion`;
   if (jobs === 0) return `nothing was due${waiting}\n`;
   const made = `${counted(inputs, 'segment')} (${bytes(readBytes)}) became ${outputs} (${bytes(writtenBytes)})`;

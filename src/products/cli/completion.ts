@@ -1,8 +1,8 @@
 /** `millrace completion`: a script with which the shell completes commands and options, made from them. */
 import { Argument, Command } from 'commander';
 import { assert } from '../../base/assert.ts';
-import { examples } from './help.ts';
 import { printRaw } from './output.ts';
+import { Subcommand } from './subcommand.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof SHELLS)[number];
@@ -15,17 +15,14 @@ interface Completed {
 
 /** `commandsOf` is asked when the script is made: by then all commands are there. */
 export function completionCommand(commandsOf: () => readonly Command[]): Command {
-  return new Command('completion')
+  return new Subcommand('completion')
     .summary('print a shell completion script')
     .description('Prints a shell script that completes commands, options and paths.')
     .addArgument(new Argument('<shell>', 'name of the shell').choices(SHELLS))
-    .addHelpText(
-      'after',
-      examples(
-        'source <(millrace completion bash)',
-        'millrace completion zsh > ~/.zfunc/_millrace',
-        'millrace completion fish > ~/.config/fish/completions/millrace.fish',
-      ),
+    .examples(
+      'source <(millrace completion bash)',
+      'millrace completion zsh > ~/.zfunc/_millrace',
+      'millrace completion fish > ~/.config/fish/completions/millrace.fish',
     )
     .action((shell: Shell) => printRaw(SCRIPTS[shell](commandsOf().map(completed))));
 }

@@ -15,19 +15,16 @@ import { note } from './output.ts';
 import type {
   FeedAccess,
   FeedLinesRequest,
-  Lines,
   LinesRequest,
   RecordRange,
   StoreAccess,
+  StoreOptions,
   StreamAccess,
 } from './store-access.ts';
-import type { StoreOptions } from './store-command.ts';
 
 /** `create` writes too, and makes the store where there is none. */
 export type AccessMode = 'read' | 'write' | 'create';
 
-/** Timers are what keeps a process alive that waits for another one's records. */
-const KEEP_ALIVE_INTERVAL = 60_000;
 const NEWLINE: Buffer = Buffer.from('\n');
 
 export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
@@ -73,7 +70,7 @@ export function storeAccessOf(store: Store): StoreAccess {
     diskUsage: () => store.diskUsage(),
     largestStreams: async () => (await store.catalogue.top()).largest,
     consumers: () => store.lagGauge.list(),
-    close: () => store.close(),
+    [Symbol.asyncDispose]: () => store.close(),
   };
 }
 
@@ -122,17 +119,11 @@ async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<Record
   }
 }
 
-async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequest): AsyncGenerator<Lines> {
+async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequest): AsyncGenerator<Buffer> {
   const memory = new ByteCollector();
   const following = followUntil && { follow: true, signal: followUntil };
-  const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
-  try {
-    for await (const batch of stream.readBatches({ ...range, ...following, reuse: true })) {
-      yield { text: json ? jsonLinesOf(batch, memory) : valueLinesOf(batch), records: batch.length };
-    }
-  } finally {
-    clearInterval(keepAlive);
-  }
+  for await (const batch of stream.readBatches({ ...range, ...following, reuse: true }))
+    yield json ? jsonLinesOf(batch, memory) : valueLinesOf(batch);
 }
 
 function feedAccessOf(feed: Feed): FeedAccess {
@@ -145,19 +136,15 @@ function feedAccessOf(feed: Feed): FeedAccess {
   };
 }
 
-async function* feedLines(feed: Feed, { json, followUntil, ...range }: FeedLinesRequest): AsyncGenerator<Lines> {
+async function* feedLines(
+  feed: Feed,
+  { json, followUntil, ...range }: FeedLinesRequest,
+): AsyncGenerator<string | Buffer> {
   const following = followUntil && { follow: true, signal: followUntil };
   // Without an end, a reader that is slower than the writers would never finish.
   const ending = following ?? { to: Math.min(range.to ?? Infinity, (await feed.info()).nextPosition) };
-  const keepAlive = following && setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
-  try {
-    for await (const group of groupsOf(feed.readBatches({ ...range, ...ending }))) {
-      const text = json
-        ? feedLinesOf(group)
-        : Buffer.concat(group.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));
-      yield { text, records: group.length };
-    }
-  } finally {
-    clearInterval(keepAlive);
+  for await (const group of groupsOf(feed.readBatches({ ...range, ...ending }))) {
+    if (json) yield feedLinesOf(group);
+    else yield Buffer.concat(group.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));
   }
 }

@@ -11,21 +11,21 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { LOCK_FILE } from '../../store/directory/lock.ts';
 import { OPTIONS_FILE } from '../../store/directory/paths.ts';
 import { cleanMarkDumper } from './dump/clean-mark-dump.ts';
-import { type DumpOptions, type Dumper, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
+import { type Dumper, type DumpOptions, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
 import { identityDumper } from './dump/identity-dump.ts';
-import { openInput, type InputFile } from './dump/input-file.ts';
+import { type InputFile, openInput } from './dump/input-file.ts';
 import { manifestDumper } from './dump/manifest-dump.ts';
 import { optionsDumper } from './dump/options-dump.ts';
 import { segmentDumper } from './dump/segment-dump.ts';
 import { slotDumper } from './dump/slot-dump.ts';
 import { parsePath } from './arguments.ts';
-import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
+import { Subcommand } from './subcommand.ts';
 
 const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
 
 export function dumpCommand(): Command {
-  return new Command('dump')
+  return new Subcommand('dump')
     .summary('show the contents of store files')
     .description(
       'Shows the contents of store files: STORE, a write-ahead log file or its shutdown marker, a segment, or a ' +
@@ -34,36 +34,32 @@ export function dumpCommand(): Command {
     .argument('<files...>', 'paths of the files', (text, before?: string[]) => [...(before ?? []), parsePath(text)])
     .option('--frames', 'for a write-ahead log file, also list the frames of every block')
     .option('--json', 'print one JSON object per file')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace dump ./data/STORE',
-        'millrace dump ./data/wal/lane-000-slot-000.wal --frames',
-        "millrace dump ./data/objects/segments/*-*.seg --json | jq '.runs[].records'",
-      ),
+    .examples(
+      'millrace dump ./data/STORE',
+      'millrace dump ./data/wal/lane-000-slot-000.wal --frames',
+      "millrace dump ./data/objects/segments/*-*.seg --json | jq '.runs[].records'",
     )
     .action(async (files: readonly string[], options: { readonly frames?: true; readonly json?: true }) => {
       const json = options.json === true;
       if (options.frames === true) await checkFrames(files);
       for (const [index, file] of files.entries()) {
         if (index > 0 && !json) await print('\n');
-        await withInput(file, (input) => dump(input, { frames: options.frames === true }, json));
+        using input = inputAt(file);
+        await dump(input, { frames: options.frames === true }, json);
       }
     });
 }
 
 async function checkFrames(files: readonly string[]): Promise<void> {
-  for (const file of files) if ((await withInput(file, recognize)) === slotDumper) return;
+  for (const file of files) {
+    using input = inputAt(file);
+    if ((await recognize(input)) === slotDumper) return;
+  }
   throw usageError('--frames requires a write-ahead log file');
 }
 
-async function withInput<T>(path: string, work: (input: InputFile) => Promise<T>): Promise<T> {
-  const input = openInput(new NodeFileSystem(), followed(resolve(path)), path);
-  try {
-    return await work(input);
-  } finally {
-    input.close();
-  }
+function inputAt(path: string): InputFile {
+  return openInput(new NodeFileSystem(), followed(resolve(path)), path);
 }
 
 async function dump(input: InputFile, options: DumpOptions, json: boolean): Promise<void> {

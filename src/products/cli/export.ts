@@ -4,33 +4,20 @@ import { type Command, Option } from 'commander';
 import { bytes, counted } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { printable } from '../../errors/quote.ts';
-import type { End, Place } from '../../units/place.ts';
 import { parseFrom, parsePath, parseStreamName, parseTo } from './arguments.ts';
 import { copyRecords, type Exported, type Selection } from './export/copy.ts';
 import { NdjsonEncoder } from './export/ndjson.ts';
 import { type Write, writeOutput } from './export/output-file.ts';
 import { parquetEncoder } from './export/parquet.ts';
-import { examples } from './help.ts';
 import { print, printJson, printRaw, warn } from './output.ts';
-import { objectsOption } from './place.ts';
-import { checkRange } from './range-checks.ts';
-import type { StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import {
-  type FilterFlags,
-  filterOptionsOf,
-  keyOption,
-  sinceOption,
-  untilOption,
-  whereOption,
-} from './filter-options.ts';
+import type { StoreOptions } from './store-access.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-command.ts';
+import { type FilterFlags, filterOptionsOf, withFilterOptions } from './filter-options.ts';
 
 interface ExportOptions extends StoreOptions, FilterFlags {
   readonly prefix?: string;
   readonly format?: 'ndjson' | 'parquet';
   readonly output?: string;
-  readonly from?: Place;
-  readonly to?: End;
 }
 
 const OTHER_EXTENSIONS =
@@ -38,7 +25,7 @@ const OTHER_EXTENSIONS =
 
 export function exportCommand(): Command {
   const formats = 'default: parquet if --output ends in .parquet, otherwise ndjson; parquet needs hyparquet-writer';
-  return storeCommand('export')
+  const command = storeCommand('export')
     .summary('write records as NDJSON or Parquet, for analysis tools')
     .description(
       'Writes one row per record: its stream, offset, time, key, value and headers. JSON values stay JSON, so ' +
@@ -53,21 +40,14 @@ export function exportCommand(): Command {
       parsePath,
     )
     .option('--from <place>', 'first (default), last, an offset, or @time: milliseconds or a date', parseFrom)
-    .option('--to <offset>', 'end before this offset', parseTo)
-    .addOption(sinceOption())
-    .addOption(untilOption())
-    .addOption(keyOption())
-    .addOption(whereOption())
-    .addOption(objectsOption())
+    .option('--to <offset>', 'end before this offset', parseTo);
+  return withFilterOptions(command)
     .option('--json', 'print notes, errors and the summary of --output as JSON')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace export ./data orders --format parquet --output orders.parquet',
-        'millrace export ./data --prefix order- > orders.ndjson',
-        'millrace export ./data events --since 2026-01-01 --until 2026-02-01',
-        'millrace export http://127.0.0.1:6455 events -o events.parquet',
-      ),
+    .examples(
+      'millrace export ./data orders --format parquet --output orders.parquet',
+      'millrace export ./data --prefix order- > orders.ndjson',
+      'millrace export ./data events --since 2026-01-01 --until 2026-02-01',
+      'millrace export http://127.0.0.1:6455 events -o events.parquet',
     )
     .action((store: StoreLocation, stream: string | undefined, options: ExportOptions) =>
       exportRecords(store, selectionOf(stream, options), options),
@@ -89,20 +69,16 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   const { output = '-', format = /\.parquet$/i.test(output) ? 'parquet' : 'ndjson', json = false } = options;
   const isTerminal = output === '-' && process.stdout.isTTY;
   if (isTerminal && format === 'parquet') throw usageError('Parquet is binary: specify --output, or redirect it');
-  checkRange(options);
+
   if (options.format === undefined && format === 'ndjson') checkExtension(output);
   const encoder = format === 'parquet' ? await parquetEncoder() : new NdjsonEncoder();
-  const store = await accessStore(location, 'read', options);
-  try {
-    const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
-    const directories = [location ?? '', parsePath(options.objects ?? '')].filter((path) => existsSync(path));
-    const { warnings, ...exported } = await (output === '-' ? copy(printRaw) : writeOutput(output, directories, copy));
-    for (const warning of warnings) warn(warning, json);
-    if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
-    if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
-  } finally {
-    await store.close();
-  }
+  await using store = await accessStore(location, 'read', options);
+  const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
+  const directories = [location ?? '', parsePath(options.objects ?? '')].filter((path) => existsSync(path));
+  const { warnings, ...exported } = await (output === '-' ? copy(printRaw) : writeOutput(output, directories, copy));
+  for (const warning of warnings) warn(warning, json);
+  if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
+  if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
 }
 
 function checkExtension(output: string): void {

@@ -2,7 +2,7 @@
 import { CommanderError } from 'commander';
 import { EXIT } from '../command/usage.ts';
 import { asAccessDenied } from '../../errors/access-denied.ts';
-import { type ErrorCode, type ErrorKind } from '../../errors/codes.ts';
+import type { ErrorCode, ErrorKind } from '../../errors/codes.ts';
 import { type ErrorDetails, isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { printable } from '../../errors/quote.ts';
@@ -30,6 +30,8 @@ const UNUSABLE: ReadonlySet<unknown> = new Set(['ENOTDIR', 'EACCES', 'EPERM', 'E
  * used.
  */
 export function reportFailure(error: unknown, json: boolean, command?: string): number {
+  // The command has failed, and then the closing of its store has too. That failure may have lost more.
+  if (error instanceof SuppressedError) return reportFailure(error.error, json, command);
   if (error instanceof BrokenPipe) return EXIT.ok;
   // The help or the version was printed: because it was asked for, or because nothing was.
   if (error instanceof CommanderError && error.exitCode === 0) return EXIT.ok;

@@ -1,12 +1,16 @@
-/** The options that select records: `--since`, `--until`, `--key` and `--where`. */
-import { Option } from 'commander';
+/** The options that select records: `--since`, `--until`, `--key` and `--where`, within `--from` and `--to`. */
 import type { Where } from '../../index.ts';
 import type { FilterOptions } from '../../internal.ts';
 import { readWhere } from '../../text/where-text.ts';
-import { readBound, type Time } from '../../units/place.ts';
+import { type End, type Place, readBound, type Time } from '../../units/place.ts';
+import { usageError } from '../command/usage.ts';
 import { checked } from './arguments.ts';
+import { Subcommand } from './subcommand.ts';
 
 export interface FilterFlags {
+  readonly from?: Place;
+  readonly to?: End;
+  readonly reverse?: true;
   readonly since?: Time;
   readonly until?: Time;
   readonly key?: string;
@@ -14,28 +18,34 @@ export interface FilterFlags {
   readonly where?: readonly Where[];
 }
 
-export function sinceOption(): Option {
-  const help = 'only records with this timestamp or a later one: milliseconds, a date, or a duration ago such as 1h';
-  return new Option('--since <time>', help).argParser(parseBound);
+/** The command adds `--from` and `--to` itself. */
+export function withFilterOptions(command: Subcommand): Subcommand {
+  const parseBound = (text: string): Time => checked(() => readBound(text));
+  return command
+    .option(
+      '--since <time>',
+      'only records with this timestamp or a later one: milliseconds, a date, or a duration ago such as 1h',
+      parseBound,
+    )
+    .option('--until <time>', 'only records with an earlier timestamp than this', parseBound)
+    .option('--key <text>', 'only records with this key')
+    .option(
+      '--where <field=value>',
+      'only JSON objects with this value in a field, such as user.id=7; repeat it for more fields or for other ' +
+        'values, or give a JSON object to tell 7 from "7"',
+      (text: string, before: Where[] = []) => [...before, checked(() => readWhere(text, before.at(-1)))],
+    )
+    .hook('preAction', () => checkRange(command.opts()));
 }
 
-export function untilOption(): Option {
-  return new Option('--until <time>', 'only records with an earlier timestamp than this').argParser(parseBound);
-}
-
-export function keyOption(): Option {
-  return new Option('--key <text>', 'only records with this key');
-}
-
-export function whereOption(): Option {
-  const help =
-    'only JSON objects with this value in a field, such as user.id=7; repeat it for more fields or for other values, ' +
-    'or give a JSON object to tell 7 from "7"';
-  const parse = (text: string, before: Where[] = []): Where[] => [
-    ...before,
-    checked(() => readWhere(text, before.at(-1))),
-  ];
-  return new Option('--where <field=value>', help).argParser(parse);
+/** Equal bounds are an empty range. */
+function checkRange({ from, to, since, until, reverse }: FilterFlags): void {
+  if (since !== undefined && until !== undefined && since.timestamp > until.timestamp) {
+    throw usageError('--since must not be after --until: swap them');
+  }
+  if (reverse !== true && typeof from?.from === 'number' && to !== undefined && from.from > to.to) {
+    throw usageError('--from must not be after --to: swap them, or add --reverse');
+  }
 }
 
 export function filterOptionsOf({ since, until, key, where }: FilterFlags): FilterOptions & Pick<FilterFlags, 'key'> {
@@ -45,8 +55,4 @@ export function filterOptionsOf({ since, until, key, where }: FilterFlags): Filt
     ...(key !== undefined && { key }),
     ...(where && { where: where.at(-1) }),
   };
-}
-
-function parseBound(text: string): Time {
-  return checked(() => readBound(text));
 }

@@ -5,10 +5,10 @@ import { bytes, counted, time } from '../command/text.ts';
 import type { OrphanOptions, OrphanReport } from '../../index.ts';
 import { parseDuration } from './arguments.ts';
 import { judgeDeletion } from './deletion-note.ts';
-import { examples } from './help.ts';
 import { note, print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, requireOwnerOption, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface GcOptions extends PlaceOptions {
   readonly dryRun?: true;
@@ -17,7 +17,7 @@ interface GcOptions extends PlaceOptions {
 }
 
 export function gcCommand(): Command {
-  return withPlace(new Command('gc'))
+  return withPlace(new Subcommand('gc'))
     .summary('find and delete orphaned objects')
     .description(
       "Lists all objects and deletes the orphans, which the store's metadata does not reference. A process that " +
@@ -30,27 +30,23 @@ export function gcCommand(): Command {
     .option('--min-age <duration>', 'minimum age of an orphan (default: 1d, at least 1h)', parseDuration)
     .addOption(requireOwnerOption())
     .option('--json', 'print the report as a JSON object')
-    .addHelpText('after', examples('millrace gc ./data --dry-run', `millrace gc ${PLACE_EXAMPLE}`))
-    .action((dir: string | undefined, options: GcOptions) => collect(dir, options));
+    .examples('millrace gc ./data --dry-run', `millrace gc ${PLACE_EXAMPLE}`)
+    .action(collect);
 }
 
 async function collect(dir: string | undefined, options: GcOptions): Promise<void> {
   const dryRun = options.dryRun === true;
-  const store = await openPlace(placeOf(dir, options), dryRun, { requireOwner: options.requireOwner === true });
-  try {
-    const { minAge } = options;
-    const request: OrphanOptions = { dryRun, ...(minAge === undefined ? {} : { minAge }) };
-    const { deletionError, ...report } = await store.removeOrphans(request);
-    if (options.json === true) await printJson({ dryRun, ...report });
-    else await print(describe(report, dryRun));
-    // That the store is not the owner has a note of its own.
-    if (report.unfinishedSkipped !== undefined && store.stats().ownership?.isOwner !== false) {
-      note(`unfinished uploads were skipped: ${report.unfinishedSkipped}`, options.json === true);
-    }
-    judgeDeletion('orphans', deletionError, options.json === true);
-  } finally {
-    await store.close();
+  await using store = await openPlace(dir, options, dryRun, { requireOwner: options.requireOwner === true });
+  const { minAge } = options;
+  const request: OrphanOptions = { dryRun, ...(minAge === undefined ? {} : { minAge }) };
+  const { deletionError, ...report } = await store.removeOrphans(request);
+  if (options.json === true) await printJson({ dryRun, ...report });
+  else await print(describe(report, dryRun));
+  // That the store is not the owner has a note of its own.
+  if (report.unfinishedSkipped !== undefined && store.stats().ownership?.isOwner !== false) {
+    note(`unfinished uploads were skipped: ${report.unfinishedSkipped}`, options.json === true);
   }
+  judgeDeletion('orphans', deletionError, options.json === true);
 }
 
 function describe(report: OrphanReport, dryRun: boolean): string {

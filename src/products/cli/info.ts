@@ -4,12 +4,9 @@ import { bytes, type Cell, count, counted, pairs, ratio, table, time } from '../
 import type { StreamInfo } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { describeCompaction } from './compaction-options.ts';
-import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
-import { objectsOption } from './place.ts';
-import { existingStream } from './store-access.ts';
-import type { StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { existingStream, type StoreOptions } from './store-access.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-command.ts';
 import { describeConfig } from './stream-settings.ts';
 
 export function infoCommand(): Command {
@@ -21,15 +18,11 @@ export function infoCommand(): Command {
         'Stored bytes are those of flushed records.',
     )
     .argument('[stream]', 'name of the stream', parseStreamName)
-    .addOption(objectsOption())
     .option('--json', 'print a JSON object')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace info ./data',
-        'millrace info ./data orders',
-        'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset',
-      ),
+    .examples(
+      'millrace info ./data',
+      'millrace info ./data orders',
+      'millrace info http://127.0.0.1:6455 orders --json | jq .nextOffset',
     )
     .action((store: StoreLocation, stream: string | undefined, options: StoreOptions) =>
       stream === undefined ? storeInfo(store, options) : info(store, stream, options),
@@ -37,49 +30,41 @@ export function infoCommand(): Command {
 }
 
 async function storeInfo(location: StoreLocation, options: StoreOptions): Promise<void> {
-  const store = await accessStore(location, 'read', options);
-  try {
-    const usage = await store.diskUsage();
-    const largestStreams = await store.largestStreams();
-    if (options.json === true) {
-      await printJson({ ...usage, largestStreams });
-      return;
-    }
-    const sizes: [string, number | undefined][] = [
-      ['segments', usage.segmentBytes],
-      ['  of which live', usage.liveBytes],
-      ['awaiting deletion', usage.obsoleteBytes],
-      ['WAL', usage.walBytes],
-      ['manifest', usage.manifestBytes],
-      ['reserve and other files', usage.otherBytes],
-      ['total', usage.totalBytes],
-    ];
-    await print(pairs(sizes.flatMap(([name, size]) => (size === undefined ? [] : [[name, bytes(size)] as const]))));
-    const rows = largestStreams.map((stream) => [stream.name, bytes(stream.bytes)]);
-    if (rows.length > 0) await print(`\n${table(['largest streams', 'bytes'], rows)}`);
-  } finally {
-    await store.close();
+  await using store = await accessStore(location, 'read', options);
+  const usage = await store.diskUsage();
+  const largestStreams = await store.largestStreams();
+  if (options.json === true) {
+    await printJson({ ...usage, largestStreams });
+    return;
   }
+  const sizes: [string, number | undefined][] = [
+    ['segments', usage.segmentBytes],
+    ['  of which live', usage.liveBytes],
+    ['awaiting deletion', usage.obsoleteBytes],
+    ['WAL', usage.walBytes],
+    ['manifest', usage.manifestBytes],
+    ['reserve and other files', usage.otherBytes],
+    ['total', usage.totalBytes],
+  ];
+  await print(pairs(sizes.flatMap(([name, size]) => (size === undefined ? [] : [[name, bytes(size)] as const]))));
+  const rows = largestStreams.map((stream) => [stream.name, bytes(stream.bytes)]);
+  if (rows.length > 0) await print(`\n${table(['largest streams', 'bytes'], rows)}`);
 }
 
 async function info(location: StoreLocation, name: string, options: StoreOptions): Promise<void> {
   const { json } = options;
-  const store = await accessStore(location, 'read', options);
-  try {
-    const stream = await existingStream(store, name);
-    const found = await stream.info();
-    const consumers = (await stream.offsets()).length;
-    const { compaction } = stream;
-    const tuned = describeCompaction(compaction);
-    if (json === true) {
-      const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
-      await printJson({ ...found, consumers, unflushedRecords, ...(tuned.length > 0 && { compaction }) });
-      return;
-    }
-    await print(pairs([...describe(found, consumers), ...tuned]));
-  } finally {
-    await store.close();
+  await using store = await accessStore(location, 'read', options);
+  const stream = await existingStream(store, name);
+  const found = await stream.info();
+  const consumers = (await stream.offsets()).length;
+  const { compaction } = stream;
+  const tuned = describeCompaction(compaction);
+  if (json === true) {
+    const unflushedRecords = (await store.unflushed()).get(name) ?? 0;
+    await printJson({ ...found, consumers, unflushedRecords, ...(tuned.length > 0 && { compaction }) });
+    return;
   }
+  await print(pairs([...describe(found, consumers), ...tuned]));
 }
 
 function describe(stream: StreamInfo, consumers: number): readonly (readonly [string, Cell])[] {

@@ -1,7 +1,6 @@
 /** The input side of `millrace ingest`: its options, and one input on the way to an appender. */
 import type { BigIntStats } from 'node:fs';
-import type { Command } from 'commander';
-import { checkFormat, type FormatOptions, formatOf, lineOptionsOf } from '../command/format-options.ts';
+import { checkFormat, formatOf, type FormatOptions, lineOptionsOf } from '../command/format-options.ts';
 import { counted } from '../command/text.ts';
 import type { BoundedAppender } from '../lines/bounded-appender.ts';
 import type { Warn } from '../../text/input-forms.ts';
@@ -13,6 +12,7 @@ import { openInput } from './input-source.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
+import { Subcommand } from './subcommand.ts';
 
 export interface InputOptions extends FormatOptions {
   readonly expectedOffset?: number;
@@ -23,7 +23,7 @@ export interface InputOptions extends FormatOptions {
   readonly file?: string | undefined;
 }
 
-export function withInputOptions(command: Command): Command {
+export function withInputOptions(command: Subcommand): Subcommand {
   return withFormatOptions(command)
     .option(
       '--expected-offset <offset>',

@@ -9,22 +9,19 @@ import { quote } from '../../errors/quote.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
 import { parsePath, parseStreamName } from './arguments.ts';
-import { examples } from './help.ts';
 import type { IngestAccount, Stored } from './ingest-account.ts';
 import { appendInput, type InputOptions, openAccount, withInputOptions } from './ingest-input.ts';
 import { checkInput, LAST_LINES_SECONDS } from './input-source.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson, warn } from './output.ts';
-import { objectsOption } from './place.ts';
 import { RenewingTarget } from './renewing-target.ts';
-import { existingStream, type StoreAccess, type StreamAccess } from './store-access.ts';
-import { inlineOption, type StoreOptions } from './store-command.ts';
-import { accessStore, directoryOf, storeCommand, type StoreLocation } from './store-location.ts';
+import { existingStream, type StoreAccess, type StoreOptions, type StreamAccess } from './store-access.ts';
+import { accessStore, directoryOf, inlineOption, storeCommand, type StoreLocation } from './store-command.ts';
 import {
   applySettings,
   checkSettings,
-  type StreamSettings,
   streamOptionsOf,
+  type StreamSettings,
   withStreamSettings,
 } from './stream-settings.ts';
 
@@ -60,21 +57,17 @@ export function ingestCommand(): Command {
     .argument('<stream>', 'name of the stream', parseStreamName)
     .argument('[files...]', 'files to read in this order; - or none is standard input', collectPath);
   return withStreamSettings(withInputOptions(command))
-    .addOption(objectsOption())
     .addOption(inlineOption())
     .option('--json', 'print the summary as a JSON object')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace ingest ./data access < access.log',
-        'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
-        'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
-        'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
-        'millrace ingest ./data trail --json-path Records --timestamp-field eventTime trail.json.gz',
-        'millrace ingest ./data archive old/*.gz --json',
-        'millrace read ./data events --json | millrace ingest ./copy events --format records',
-        'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
-      ),
+    .examples(
+      'millrace ingest ./data access < access.log',
+      'tail -F app.ndjson | millrace ingest http://127.0.0.1:6455 events --key-field userId',
+      'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
+      'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
+      'millrace ingest ./data trail --json-path Records --timestamp-field eventTime trail.json.gz',
+      'millrace ingest ./data archive old/*.gz --json',
+      'millrace read ./data events --json | millrace ingest ./copy events --format records',
+      'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
     )
     .action((store: StoreLocation, stream: string, given: readonly string[], options: IngestOptions) => {
       if (given.indexOf('-') < given.lastIndexOf('-')) throw usageError('standard input must be named only once');
@@ -119,7 +112,7 @@ async function ingest(
     }
   });
   // What was acknowledged is kept even if the last flush fails, and a second run would append it again.
-  const closeFailure = await attempt(async () => store?.close());
+  const closeFailure = await attempt(async () => store?.[Symbol.asyncDispose]());
   const last = results.at(-1);
   if (last === undefined) throw required(closeFailure ?? thrown, 'an input has a result or an error');
   const stopped = expectedOffset === undefined ? interruption(signal, last.account.hasPipeEnded) : undefined;

@@ -1,13 +1,14 @@
 /** The options that say how an input becomes records, for `ingest` and for the payload file of `load`. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { parseSeparator } from '../command/format-options.ts';
 import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
 import { LINE_FORMATS } from '../../text/line-reader.ts';
 import { QUOTINGS } from '../../text/table-shape.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { parseHeader } from './arguments.ts';
+import { Subcommand } from './subcommand.ts';
 
-export function withFormatOptions(command: Command): Command {
+export function withFormatOptions(command: Subcommand): Subcommand {
   const format = new Option(
     '--format <format>',
     'lines (default): each line is a value; json: each element of an array, or each value of a sequence; records: ' +

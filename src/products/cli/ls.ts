@@ -3,12 +3,9 @@ import type { Command } from 'commander';
 import { bytes, type Cell, ratio, table } from '../command/text.ts';
 import type { ListStreamsOptions, StreamInfo } from '../../index.ts';
 import { parsePositive } from './arguments.ts';
-import { examples } from './help.ts';
 import { note, print } from './output.ts';
-import { objectsOption } from './place.ts';
-import type { StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
-import { unflushedTotal } from './unflushed-note.ts';
+import { type StoreOptions, unflushedTotal } from './store-access.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-command.ts';
 
 const HEADING = ['stream', 'records', 'first', 'next', 'bytes', 'stored', 'ratio', 'segments'] as const;
 /** Rows that are held back, so that their columns can be aligned. */
@@ -34,38 +31,30 @@ export function lsCommand(): Command {
     .option('--prefix <text>', 'only streams whose names start with this text')
     .option('--after <name>', 'only streams whose names sort after this one')
     .option('--limit <n>', 'maximum number of streams', parsePositive)
-    .addOption(objectsOption())
     .option('--json', 'print a JSON object')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace ls ./data',
-        'millrace ls ./data --prefix order- --limit 100 --after order-4711',
-        "millrace ls http://127.0.0.1:6455 --json | jq '.streams[].name'",
-      ),
+    .examples(
+      'millrace ls ./data',
+      'millrace ls ./data --prefix order- --limit 100 --after order-4711',
+      "millrace ls http://127.0.0.1:6455 --json | jq '.streams[].name'",
     )
-    .action((store: StoreLocation, options: LsOptions) => list(store, options));
+    .action(list);
 }
 
 async function list(location: StoreLocation, options: LsOptions): Promise<void> {
-  const store = await accessStore(location, 'read', options);
-  try {
-    const printer = options.json === true ? jsonPrinter(location, await store.unflushed()) : tablePrinter(options);
-    let after: string | undefined;
-    for await (const page of store.list(options)) {
-      await printer.add(page);
-      after = page.at(-1)?.name ?? after;
-    }
-    let next: string | undefined;
-    if (options.limit !== undefined && after !== undefined) {
-      for await (const more of store.list({ prefix: options.prefix, after, limit: 1 })) {
-        if (more.length > 0) next = after;
-      }
-    }
-    await printer.end(next);
-  } finally {
-    await store.close();
+  await using store = await accessStore(location, 'read', options);
+  const printer = options.json === true ? jsonPrinter(location, await store.unflushed()) : tablePrinter(options);
+  let after: string | undefined;
+  for await (const page of store.list(options)) {
+    await printer.add(page);
+    after = page.at(-1)?.name ?? after;
   }
+  let next: string | undefined;
+  if (options.limit !== undefined && after !== undefined) {
+    for await (const more of store.list({ prefix: options.prefix, after, limit: 1 })) {
+      if (more.length > 0) next = after;
+    }
+  }
+  await printer.end(next);
 }
 
 /** One object on one line, written in pieces. */

@@ -3,9 +3,9 @@ import { Command, Option } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
 import { bytes, pairs, table, time } from '../command/text.ts';
 import type { DescribedObject, ObjectDescription, ObjectState } from '../../index.ts';
-import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, withPlace } from './place.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface ObjectsOptions extends PlaceOptions {
   readonly state?: ObjectState;
@@ -17,7 +17,7 @@ const HEADING = ['object', 'state', 'since', 'generation', 'bytes', 'dead', 'run
 const RUN_HEADING = ['stream', 'first', 'next', 'records', 'bytes', 'at'] as const;
 
 export function objectsCommand(): Command {
-  return withPlace(new Command('objects'))
+  return withPlace(new Subcommand('objects'))
     .summary('list the objects of a store, or describe one')
     .description(
       "Lists the objects in a store's metadata: state, generation, live and dead bytes. With --key, describes " +
@@ -33,25 +33,21 @@ export function objectsCommand(): Command {
     )
     .addOption(new Option('--key <key>', 'describe this object').conflicts('state'))
     .option('--json', 'print a JSON object')
-    .addHelpText('after', examples('millrace objects ./data', `millrace objects ${PLACE_EXAMPLE} --state deleting`))
-    .action((dir: string | undefined, options: ObjectsOptions) => list(dir, options));
+    .examples('millrace objects ./data', `millrace objects ${PLACE_EXAMPLE} --state deleting`)
+    .action(list);
 }
 
 async function list(dir: string | undefined, options: ObjectsOptions): Promise<void> {
   const { state, key, json } = options;
-  const store = await openPlace(placeOf(dir, options), true);
-  try {
-    if (key !== undefined) {
-      const object = await store.describeObject(key);
-      await (json === true ? printJson({ ...object }) : print(described(object)));
-      return;
-    }
-    const objects = await store.objects(state === undefined ? {} : { state });
-    if (json === true) await printJson({ objects });
-    else await print(objects.length === 0 ? 'no objects\n' : table(HEADING, objects.map(row)));
-  } finally {
-    await store.close();
+  await using store = await openPlace(dir, options, true);
+  if (key !== undefined) {
+    const object = await store.describeObject(key);
+    await (json === true ? printJson({ ...object }) : print(described(object)));
+    return;
   }
+  const objects = await store.objects(state === undefined ? {} : { state });
+  if (json === true) await printJson({ objects });
+  else await print(objects.length === 0 ? 'no objects\n' : table(HEADING, objects.map(row)));
 }
 
 function row(object: ObjectDescription): (string | number)[] {

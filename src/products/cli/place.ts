@@ -1,16 +1,12 @@
 /** Which store a command works on: the one in a directory, or one that several processes share. */
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { open } from '../command/engine.ts';
 import { openExisting } from '../command/open-existing.ts';
 import { objectsGiven, openShared, type PlaceOptions, PLACES } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
 import type { OpenOptions, Store } from '../../index.ts';
-
-/** A store, as the command line names it. */
-export interface Place extends PlaceOptions {
-  readonly dir: string | undefined;
-}
+import { Subcommand } from './subcommand.ts';
 
 export const PLACE_EXAMPLE = '--coordinator postgresql://db/events --objects s3://bucket/millrace/';
 
@@ -36,7 +32,7 @@ export function coordinatorOption(): Option {
 }
 
 /** Adds the argument and the options that name a store. */
-export function withPlace(command: Command): Command {
+export function withPlace(command: Subcommand): Subcommand {
   return command
     .argument('[dir]', 'directory of the store', parseDirectory)
     .addOption(coordinatorOption())
@@ -44,18 +40,19 @@ export function withPlace(command: Command): Command {
     .addHelpText('after', SHARED_HELP);
 }
 
-export function placeOf(dir: string | undefined, { coordinator, objects }: PlaceOptions): Place {
-  if (dir !== undefined && coordinator === undefined) return { dir, ...(objects === undefined ? {} : { objects }) };
-  if (dir === undefined && coordinator !== undefined && objects !== undefined) return { dir, coordinator, objects };
+export function checkPlace(dir: string | undefined, { coordinator, objects }: PlaceOptions): void {
+  if (coordinator === undefined ? dir !== undefined : dir === undefined && objects !== undefined) return;
   throw usageError('specify either a directory, optionally with --objects, or both --coordinator and --objects');
 }
 
 /** Opens a store that exists; never makes one, and starts no compaction in the background. */
 export async function openPlace(
-  { dir, coordinator, objects }: Place,
+  dir: string | undefined,
+  { coordinator, objects }: PlaceOptions,
   readOnly: boolean,
   more: Partial<OpenOptions> = {},
 ): Promise<Store> {
+  checkPlace(dir, { coordinator, objects });
   if (dir !== undefined) {
     const where = { ...more, dir, ...(await objectsGiven(objects)) };
     return readOnly ? open({ ...where, readOnly }) : openExisting({ ...where, compaction: false });

@@ -4,11 +4,8 @@ import { limitGarbage } from '../../base/garbage-limit.ts';
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { silence } from '../../errors/warnings.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
-import { checkParameters } from './coordinator-parameters.ts';
 import { notingDeletions } from './deletion-note.ts';
-import { withLockTimeout } from './lock-timeout.ts';
-import { withStrictOptions } from './strict-options.ts';
-import { refuseUnshared } from './unshared-commands.ts';
+import { withCommonOptions } from './common-options.ts';
 
 const DETAILS = `
 Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
@@ -82,12 +79,11 @@ async function buildProgram(names: readonly string[]): Promise<Command> {
     .exitOverride()
     // A command owns its process, so the budget applies to this thread too. A malformed one fails every command.
     .hook('preAction', () => void limitGarbage(2 * memoryPlan().garbageBytes))
-    .hook('preAction', (_, command) => checkParameters(command))
+
     .addHelpText('after', DETAILS);
   for (const name of names) {
     const command = await COMMANDS[name]?.(program);
-    if (command !== undefined)
-      program.addCommand(withStrictOptions(refuseUnshared(withLockTimeout(command)).copyInheritedSettings(program)));
+    if (command !== undefined) program.addCommand(withCommonOptions(command.copyInheritedSettings(program)));
   }
   return program;
 }

@@ -1,38 +1,35 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { End, Place } from '../../units/place.ts';
+import type { Place } from '../../units/place.ts';
+import { systemClock } from '../../base/clock.ts';
+import { usageError } from '../command/usage.ts';
 import { parseFrom, parseLimit, parseStreamName, parseTo } from './arguments.ts';
-import { examples } from './help.ts';
-import { interruptible } from './interruption.ts';
-import { printRaw } from './output.ts';
-import { objectsOption } from './place.ts';
-import { checkRange } from './range-checks.ts';
-import { readFeed } from './read-feed.ts';
-import { existingStream, type StreamAccess } from './store-access.ts';
-import type { StoreOptions } from './store-command.ts';
-import { accessStore, storeCommand, type StoreLocation } from './store-location.ts';
+import { printRaw, warn } from './output.ts';
 import {
-  type FilterFlags,
-  filterOptionsOf,
-  keyOption,
-  sinceOption,
-  untilOption,
-  whereOption,
-} from './filter-options.ts';
+  existingFeed,
+  existingStream,
+  type LinesRequest,
+  type StoreOptions,
+  type StreamAccess,
+} from './store-access.ts';
+import { interruptible } from './interruption.ts';
+import { accessStore, storeCommand, type StoreLocation } from './store-command.ts';
+import { type FilterFlags, filterOptionsOf, withFilterOptions } from './filter-options.ts';
 
-interface ReadCommandOptions extends StoreOptions, FilterFlags {
-  readonly from?: Place;
-  readonly to?: End;
-  readonly reverse?: true;
+interface ReadFlags extends StoreOptions, FilterFlags {
   readonly limit?: number;
   readonly last?: number;
   readonly feed?: true;
   readonly follow?: true;
 }
 
+/** A feed can have a gap behind every record. */
+const WARNING_INTERVAL = 60_000;
+const KEEP_ALIVE_INTERVAL = 60_000;
+
 export function readCommand(): Command {
-  return storeCommand('read')
+  const command = storeCommand('read')
     .summary('print the records of a stream or a feed')
     .description(
       "Prints the values of a stream's records as raw bytes, one per line. Use --json to see keys and headers, " +
@@ -46,11 +43,8 @@ export function readCommand(): Command {
       ).conflicts('reverse'),
     )
     .option('--from <place>', 'first (default), last, next, an offset, or @time: milliseconds or a date', parseFrom)
-    .option('--to <offset>', 'stop before this offset; to stop at a time, use --until', parseTo)
-    .addOption(sinceOption())
-    .addOption(untilOption())
-    .addOption(keyOption())
-    .addOption(whereOption())
+    .option('--to <offset>', 'stop before this offset; to stop at a time, use --until', parseTo);
+  return withFilterOptions(command)
     .addOption(
       new Option(
         '--reverse',
@@ -68,61 +62,73 @@ export function readCommand(): Command {
       'wait for new records until Ctrl-C, also across server restarts; they appear at once with the URL of the ' +
         "writer's server; otherwise within 250 ms",
     )
-    .addOption(objectsOption())
     .option(
       '--json',
       'print one JSON object per line: offset, timestamp, key, value (text, or {"base64"}) and, if the record has ' +
         'any, headers (pairs of name and value)',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'millrace read ./data access --limit 10',
-        'millrace read ./data access --last 20 --follow',
-        'millrace read ./data events --since 1h --where user.id=7 --json',
-        'millrace read ./data events --since 2026-01-31 --until 2026-02-01',
-        'millrace read ./data --feed orders --json',
-        'millrace read http://127.0.0.1:6455 events --from next --follow',
-      ),
+    .examples(
+      'millrace read ./data access --limit 10',
+      'millrace read ./data access --last 20 --follow',
+      'millrace read ./data events --since 1h --where user.id=7 --json',
+      'millrace read ./data events --since 2026-01-31 --until 2026-02-01',
+      'millrace read ./data --feed orders --json',
+      'millrace read http://127.0.0.1:6455 events --from next --follow',
     )
-    .action((store: StoreLocation, stream: string, options: ReadCommandOptions) => {
-      const run = (until?: AbortSignal): Promise<void> =>
-        (options.feed === true ? readFeed : read)(store, stream, options, until);
-      return options.follow === true ? interruptible(run) : run();
+    .action((store: StoreLocation, stream: string, options: ReadFlags) => {
+      const read = options.feed === true ? readFeed : readStream;
+      return options.follow === true
+        ? follow((until) => read(store, stream, options, until))
+        : read(store, stream, options);
     });
 }
 
-async function read(
+async function follow(read: (until: AbortSignal) => Promise<void>): Promise<void> {
+  // Timers are what keeps a process alive that waits for another one's records.
+  using _keepAlive = setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
+  await interruptible((until) =>
+    read(until).catch((error: unknown) => {
+      // Ctrl-C is how following ends.
+      if (!until.aborted || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
+    }),
+  );
+}
+
+async function readStream(
   location: StoreLocation,
   name: string,
-  options: ReadCommandOptions,
+  options: ReadFlags,
   until?: AbortSignal,
 ): Promise<void> {
-  const { reverse = false, last, to: end } = options;
+  const { reverse = false, last } = options;
+  await using store = await accessStore(location, 'read', options);
+  const stream = await existingStream(store, name, until);
+  const usual = options.from?.from ?? (reverse ? 'last' : 'first');
+  const from = last === undefined ? usual : await startOfLast(stream, last, options);
   const limit = last === undefined || until !== undefined ? options.limit : Math.min(last, options.limit ?? last);
-  const json = options.json === true;
-  checkRange(options);
-  const store = await accessStore(location, 'read', options);
-  try {
-    const stream = await existingStream(store, name, until);
-    const usual = options.from?.from ?? (reverse ? 'last' : 'first');
-    const from = last === undefined ? usual : await startOfLast(stream, last, options);
-    const request = {
-      from,
-      reverse,
-      json,
-      ...(end && { to: end.to }),
-      ...filterOptionsOf(options),
-      ...(limit !== undefined && { limit }),
-      ...(until && { followUntil: until }),
-    };
-    for await (const { text } of stream.lines(request)) await printRaw(text);
-  } catch (error) {
-    // Ctrl-C is how following ends.
-    if (until?.aborted !== true || !isMillraceError(error, 'ERR_MILLRACE_ABORTED')) throw error;
-  } finally {
-    await store.close();
-  }
+  const request = { ...requestOf(options, until), from, reverse, ...(limit !== undefined && { limit }) };
+  for await (const text of stream.lines(request)) await printRaw(text);
+}
+
+async function readFeed(location: StoreLocation, name: string, options: ReadFlags, until?: AbortSignal): Promise<void> {
+  const { limit = Number.MAX_SAFE_INTEGER, json = false } = options;
+  const from = options.from?.from ?? 'first';
+  if (from === 'last' || typeof from === 'object')
+    throw usageError('--from of a feed must be first, next or a position');
+  let warnedAt = -Infinity;
+  const skipped = (position: number): void => {
+    if (systemClock.monotonic() - warnedAt < WARNING_INTERVAL) return;
+    warnedAt = systemClock.monotonic();
+    warn(`skipping records that retention, a trim or a deletion has removed, the first at position ${position}`, json);
+  };
+  await using store = await accessStore(location, 'read', options);
+  const feed = await existingFeed(store, name, until);
+  for await (const text of feed.lines({ ...requestOf(options, until), from, limit, skipped })) await printRaw(text);
+}
+
+function requestOf(options: ReadFlags, followUntil: AbortSignal | undefined): Omit<LinesRequest, 'from'> {
+  const { json = false, to } = options;
+  return { json, ...(to && { to: to.to }), ...filterOptionsOf(options), ...(followUntil && { followUntil }) };
 }
 
 /** Counts records, because key compaction and filters leave gaps in the offsets. */

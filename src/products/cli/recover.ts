@@ -5,9 +5,9 @@ import { openExisting } from '../command/open-existing.ts';
 import { objectsGiven } from '../command/open-place.ts';
 import { counted } from '../command/text.ts';
 import type { RecoveryReport, Store } from '../../index.ts';
-import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface RecoverOptions {
   readonly salvage?: true;
@@ -15,21 +15,8 @@ interface RecoverOptions {
   readonly json?: true;
 }
 
-/** Offsets of a stream that a salvage found no record for. */
-interface Loss {
-  readonly stream: string;
-  readonly firstOffset: number;
-  readonly nextOffset: number;
-}
-
-/** A truncation that a salvage found missing: the stream goes on at `nextOffset`. */
-interface LostCut {
-  readonly stream: string;
-  readonly nextOffset: number;
-}
-
 export function recoverCommand(): Command {
-  return new Command('recover')
+  return new Subcommand('recover')
     .summary('replay the write-ahead log after a crash')
     .description(
       'Opens the store for writing, flushes the records that are only in the write-ahead log to segments, and ' +
@@ -39,8 +26,8 @@ export function recoverCommand(): Command {
     .option('--salvage', 'skip corrupt parts of the write-ahead log, and lose their acknowledged records')
     .addOption(objectsOption())
     .option('--json', 'print a JSON object')
-    .addHelpText('after', examples('millrace recover ./data', 'millrace recover ./data --salvage --json'))
-    .action((dir: string, options: RecoverOptions) => recover(dir, options));
+    .examples('millrace recover ./data', 'millrace recover ./data --salvage --json')
+    .action(recover);
 }
 
 async function recover(dir: string, { salvage, objects, json }: RecoverOptions): Promise<void> {
@@ -51,20 +38,15 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
     ...(salvage === true ? { compaction: false } : {}),
     ...(await objectsGiven(objects)),
   });
-  let report: RecoveryReport | undefined;
-  let lost: readonly Loss[];
-  let lostTruncations: readonly LostCut[];
-  try {
-    report = store.stats().recovery;
-    const nameOf = await streamNames(store, [...(report?.lost ?? []), ...(report?.lostTruncations ?? [])]);
-    lost = (report?.lost ?? []).map(({ streamId, ...range }) => ({ stream: nameOf(streamId), ...range }));
-    lostTruncations = (report?.lostTruncations ?? []).map(({ streamId, nextOffset }) => {
-      return { stream: nameOf(streamId), nextOffset };
-    });
-    await store.flush();
-  } finally {
-    await store.close();
-  }
+  const { report, names } = await flushRecovered(store).finally(() => store.close());
+  const named = <Loss extends { streamId: number }>({ streamId, ...loss }: Loss) => ({
+    stream: names.get(streamId) ?? `stream ${streamId}`,
+    ...loss,
+  });
+  const lost = (report?.lost ?? []).map(named);
+  const lostTruncations = (report?.lostTruncations ?? []).map(({ streamId, nextOffset }) =>
+    named({ streamId, nextOffset }),
+  );
   const found = { records: report?.records ?? 0, blocks: report?.blocks ?? 0, damages: report?.damages.length ?? 0 };
   if (json === true) {
     await printJson({ ...found, lost, lostTruncations });
@@ -87,10 +69,13 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
   }
 }
 
-async function streamNames(
+/** `names` are those of the streams in which a salvage has lost records or a truncation. */
+async function flushRecovered(
   store: Store,
-  losses: readonly { readonly streamId: number }[],
-): Promise<(streamId: number) => string> {
+): Promise<{ report?: RecoveryReport | undefined; names: ReadonlyMap<number, string> }> {
+  const report = store.stats().recovery;
+  const losses = [...(report?.lost ?? []), ...(report?.lostTruncations ?? [])];
   const names = await store.streamNames([...new Set(losses.map(({ streamId }) => streamId))]);
-  return (streamId) => names.get(streamId) ?? `stream ${streamId}`;
+  await store.flush();
+  return { report, names };
 }

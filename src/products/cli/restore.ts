@@ -9,11 +9,11 @@ import { describeSpared, sparedBackupsOf } from '../../internal.ts';
 import type { Time } from '../../units/place.ts';
 import { parsePositive, parseTime } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
-import { coordinatorOption, PLACE_EXAMPLE, placeOf, SHARED_HELP } from './place.ts';
+import { checkPlace, coordinatorOption, PLACE_EXAMPLE, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface RestoreCommandOptions {
   readonly backup?: number;
@@ -25,7 +25,7 @@ interface RestoreCommandOptions {
 }
 
 export function restoreCommand(): Command {
-  return new Command('restore')
+  return new Subcommand('restore')
     .summary('restore a store from a backup')
     .description(
       'Restores a backup, by default the latest, into a new or empty directory, and verifies every byte. The ' +
@@ -49,27 +49,22 @@ export function restoreCommand(): Command {
     .addOption(new Option('--objects <place>', `location for the objects, if outside the store's directory: ${PLACES}`))
     .option('--json', 'print the report as a JSON object')
     .addHelpText('after', SHARED_HELP)
-    .addHelpText(
-      'after',
-      examples(
-        'millrace restore /mnt/backups/data ./restored',
-        'millrace restore s3://my-bucket/data/ ./data --same-store --backup 12',
-        'millrace restore s3://my-bucket/replica/ ./before --at 2026-05-04T12:30:00Z',
-        `millrace restore ./backups ${PLACE_EXAMPLE}`,
-      ),
+    .examples(
+      'millrace restore /mnt/backups/data ./restored',
+      'millrace restore s3://my-bucket/data/ ./data --same-store --backup 12',
+      'millrace restore s3://my-bucket/replica/ ./before --at 2026-05-04T12:30:00Z',
+      `millrace restore ./backups ${PLACE_EXAMPLE}`,
     )
-    .action((target: string, dir: string | undefined, options: RestoreCommandOptions) =>
-      restoreStore(target, dir, options),
-    );
+    .action(restoreStore);
 }
 
 async function restoreStore(target: string, dir: string | undefined, options: RestoreCommandOptions): Promise<void> {
   const { coordinator } = options;
   if (dir === undefined && coordinator === undefined) throw usageError("missing required argument 'dir'");
-  const { objects: location = '' } = placeOf(dir, options);
+  checkPlace(dir, options);
   const home =
     dir === undefined
-      ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(location) }
+      ? { coordinator: await coordinatorAt(coordinator ?? '', true), objects: await objectsAt(options.objects ?? '') }
       : { dir, ...(await objectsGiven(options.objects)) };
   const { restore } = await import('../../index.ts');
   const place = await targetOf(target);

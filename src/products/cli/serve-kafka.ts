@@ -1,6 +1,6 @@
 /** `millrace serve --kafka`. The listener is loaded only with that flag. */
 import { readFile } from 'node:fs/promises';
-import { type Command, InvalidArgumentError } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { LRUCache } from 'lru-cache';
 import { isError, messageOf } from '../../base/any-error.ts';
 import { asUsage, usageError } from '../command/usage.ts';
@@ -11,7 +11,8 @@ import type { KafkaBroker, KafkaListenerOptions, KafkaOptions } from '../kafka/i
 import type { ServeOptions } from '../server/options.ts';
 import { parseBytes, parseLimit, parsePath, parsePort } from './arguments.ts';
 import { note, warn } from './output.ts';
-import type { StoreOptions } from './store-command.ts';
+import type { StoreOptions } from './store-access.ts';
+import { Subcommand } from './subcommand.ts';
 
 export interface KafkaFlags {
   readonly kafka?: number;
@@ -38,7 +39,7 @@ const LISTENER = /^(?:(?:\[([\da-f:.]+)\]|([\w.-]+)):)?(\d+)(?:=(.+))?$/i;
 /** Clients retry many times a second, so the same message is printed once in this time. */
 const REPEAT_INTERVAL = 60_000;
 
-export function withKafkaFlags(command: Command): Command {
+export function withKafkaFlags(command: Subcommand): Subcommand {
   return command
     .option('--kafka <port>', 'also listen for Kafka clients; 0 picks a free port', parsePort)
     .option('--kafka-advertise <address>', 'host or host:port that Kafka clients are told to connect to')

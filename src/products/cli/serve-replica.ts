@@ -1,5 +1,4 @@
 /** `millrace serve --replica`. */
-import type { Command } from 'commander';
 import { openOrMake } from '../command/open-existing.ts';
 import { asUsage, usageError } from '../command/usage.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -9,6 +8,7 @@ import { replicaSettings } from '../../internal.ts';
 import { parseDuration } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { note } from './output.ts';
+import { Subcommand } from './subcommand.ts';
 
 export interface ReplicaFlags {
   readonly replica?: string;
@@ -19,7 +19,7 @@ export interface ReplicaFlags {
   readonly readOnly?: true;
 }
 
-export function withReplicaFlags(command: Command): Command {
+export function withReplicaFlags(command: Subcommand): Subcommand {
   return command
     .option(
       '--replica <target>',

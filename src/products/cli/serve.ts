@@ -1,4 +1,5 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
+import { once } from 'node:events';
 import { type Command, Option } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { open } from '../command/engine.ts';
@@ -14,13 +15,13 @@ import { serve } from '../server/server.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
 import { type CompactionFlags, compactionOption, tuningOf } from './compaction-options.ts';
 import { openSharedFor } from './directory-access.ts';
-import { examples } from './help.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
-import { objectsOption, PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
+import { PLACE_EXAMPLE, requireOwnerOption } from './place.ts';
 import { httpOptionsOf, type KafkaFlags, kafkaOptionsOf, listenForKafka, withKafkaFlags } from './serve-kafka.ts';
 import { openReplicated, type ReplicaFlags, replicaOptionsOf, replicaStop, withReplicaFlags } from './serve-replica.ts';
-import { inlineOption, StoreCommand, type StoreOptions } from './store-command.ts';
+import { inlineOption, StoreCommand } from './store-command.ts';
+import type { StoreOptions } from './store-access.ts';
 
 interface ServeCommandOptions extends StoreOptions, KafkaFlags, ReplicaFlags, CompactionFlags {
   readonly port: number;
@@ -59,22 +60,18 @@ export function serveCommand(): Command {
         'inline',
       ]),
     )
-    .addOption(objectsOption())
     .addOption(compactionOption().conflicts('readOnly'))
     .addOption(requireOwnerOption())
     .addOption(inlineOption());
   return withKafkaFlags(withReplicaFlags(command))
     .option('--json', 'print the address as a JSON object')
-    .addHelpText(
-      'after',
-      examples(
-        'millrace serve ./data',
-        'millrace serve ./data --kafka 9092',
-        'millrace serve ./data --replica s3://my-bucket/data/',
-        'millrace serve ./data --port 8080 --read-only',
-        `millrace serve ${PLACE_EXAMPLE} --inline`,
-        `${TOKEN_VARIABLE}=$(openssl rand -hex 24) millrace serve ./data --host 0.0.0.0`,
-      ),
+    .examples(
+      'millrace serve ./data',
+      'millrace serve ./data --kafka 9092',
+      'millrace serve ./data --replica s3://my-bucket/data/',
+      'millrace serve ./data --port 8080 --read-only',
+      `millrace serve ${PLACE_EXAMPLE} --inline`,
+      `${TOKEN_VARIABLE}=$(openssl rand -hex 24) millrace serve ./data --host 0.0.0.0`,
     )
     .action((dir: string | undefined, options: ServeCommandOptions) =>
       interruptible(async (signal) => {
@@ -126,7 +123,8 @@ async function serveStore(
           : ` with a Kafka listener at ${[broker.address, ...(kafkaExtra ?? [])].join(' and ')}`;
       if (json) await printJson({ ...served, kafka: broker?.address, kafkaExtra });
       else await print(`${dir ?? 'the shared store'} is served at ${server.url}${also} until Ctrl-C\n`);
-      await untilAborted(signal, outdated.signal);
+      const ending = AbortSignal.any([signal, outdated.signal]);
+      if (!ending.aborted) await once(ending, 'abort');
       if (!signal.aborted) {
         note('another writer has changed the replica: reopening the store to catch up', json);
         // Ports that were picked stay the same.
@@ -192,15 +190,4 @@ function serveOptionsOf(options: ServeCommandOptions): ServeOptions {
       );
     },
   };
-}
-
-function untilAborted(...signals: AbortSignal[]): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      for (const signal of signals) signal.removeEventListener('abort', end);
-      resolve();
-    };
-    for (const signal of signals) signal.addEventListener('abort', end);
-    if (signals.some(({ aborted }) => aborted)) end();
-  });
 }

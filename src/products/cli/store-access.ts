@@ -14,12 +14,18 @@ import type {
   StreamOptions,
   StreamRecord,
 } from '../../index.ts';
-import { isInFeed, type OffsetChanges, type StagedRecords, type FilterOptions, unlessGone } from '../../internal.ts';
+import { type FilterOptions, isInFeed, type OffsetChanges, type StagedRecords, unlessGone } from '../../internal.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
+import type { PlaceOptions } from '../command/open-place.ts';
 import type { ReadRecords } from './confirm-settings.ts';
 
-export interface StoreAccess {
+export interface StoreOptions extends PlaceOptions {
+  readonly inline?: true;
+  readonly json?: true;
+}
+
+export interface StoreAccess extends AsyncDisposable {
   /** How many calls may be under way together. */
   readonly callsAtOnce: number;
   /** `signal` ends the wait for a server. */
@@ -43,7 +49,6 @@ export interface StoreAccess {
   largestStreams(): Promise<readonly { readonly name: string; readonly bytes: number }[]>;
   /** Those of all streams and feeds, by name. */
   consumers(): Promise<ListedConsumer[]>;
-  close(): Promise<void>;
 }
 
 export type ListedConsumer = ReturnType<Store['lagGauge']['largest']>[number];
@@ -58,13 +63,13 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   appendAt(records: StagedRecords, expectedOffset: number): Promise<unknown>;
   changeOffsets(changes: OffsetChanges): Promise<void>;
   /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
-  lines(request: LinesRequest): AsyncIterable<Lines>;
+  lines(request: LinesRequest): AsyncIterable<string | Uint8Array>;
   /** Each page is to be used before the next is asked for. */
   pages(range: RecordRange): AsyncIterable<RecordBatch>;
 }
 
 export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, Pick<StreamAccess, 'changeOffsets'> {
-  lines(request: FeedLinesRequest): AsyncIterable<Lines>;
+  lines(request: FeedLinesRequest): AsyncIterable<string | Uint8Array>;
 }
 
 export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse'> {
@@ -85,12 +90,6 @@ export interface LinesRequest extends FilterOptions {
   readonly followUntil?: AbortSignal;
   /** Only for a feed: told where missed records begin, possibly more than once. */
   readonly skipped?: (position: number) => void;
-}
-
-export interface Lines {
-  /** Valid until the next lines are asked for. */
-  readonly text: string | Uint8Array;
-  readonly records: number;
 }
 
 /** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
@@ -125,8 +124,9 @@ export function noFeed(name: string): MillraceError {
 
 /** Durable records of the feed that are only in the WAL. */
 export async function unflushedOfFeed(store: StoreAccess, { prefix }: FeedAccess): Promise<number> {
-  return [...(await store.unflushed())].reduce(
-    (sum, [name, records]) => sum + (isInFeed(name, prefix) ? records : 0),
-    0,
-  );
+  return unflushedTotal(new Map([...(await store.unflushed())].filter(([name]) => isInFeed(name, prefix))));
+}
+
+export function unflushedTotal(byStream: ReadonlyMap<string, number>): number {
+  return [...byStream.values()].reduce((sum, records) => sum + records, 0);
 }

@@ -1,6 +1,6 @@
 /** The settings of a stream as options of a command, and as lines for people. */
 import { isDeepStrictEqual } from 'node:util';
-import { type Command, InvalidArgumentError } from 'commander';
+import { InvalidArgumentError } from 'commander';
 import { type Cell, duration, size } from '../command/text.ts';
 import { asUsage, usageError } from '../command/usage.ts';
 import type { Cleanup, Compression, StreamConfig, StreamMetadata, StreamOptions } from '../../index.ts';
@@ -10,6 +10,7 @@ import { toMilliseconds } from '../../units/values.ts';
 import { checked, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
 import type { StreamAccess } from './store-access.ts';
+import { Subcommand } from './subcommand.ts';
 
 /** `none` takes a limit away. */
 type Limit = number | 'none';
@@ -40,7 +41,7 @@ const TIME_LABELS = {
   tombstoneRetention: 'tombstone retention',
 };
 
-export function withStreamSettings(command: Command): Command {
+export function withStreamSettings(command: Subcommand): Subcommand {
   return command
     .option('--max-bytes <size>', 'retention: key, header and value bytes to keep, such as 10GiB, or none', parseSize)
     .option(

@@ -2,9 +2,9 @@
 import { Command } from 'commander';
 import type { PlaceOptions } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
-import { examples } from './help.ts';
 import { print, printJson } from './output.ts';
-import { openPlace, PLACE_EXAMPLE, placeOf, withPlace } from './place.ts';
+import { openPlace, PLACE_EXAMPLE, withPlace } from './place.ts';
+import { Subcommand } from './subcommand.ts';
 
 interface TakeOverOptions extends PlaceOptions {
   readonly salvage?: true;
@@ -12,7 +12,7 @@ interface TakeOverOptions extends PlaceOptions {
 }
 
 export function takeOverCommand(): Command {
-  return withPlace(new Command('take-over'))
+  return withPlace(new Subcommand('take-over'))
     .summary('make a copy of a store the owner of its objects')
     .description(
       'Completes a move, a restore or an upgrade from 0.1.0 of a directory or schema whose objects are elsewhere. ' +
@@ -22,17 +22,14 @@ export function takeOverCommand(): Command {
     )
     .option('--salvage', 'take over although objects are missing or the write-ahead log is corrupt, and lose records')
     .option('--json', 'print a JSON object')
-    .addHelpText(
-      'after',
-      examples('millrace take-over ./data --objects s3://bucket/millrace/', `millrace take-over ${PLACE_EXAMPLE}`),
-    )
-    .action((dir: string | undefined, options: TakeOverOptions) => takeOver(dir, options));
+    .examples('millrace take-over ./data --objects s3://bucket/millrace/', `millrace take-over ${PLACE_EXAMPLE}`)
+    .action(takeOver);
 }
 
 async function takeOver(dir: string | undefined, options: TakeOverOptions): Promise<void> {
   // The default is the copy's own folder, and to own that would settle nothing.
   if (options.objects === undefined) throw usageError('set --objects to the location to take over');
-  const store = await openPlace(placeOf(dir, options), false, { takeOver: true, salvage: options.salvage === true });
+  const store = await openPlace(dir, options, false, { takeOver: true, salvage: options.salvage === true });
   await store.close();
   if (options.json === true) await printJson({ owner: true });
   else await print('this store now owns its objects\n');

@@ -47,7 +47,7 @@ for (const place of ['directory', 'URL']) {
     await (await store.stream('c')).append('c');
     await store.flush();
     const access = place === 'URL' ? new RemoteStore(server.url) : storeAccessOf(await folder.open({ readOnly: true }));
-    t.after(() => access.close());
+    t.after(() => access[Symbol.asyncDispose]());
     const a = await store.stream('a');
     const rows: string[] = [];
     const write = async (part: Uint8Array): Promise<void> => {

@@ -147,7 +147,7 @@ test('a read-only server refuses every change, and says where to go', async (t) 
   const server = await serve(await folder.open({ readOnly: true }), { port: 0 });
   atEnd(t, () => server.close());
   const store = new RemoteStore(server.url);
-  atEnd(t, () => store.close());
+  atEnd(t, () => store[Symbol.asyncDispose]());
   const stream = await store.findStream('s');
   assert.ok(stream !== undefined);
   for (const change of [

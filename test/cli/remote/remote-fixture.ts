@@ -33,7 +33,7 @@ export async function proxiedStream(
 
 export function remoteStream(t: TestContext, url: string): Promise<StreamAccess> {
   const store = new RemoteStore(url);
-  atEnd(t, () => store.close());
+  atEnd(t, () => store[Symbol.asyncDispose]());
   return store.stream('s', {});
 }
 

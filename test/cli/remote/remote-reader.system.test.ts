@@ -18,7 +18,7 @@ const isRead = ({ url }: { readonly url: string }): boolean => url.includes('/re
 
 async function readAll(stream: StreamAccess, each?: () => Promise<unknown>): Promise<string> {
   let printed = '';
-  for await (const { text } of stream.lines({ from: 'first', json: false })) {
+  for await (const text of stream.lines({ from: 'first', json: false })) {
     printed += text.toString();
     await each?.();
   }
@@ -44,7 +44,7 @@ test('a backward read resumes below its last record, and ends where a trim has m
   await local.appendMany(VALUES);
   proxy.plan((request) => (isRead(request) ? { kind: 'cut', at: 2_000 } : undefined));
   let printed = '';
-  for await (const { text } of remote.lines({ from: 'last', reverse: true, json: false })) {
+  for await (const text of remote.lines({ from: 'last', reverse: true, json: false })) {
     printed += text.toString();
     await Promise.all([local.append('newer'), local.trim(10)]);
   }
@@ -161,7 +161,7 @@ for (const reverse of [false, true]) {
     await local.appendMany(VALUES);
     proxy.plan((request) => (isRead(request) ? { kind: 'cut', at: 2_000 } : undefined));
     const reading = async (): Promise<void> => {
-      for await (const { text } of remote.lines({ from: reverse ? 'last' : 'first', reverse, json: false })) {
+      for await (const text of remote.lines({ from: reverse ? 'last' : 'first', reverse, json: false })) {
         assert.doesNotMatch(text.toString(), /new/);
         await local.truncate({ after: -1 });
         await local.appendMany(VALUES.map(() => 'new'));
@@ -183,7 +183,7 @@ for (const follows of [false, true]) {
     });
     const following = follows && { followUntil: new AbortController().signal };
     let printed = '';
-    for await (const { text } of remote.lines({ from: 'first', limit: VALUES.length, json: false, ...following })) {
+    for await (const text of remote.lines({ from: 'first', limit: VALUES.length, json: false, ...following })) {
       printed += text.toString();
     }
     assert.equal(printed, PRINTED);

@@ -1,16 +1,13 @@
 /** The clean mark of a lane: the log is in segments, and opening need not read it. */
 import { viewOf } from '../../../base/bytes.ts';
 import { CLEAN_BYTES, CLEAN_MAGIC, CLEAN_VERSION, parseCleanMark } from '../../../wal/clean-mark.ts';
-import type { Dumper, FileDump } from './file-dump.ts';
+import { type Dumper, type FileDump, wrongSize } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 
 export const cleanMarkDumper: Dumper = { kind: 'clean mark', magic: { position: 0, value: CLEAN_MAGIC }, dump };
 
 async function dump(input: InputFile): Promise<FileDump> {
-  if (input.size !== CLEAN_BYTES) {
-    const problem = `expected ${CLEAN_BYTES} bytes, found ${input.size}`;
-    return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
-  }
+  if (input.size !== CLEAN_BYTES) return wrongSize(input, CLEAN_BYTES);
   const { version, lane, storeId, start, flushed, sound } = parseCleanMark(viewOf(await input.read(0, CLEAN_BYTES)));
   const store = Buffer.from(storeId).toString('hex');
   const problems = sound ? [] : ['checksum mismatch'];

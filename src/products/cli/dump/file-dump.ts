@@ -32,3 +32,9 @@ export interface Dumper {
 
 /** Every magic lies in the first bytes of its file. */
 export const MAGIC_READ_BYTES = 12;
+
+/** The dump of a file whose size rules out reading it. `expected` is a number of bytes, or a range in words. */
+export function wrongSize({ size }: InputFile, expected: number | string): FileDump {
+  const problems = [`expected ${expected} bytes, found ${size}`];
+  return { facts: [['bytes', size]], tables: [], json: { bytes: size }, problems };
+}

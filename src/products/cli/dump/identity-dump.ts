@@ -3,7 +3,7 @@ import { viewOf } from '../../../base/bytes.ts';
 import { xxh64 } from '../../../codec/checksum.ts';
 import { STORE_ID_BYTES } from '../../../ring/block-format.ts';
 import { STORE_MAGIC, STORE_VERSION } from '../../../store/directory/identity.ts';
-import type { Dumper, FileDump } from './file-dump.ts';
+import { type Dumper, type FileDump, wrongSize } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 
 export const identityDumper: Dumper = { kind: 'store identity', magic: { position: 0, value: STORE_MAGIC }, dump };
@@ -14,10 +14,7 @@ const STORE_ID = 8;
 const CHECKSUM = 24;
 
 async function dump(input: InputFile): Promise<FileDump> {
-  if (input.size !== FILE_BYTES) {
-    const problem = `expected ${FILE_BYTES} bytes, found ${input.size}`;
-    return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
-  }
+  if (input.size !== FILE_BYTES) return wrongSize(input, FILE_BYTES);
   const bytes = await input.read(0, FILE_BYTES);
   const view = viewOf(bytes);
   const version = view.getUint16(VERSION, true);

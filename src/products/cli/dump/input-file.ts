@@ -3,14 +3,13 @@ import { messageOf } from '../../../base/any-error.ts';
 import type { FileHandle, FileSystem } from '../../../base/file-system.ts';
 import { MillraceError } from '../../../errors/millrace-error.ts';
 
-export interface InputFile {
+export interface InputFile extends Disposable {
   /** As the user wrote it. */
   readonly name: string;
   readonly size: number;
   readonly handle: FileHandle;
   /** Reads exactly `length` bytes, which the file has to hold. */
   read(position: number, length: number): Promise<Uint8Array>;
-  close(): void;
 }
 
 /** Opens for reading. Throws `ERR_MILLRACE_READ_FAILED`. */
@@ -21,9 +20,7 @@ export function openInput(fileSystem: FileSystem, path: string, name: string): I
     size: handle.sizeSync(),
     handle,
     read: (position, length) => readFully(handle, name, position, length),
-    close: () => {
-      handle.closeSync();
-    },
+    [Symbol.dispose]: () => handle.closeSync(),
   };
 }
 

@@ -1,5 +1,5 @@
 /** A file of the manifest: CURRENT, LAST-CLOSE, a snapshot with its rows, or a log with its events. */
-import { viewOf, readUint64 } from '../../../base/bytes.ts';
+import { readUint64, viewOf } from '../../../base/bytes.ts';
 import { type Cell, time } from '../../command/text.ts';
 import { type Block, findLaterBlock, readBlock } from '../../../coordinator/manifest/block-reader.ts';
 import type { ChainEnd, FileIdentity } from '../../../coordinator/manifest/block-writer.ts';
@@ -19,7 +19,7 @@ import {
 import { readBatch } from '../../../coordinator/manifest/log-reader.ts';
 import { snapshotRow } from '../../../coordinator/manifest/snapshot-rows.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
-import type { Dumper, FileDump } from './file-dump.ts';
+import { type Dumper, type FileDump, wrongSize } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 
 export const manifestDumper: Dumper = {
@@ -51,10 +51,7 @@ interface Chain {
 }
 
 async function dump(input: InputFile): Promise<FileDump> {
-  if (input.size < BLOCK_HEADER_BYTES) {
-    const problem = `expected at least ${BLOCK_HEADER_BYTES} bytes, found ${input.size}`;
-    return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
-  }
+  if (input.size < BLOCK_HEADER_BYTES) return wrongSize(input, `at least ${BLOCK_HEADER_BYTES}`);
   const window = new FileWindow(input.handle, input.size);
   const { identity, start } = await firstHeader(window);
   const chain = await readChain(window, identity, start);

@@ -1,7 +1,6 @@
 /** A slot file of the write-ahead log: its header, and every valid block in it, of whatever filling. */
-import { viewOf } from '../../../base/bytes.ts';
+import { PAGE_BYTES, viewOf } from '../../../base/bytes.ts';
 import { xxh64 } from '../../../codec/checksum.ts';
-import { PAGE_BYTES } from '../../../base/bytes.ts';
 import { SLOT_BYTES_MAX } from '../../../limits/limits.ts';
 import { BLOCK_VERSION_MAX } from '../../../ring/block-format.ts';
 import { FRAME_KIND } from '../../../record/frame-format.ts';
@@ -16,7 +15,7 @@ import {
   SLOT_VERSION_GROWING,
   type SlotHeader,
 } from '../../../wal/slot-format.ts';
-import type { Dumper, DumpOptions, DumpTable, FileDump } from './file-dump.ts';
+import { type Dumper, type DumpOptions, type DumpTable, type FileDump, wrongSize } from './file-dump.ts';
 import type { InputFile } from './input-file.ts';
 
 export const slotDumper: Dumper = { kind: 'WAL slot', magic: { position: 0, value: SLOT_MAGIC }, dump };
@@ -46,10 +45,8 @@ const BLOCK_HEADING = [
 const FRAME_HEADING = ['position', 'block', 'kind', 'stream', 'first', 'next', 'records', 'user bytes', 'timestamp'];
 
 async function dump(input: InputFile, options: DumpOptions): Promise<FileDump> {
-  if (input.size < PAGE_BYTES || input.size > SLOT_BYTES_MAX) {
-    const problem = `expected ${PAGE_BYTES} to ${SLOT_BYTES_MAX} bytes, found ${input.size}`;
-    return { facts: [['bytes', input.size]], tables: [], json: { bytes: input.size }, problems: [problem] };
-  }
+  if (input.size < PAGE_BYTES || input.size > SLOT_BYTES_MAX)
+    return wrongSize(input, `${PAGE_BYTES} to ${SLOT_BYTES_MAX}`);
   const image = await input.read(0, input.size);
   const header = readSlotHeader(viewOf(image));
   const found = findBlocks(image, header);

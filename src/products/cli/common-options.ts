@@ -1,0 +1,103 @@
+/** What the program adds to each command: `--lock-timeout`, and the checks that all options pass. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Command, Option } from 'commander';
+import { SERVER_URL } from '../command/addresses.ts';
+import { waitForLocks } from '../command/engine.ts';
+import { usageError } from '../command/usage.ts';
+import { nearestName } from '../../errors/spelling.ts';
+import { parseTimeout } from './arguments.ts';
+import { interrupted } from './interruption.ts';
+
+/** Call it once the command has its own options and the settings of the program. */
+export function withCommonOptions(command: Command): Command {
+  return withStrictOptions(refuseUnshared(withLockTimeout(command.hook('preAction', checkParameters))));
+}
+
+const WRITERS: ReadonlySet<string> = new Set(
+  'ingest batch offsets feeds configure trim delete recover compact gc take-over load serve'.split(' '),
+);
+const LOCK_TIMEOUT_HELP = 'how long to wait for another writer of the directory, or "infinity" (default: 0)';
+
+/** Adds the flag if the command is one that writes. */
+function withLockTimeout(command: Command): Command {
+  if (WRITERS.has(command.name())) command.option('--lock-timeout <duration>', LOCK_TIMEOUT_HELP, parseTimeout);
+  return command.hook('preAction', () => {
+    const { lockTimeout = 0, coordinator } = command.opts<{ lockTimeout?: number; coordinator?: string }>();
+    if (lockTimeout > 0 && (coordinator !== undefined || SERVER_URL.test(command.args[0] ?? ''))) {
+      throw usageError('--lock-timeout must not be used with a URL or --coordinator: only a directory has a lock');
+    }
+    waitForLocks(lockTimeout, interrupted);
+  });
+}
+
+const BACKUP = "back up and restore a shared store with PostgreSQL's own tools and a copy of its objects";
+
+const UNSHARED_REASONS: Readonly<Record<string, string>> = {
+  recover: 'a shared store has no write-ahead log, and needs no recovery',
+  backup: BACKUP,
+  backups: BACKUP,
+  dump: 'it reads files; "millrace objects" describes the objects of a shared store',
+  completion: 'it opens no store',
+};
+
+/** Commands that cannot work on a shared store say why, instead of calling `--coordinator` unknown. */
+function refuseUnshared(command: Command): Command {
+  const reason = UNSHARED_REASONS[command.name()];
+  if (reason === undefined) return command;
+  return command.addOption(new Option('--coordinator [url]').hideHelp()).on('option:coordinator', () => {
+    throw usageError(`${command.name()} does not take --coordinator: ${reason}`);
+  });
+}
+
+const COORDINATOR_PARAMETERS: ReadonlySet<string> = new Set([
+  ...['schema', 'host', 'port', 'user', 'password', 'db', 'options', 'encoding', 'client_encoding', 'application_name'],
+  ...['ssl', 'sslmode', 'sslcert', 'sslkey', 'sslrootcert', 'sslnegotiation', 'uselibpqcompat', 'channel_binding'],
+  ...['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'query_timeout'],
+]);
+
+/** The driver ignores parameters that it does not know, so a mistyped `schema` would choose another store unnoticed. */
+function checkParameters(command: Command): void {
+  const { coordinator = '' } = command.opts<{ coordinator?: string }>();
+  // Whatever comes before an `@` may be a password.
+  const parameters = new URLSearchParams(/\?[^@#]*(?=(#[^@]*)?$)/.exec(coordinator)?.[0]);
+  for (const [name, value] of parameters) {
+    if (COORDINATOR_PARAMETERS.has(name)) {
+      if (new Set(parameters.getAll(name)).size === 1) continue;
+      throw usageError(`parameter ${name} of --coordinator must be given only once`);
+    }
+    const what =
+      value !== '' && /^[a-z_-]{1,30}$/i.test(name) ? `the unknown parameter ${name}` : 'an unknown parameter';
+    const nearest = nearestName(name, COORDINATOR_PARAMETERS);
+    throw usageError(`--coordinator has ${what}: ${nearest === undefined ? 'remove it' : `write ${nearest}`}`);
+  }
+}
+
+/** Refuses an option that the command does not know, and one that a later one would replace. */
+function withStrictOptions(command: Command): Command {
+  const given = new Map<string, unknown>();
+  for (const option of command.options) {
+    const name = option.attributeName();
+    command.on(`option:${option.name()}`, () => {
+      const value: unknown = command.getOptionValue(name);
+      if (given.has(name) && !keeps(value, given.get(name))) {
+        throw usageError(`--${option.name()} contradicts an earlier option: give only one value`);
+      }
+      given.set(name, value);
+    });
+  }
+  return command.exitOverride((error) => {
+    if (error.code !== 'commander.unknownOption') throw error;
+    // What follows `=` may be a password.
+    const flag = /'(-[^'=]*)/.exec(error.message)?.[1] ?? '';
+    const flags = ['--help', ...command.options.flatMap(({ long }) => long ?? [])];
+    const nearest = nearestName(flag, flags);
+    const fix = nearest === flag ? ': it takes no value' : nearest === undefined ? '' : `: write ${nearest}`;
+    throw usageError(`unknown option '${flag}'${fix}`);
+  });
+}
+
+/** Options that add up have a list, which grows. */
+function keeps(value: unknown, earlier: unknown): boolean {
+  const areLists = Array.isArray(value) && Array.isArray(earlier);
+  return isDeepStrictEqual(areLists ? value.slice(0, earlier.length) : value, earlier);
+}
