@@ -137,8 +137,8 @@ test('a read through a server warns of records that go after its answer has begu
   await kept.appendMany(Array<string>(300).fill('\0'.repeat(6_000)));
   await lost.append('lost');
   await kept.append('last');
-  const readBatches = feed.readBatches.bind(feed);
-  t.mock.method(feed, 'readBatches', async function* (...call: Parameters<typeof readBatches>) {
+  const readBatches = feed.readBatchesFor.bind(feed);
+  t.mock.method(feed, 'readBatchesFor', async function* (...call: Parameters<typeof readBatches>) {
     for await (const batch of readBatches(...call)) {
       yield batch;
       await lost.trim(1);
