@@ -77,8 +77,8 @@ test('a Parquet file has as many row groups as it needs, or none', { skip }, asy
   assert.deepEqual(await query("SELECT count(value) FROM 'empty.parquet'"), [['0']]);
 });
 
-test('the queries of the guide work', { skip }, async () => {
-  const guide = readFileSync(join(ROOT, 'docs/guides/export.md'), 'utf8');
+test('the queries of the manual work', { skip }, async () => {
+  const guide = readFileSync(join(ROOT, 'docs/reference/cli.md'), 'utf8');
   const queries = [...guide.matchAll(/```sql\n(.*?);\n```/gs)].flatMap(([, block = '']) => block.split(';'));
   assert.deepEqual(await Promise.all(queries.map(query)), [
     [['NZ', '280000.00']],
