@@ -215,7 +215,7 @@ describe('the identity of a segment', () => {
     assert.throws(() => parseSegmentHeader(inHeader, EXPECTED), { code: 'ERR_MILLRACE_FORMAT_TOO_NEW' });
 
     const inChunk = await smallSegment();
-    inChunk.writeUInt16LE(3, footer.chunk(1).position + 12);
+    inChunk.writeUInt16LE(4, footer.chunk(1).position + 12);
     const reader = await SegmentReader.open(new MemorySource(inChunk), EXPECTED);
     await assert.rejects(reader.chunk(1), { code: 'ERR_MILLRACE_FORMAT_TOO_NEW' });
     assert.ok(chunkBody(await reader.chunk(2)).length > 0);

@@ -71,7 +71,7 @@ test('options that mean nothing are refused by name, and the stream is neither m
   const store = await openStore(t);
   const wrong: [object, string][] = [
     [{ compresion: 'lz4' }, 'compresion'],
-    [{ compression: 'zstd' }, 'compression'],
+    [{ compression: 'gzip' }, 'compression'],
     [{ cleanup: 'both' }, 'cleanup'],
     [{ retention: { maxByte: 1 } }, 'retention.maxByte'],
     [{ retention: { maxBytes: 0 } }, 'retention.maxBytes'],
