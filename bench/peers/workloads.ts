@@ -382,6 +382,7 @@ export function lengthText(options: PeerBenchOptions): string {
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Jobs and services do a fixed number of operations. ` +
     `Other engines stop at ${options.capSeconds} s, except in jobs, telemetry and the trickle. ` +
-    `Other ingests last ${limit}. HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
+    `Other ingests last ${limit}. ` +
+    `HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
   );
 }

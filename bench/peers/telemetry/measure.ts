@@ -11,7 +11,7 @@ import { programAt } from '../../paths.ts';
 import type { Values } from '../../workload.ts';
 import type { PeerJob } from '../job.ts';
 import { type Flight, loadFlights, type Upload, uploadsOf } from './flights.ts';
-import type { ServerJob, Usage } from './server.ts';
+import type { ServerJob, Usage } from './job.ts';
 
 /** The busiest airport, with a twentieth of the flights. */
 const DEVICE = 'ORD';

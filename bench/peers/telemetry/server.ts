@@ -7,27 +7,7 @@ import { pathToFileURL } from 'node:url';
 import type * as Millrace from '../../../src/index.ts';
 import { CHECKOUT, entryIn } from '../../paths.ts';
 import { jobOf } from '../../processes.ts';
-
-export interface ServerJob {
-  /** A checkout of millrace, or `node:sqlite`. */
-  readonly engine: string;
-  readonly dir: string;
-  readonly rollsUp: boolean;
-}
-
-/** `telemetry` is what the example's routes call. */
-export interface Engine extends AsyncDisposable {
-  readonly telemetry: object;
-  /** Does the work that the engine has put off. */
-  flush(): unknown;
-}
-
-/** Each message of the parent is answered with one of these. */
-export interface Usage {
-  readonly port: number;
-  readonly processorSeconds: number;
-  readonly peakBytes: number;
-}
+import type { Engine, ServerJob, Usage } from './job.ts';
 
 function example<Module>(checkout: string, file: string): Promise<Module> {
   return import(pathToFileURL(join(checkout, 'examples', 'telemetry', file)).href) as Promise<Module>;

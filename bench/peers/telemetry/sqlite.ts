@@ -1,8 +1,8 @@
-/** The storage of `examples/telemetry` on `node:sqlite`. The requests of one turn of the event loop share a transaction. */
+/** The storage of `examples/telemetry` on `node:sqlite`. Each turn of the event loop is one transaction. */
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Engine, ServerJob } from './server.ts';
+import type { Engine, ServerJob } from './job.ts';
 
 interface Filter {
   readonly since?: number;

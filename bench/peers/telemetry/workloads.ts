@@ -20,7 +20,7 @@ export const TELEMETRY_WORKLOADS: readonly PeerWorkload[] = [
   {
     ...sized(1_000_000),
     name: 'telemetry-lines',
-    what: "a million flights from 223 devices over HTTP, 100 in a request, deduplicated; then one device's flights to LAX",
+    what: 'a million flights from 223 devices over HTTP, 100 in a request, deduplicated; then a lookup by field',
     telemetry: { perRequest: 100, rollsUp: false, looksUp: true },
     figures: [...COSTS, { name: 'lookup CPU time', unit: 'ms', better: 'lower' }],
   },
