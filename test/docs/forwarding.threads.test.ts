@@ -1,4 +1,4 @@
-/** The function of the forwarding guide sends each record once, through gaps, lost answers and a wiped device. */
+/** The function of the forwarding recipe sends each record once, through gaps, lost answers and a wiped device. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runInThisContext } from 'node:vm';
@@ -7,7 +7,7 @@ import { served } from '../server/server-fixture.ts';
 import { numbered, openStore, texts } from '../support/test-store.ts';
 import { pageAt } from './snippets.ts';
 
-const code = pageAt('docs/guides/forwarding.md').snippets[0]?.code;
+const code = pageAt('docs/guides/recipes.md').snippets.find((each) => each.code.includes('function forward('))?.code;
 const forward = runInThisContext(`(${code})`) as (store: Store, name: string, url: URL) => Promise<void>;
 
 test('records arrive once and whole, from a compacted stream and from a wiped device', async (t) => {

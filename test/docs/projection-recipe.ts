@@ -1,4 +1,4 @@
-/** The function of the projection guide, for its test and its benchmark. */
+/** The function of the projection recipe, for its test and its benchmark. */
 import { runInThisContext } from 'node:vm';
 import type { Store } from '../../src/index.ts';
 import { pageAt } from './snippets.ts';
@@ -8,6 +8,6 @@ type Project = (
   options: { readonly signal?: AbortSignal; readonly onCurrent: (totals: Map<string, number>) => void },
 ) => Promise<void>;
 
-const code = pageAt('docs/guides/projection.md').snippets[0]?.code.replace(/^import .*/, '');
+const code = pageAt('docs/guides/recipes.md').snippets.find((each) => each.code.includes('function project('))?.code;
 
 export const project = runInThisContext(`(${code})`) as Project;

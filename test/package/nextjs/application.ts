@@ -1,4 +1,4 @@
-/** A Next.js application made of the files in docs/guides/nextjs.md and the packed package, without optional peers. */
+/** A Next.js application of the files in docs/guides/deploying.md and the packed package, without optional peers. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -46,7 +46,7 @@ export function install(folder: string): void {
     writeFileSync(join(folder, name), text);
   };
   for (const [name, text] of Object.entries(FILES)) write(name, text);
-  const guide = readFileSync(join(ROOT, 'docs/guides/nextjs.md'), 'utf8');
+  const guide = readFileSync(join(ROOT, 'docs/guides/deploying.md'), 'utf8');
   for (const [, code = ''] of guide.matchAll(/^```tsx?\n(.*?)^```/gms)) {
     write((fileNameOf(code) ?? assert.fail(code)).replace('next.config', 'guide.config'), code);
   }

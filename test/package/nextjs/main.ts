@@ -1,4 +1,4 @@
-/** `npm run test:explore -- nextjs`: runs the recipe of docs/guides/nextjs.md in Next.js, which it downloads. */
+/** `npm run test:explore -- nextjs`: runs the recipe of docs/guides/deploying.md in Next.js, which it downloads. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -20,9 +20,11 @@ export function installPm2(folder: string): string {
 export function installService(folder: string, mode: string): void {
   mkdirSync(folder);
   writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }');
-  for (const { code } of pageAt('docs/guides/deploying.md').snippets) {
+  for (const { code, language } of pageAt('docs/guides/deploying.md').snippets) {
     const name = fileNameOf(code);
-    if (name !== undefined) writeFileSync(join(folder, name), code.replace("'cluster'", `'${mode}'`));
+    // The files in TypeScript are those of Next.js.
+    if (name === undefined || language !== 'js') continue;
+    writeFileSync(join(folder, name), code.replace("'cluster'", `'${mode}'`));
   }
   const pack = ['pack', '--ignore-scripts', '--silent', '--pack-destination', folder];
   const tarball = execFileSync('npm', pack, { cwd: ROOT, encoding: 'utf8' }).trim();
