@@ -1,7 +1,7 @@
 /**
  * A webhook inbox: stores each event once, and delivers the events of each customer in order, with retries.
  * Run it with `node examples/webhook-inbox.js [directory] [port] [url]`. Without a URL, it prints the events.
- * See docs/guides/consumer-group.md.
+ * See docs/guides/recipes.md#jobs-and-webhooks.
  */
 import { Buffer } from 'node:buffer';
 import { once } from 'node:events';

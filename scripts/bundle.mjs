@@ -1,5 +1,5 @@
 /**
- * Makes of the compiled modules the files that are published: `dist/bundle`, flat, as `docs/guides/bundling.md` lays
+ * Makes of the compiled modules the files that are published: `dist/bundle`, flat, as `docs/guides/deploying.md` lays
  * out a bundled program. A module costs a process half a millisecond, however small it is, and there are hundreds
  * (docs/internals/decisions/packaging.md). What package.json exports is bundled together, so that each class exists
  * once; a worker is a process of its own in that respect, and bundled by itself.

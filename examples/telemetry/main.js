@@ -1,6 +1,6 @@
 /**
  * A telemetry service: stores each reading of a device once, looks readings up, and adds up `celsius` for each minute.
- * Run it with `node examples/telemetry/main.js [directory] [port]`. See docs/guides/telemetry.md.
+ * Run it with `node examples/telemetry/main.js [directory] [port]`. See docs/guides/recipes.md#a-telemetry-service.
  */
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers';

@@ -20,7 +20,7 @@ export interface TaskStats {
   lastSuccessAt: number | undefined;
 }
 
-/** `docs/reference/diagnostics.md` says what each does. */
+/** `docs/guides/operating.md#background-tasks` says what each does. */
 type TaskName =
   | 'compaction'
   | 'housekeeping'

@@ -1,7 +1,7 @@
 /**
  * What a store tells while it works, on channels of `node:diagnostics_channel` and to those who listen to its events. A
  * message is made only where somebody hears it; without, telling costs two comparisons. See
- * `docs/reference/diagnostics.md`.
+ * `docs/guides/operating.md#diagnostics`.
  */
 import { channel } from 'node:diagnostics_channel';
 
@@ -13,7 +13,7 @@ export interface AppendMessage {
   readonly blockSequence: number;
 }
 
-/** Why a slot was flushed. `docs/reference/streams.md` explains each reason. Later releases may add more. */
+/** Why a slot was flushed. `docs/reference/api.md#flushes` explains each reason. Later releases may add more. */
 export type FlushReason = (typeof FLUSH_REASONS)[number];
 
 /** A ring stores the index. A new ring is zero, so a slot that no lane has sealed counts as recovered. */

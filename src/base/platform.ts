@@ -1,4 +1,4 @@
-/** What an operating system guarantees about files. See docs/reference/platforms.md. */
+/** What an operating system guarantees about files. See docs/guides/deploying.md#platforms. */
 import { constants } from 'node:fs';
 
 export interface Platform {

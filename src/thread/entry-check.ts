@@ -74,7 +74,8 @@ function neverThere(file: string, what: string, cause: unknown): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_WORKER_DIED',
     `${what}, because its file is missing. If the program is bundled, either mark millrace as external, or bundle ` +
-      `its workers too and call setWorkerFiles: see docs/guides/bundling.md (${String(cause).split('\n')[0]})`,
+      `its workers too and call setWorkerFiles: see docs/guides/deploying.md#bundling ` +
+      `(${String(cause).split('\n')[0]})`,
     { details: { file }, cause },
   );
 }

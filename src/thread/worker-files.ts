@@ -32,7 +32,7 @@ const NAMES = new Set(Object.keys(workerFiles));
 
 /**
  * Says where the worker entries lie, for a program that a bundler made one file of: there `import.meta.url` is that of
- * the bundle. Call it before `open`; what is left out stays as it is. See `docs/guides/bundling.md`.
+ * the bundle. Call it before `open`; what is left out stays as it is. See `docs/guides/deploying.md#bundling`.
  * `ERR_MILLRACE_INVALID_ARGUMENT`: a name that is none of a worker, or a place that is no file URL.
  */
 export function setWorkerFiles(files: Partial<WorkerFiles>): void {

@@ -1,4 +1,4 @@
-/** What a process of a shared store remembers (docs/reference/diskless.md), against changes by another. */
+/** What a process of a shared store remembers (docs/guides/shared-store.md), against changes by another. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';

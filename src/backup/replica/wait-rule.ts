@@ -1,6 +1,6 @@
 /**
  * The rule for edits that wait for a replica's target. It is pure, and `Admission` applies it.
- * `docs/reference/replica.md` describes its effects under "The first change".
+ * `docs/guides/backup.md#the-first-change` describes its effects.
  */
 
 /** Milliseconds that an edit waits for a target that does not answer: for the claim, and after a quiet interval. */

@@ -30,7 +30,8 @@ function contentOf(path: string): Buffer {
   } catch (error) {
     throw new MillraceError(
       'ERR_MILLRACE_READ_FAILED',
-      `${path}: not readable; a bundle needs the server's static files next to it, see docs/guides/bundling.md`,
+      `${path}: not readable; a bundle needs the server's static files next to it, ` +
+        'see docs/guides/deploying.md#bundling',
       { cause: error },
     );
   }

@@ -5,7 +5,7 @@ import type { ObjectStoreComponent } from '../../object/object-store.ts';
 import { type DurationInput, type PathInput, toMilliseconds } from '../../units/values.ts';
 import { toDirectory } from './directory-option.ts';
 
-/** A continuous backup. See `docs/reference/replica.md`. */
+/** A continuous backup. See `docs/guides/backup.md#replicas`. */
 export interface ReplicaOptions {
   /** A directory, or an object store such as `s3({ bucket, prefix })`, that nothing else uses. */
   readonly target: PathInput | ObjectStoreComponent;
