@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import * as fc from 'fast-check';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import type { ObjectEntry, ObjectStore } from '../object/object-store.ts';
+import type { ObjectStore } from '../object/object-store.ts';
+import { writeObject } from '../object/write-object.ts';
 import { strangeSegments } from './strange-segments.ts';
 import { nodeTest, type TestFunctions } from './test-functions.ts';
 
@@ -39,13 +40,7 @@ export async function putObject(store: ObjectStore, key: string, ...parts: Uint8
 }
 
 async function keysOf(store: ObjectStore, prefix?: string): Promise<string[]> {
-  return (await entriesOf(store, prefix)).map((entry) => entry.key);
-}
-
-async function entriesOf(store: ObjectStore, prefix?: string): Promise<ObjectEntry[]> {
-  const entries: ObjectEntry[] = [];
-  for await (const entry of store.list(prefix)) entries.push(entry);
-  return entries;
+  return Array.fromAsync(store.list(prefix), (entry) => entry.key);
 }
 
 const BAD_KEYS = ['', '/a', 'a/', 'a//b', '.', '..', '../a', 'a/../b', 'a/..', './a', 'A', 'a b', 'a\0', 'é', 'x.tmp'];
@@ -139,16 +134,7 @@ function writing(store: () => ObjectStore, { test }: TestFunctions): void {
 
   test('a key that exists is refused and keeps its object', async () => {
     await putObject(store(), 'once', patternBytes(100, 1));
-    await assert.rejects(async () => {
-      const writer = await store().create('once');
-      try {
-        await writer.write(patternBytes(100, 2));
-        await writer.commit();
-      } catch (error) {
-        await writer.abort();
-        throw error;
-      }
-    }, withCode('ERR_MILLRACE_OBJECT_EXISTS'));
+    await assert.rejects(writeObject(store(), 'once', [patternBytes(100, 2)]), withCode('ERR_MILLRACE_OBJECT_EXISTS'));
     assert.deepEqual(Buffer.from(await store().read('once', 0, 100)), Buffer.from(patternBytes(100, 1)));
   });
 
@@ -295,7 +281,7 @@ function listing(store: () => ObjectStore, { test }: TestFunctions): void {
   test('list gives every object in key order with its size', async () => {
     const keys = ['a-b', 'a.b', 'a/b', 'a/b-c/d', 'a0', 'b', 'b-/x', '0/1'];
     for (const [index, key] of keys.entries()) await putObject(store(), key, patternBytes(index + 1));
-    const entries = await entriesOf(store());
+    const entries = await Array.fromAsync(store().list());
     assert.deepEqual(
       entries.map((entry) => entry.key),
       [...keys].sort(),

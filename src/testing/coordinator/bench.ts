@@ -15,8 +15,10 @@ export interface OpenedCoordinator {
 /** A fresh, empty coordinator that takes its time from `clock`. */
 export type OpenCoordinator = (clock: ManualClock, times: CoordinatorTimes) => Promise<OpenedCoordinator>;
 
-/** What the tests work with. */
+/** What the tests work with. The clock and the coordinator stand for those of the running test, also after `reopen`. */
 export interface Bench {
+  /** Declares a test, after which the coordinator must pass `verify`. */
+  readonly test: (name: string, body: () => Promise<void>) => void;
   readonly clock: ManualClock;
   readonly coordinator: SharedCoordinator;
   readonly reopen: () => Promise<void>;

@@ -4,7 +4,6 @@ import type { CommitJob, Job, JobOutput, JobPlan } from '../../coordinator/job.t
 import { allRuns, commitRuns, makeStream, mergedOutput, reserveKey, sampleRun } from './samples.ts';
 import { BENCH_TIMES, type Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 const conflict = withCode('ERR_MILLRACE_CONFLICT');
 const lost = withCode('ERR_MILLRACE_LEASE_LOST');
@@ -39,29 +38,26 @@ function spans(runs: readonly FoundRun[]): number[][] {
   return runs.map(({ firstOffset, endOffset }) => [firstOffset, endOffset]);
 }
 
-export function jobs(bench: () => Bench, functions: TestFunctions): void {
-  const { test } = functions;
+export function jobs(bench: Bench): void {
+  const { test, coordinator, reopen } = bench;
   test('are paused for all until that is changed, whoever opens the store meanwhile', async () => {
-    const { coordinator, reopen } = bench();
     assert.equal(await coordinator.compactionPaused(), false);
     for (const paused of [true, true, false, false]) {
-      await bench().coordinator.setCompactionPaused(paused);
-      assert.equal(await bench().coordinator.compactionPaused(), paused);
+      await coordinator.setCompactionPaused(paused);
+      assert.equal(await coordinator.compactionPaused(), paused);
       await reopen();
-      assert.equal(await bench().coordinator.compactionPaused(), paused);
+      assert.equal(await coordinator.compactionPaused(), paused);
     }
-    assert.deepEqual(await bench().coordinator.verify(), []);
   });
 
-  claims(bench, functions);
-  swaps(bench, functions);
-  meanwhile(bench, functions);
-  coverage(bench, functions);
+  claims(bench);
+  swaps(bench);
+  meanwhile(bench);
+  coverage(bench);
 }
 
-function claims(bench: () => Bench, { test }: TestFunctions): void {
+function claims({ test, coordinator, clock, reopen }: Bench): void {
   test('a claim describes its inputs and their streams, and holds them', async () => {
-    const { coordinator, clock } = bench();
     const { one, two, keys } = await pairs(coordinator, 3);
     await coordinator.trim(two, 15);
     const job = await claim(coordinator, keys.slice(0, 2));
@@ -99,16 +95,14 @@ function claims(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('an object is an input of one live job at most, and a claim takes all or nothing', async () => {
-    const { coordinator, reopen } = bench();
     const { keys } = await pairs(coordinator, 3);
     await claim(coordinator, [keys[1]!]);
     await reopen();
-    assert.equal(await bench().coordinator.claimJob('other', planOf(keys), LEASE), undefined);
-    assert.ok((await bench().coordinator.claimJob('other', planOf([keys[0]!, keys[2]!]), LEASE)) !== undefined);
+    assert.equal(await coordinator.claimJob('other', planOf(keys), LEASE), undefined);
+    assert.ok((await coordinator.claimJob('other', planOf([keys[0]!, keys[2]!]), LEASE)) !== undefined);
   });
 
   test('only one of many claims at the same time gets the objects', async () => {
-    const { coordinator } = bench();
     const { keys } = await pairs(coordinator, 2);
     const workers = Array.from({ length: 10 }, (_, index) => coordinator.claimJob(`w${index}`, planOf(keys), LEASE));
     const won = (await Promise.all(workers)).filter((job) => job !== undefined);
@@ -116,7 +110,6 @@ function claims(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('what is not committed cannot be claimed', async () => {
-    const { coordinator } = bench();
     const { one, two, keys } = await pairs(coordinator, 2);
     const reserved = await reserveKey(coordinator);
     assert.equal(await coordinator.claimJob('w', planOf([keys[0]!, reserved]), LEASE), undefined);
@@ -131,7 +124,6 @@ function claims(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a released job frees its inputs, once', async () => {
-    const { coordinator } = bench();
     const { keys } = await pairs(coordinator, 1);
     const job = await claim(coordinator, keys);
     assert.equal(await coordinator.releaseJob(job.jobId, 'not the token'), false);
@@ -142,7 +134,6 @@ function claims(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a lease ends by the clock: then others may claim, and the old token is worth nothing', async () => {
-    const { coordinator, clock } = bench();
     const { keys } = await pairs(coordinator, 2);
     const job = await claim(coordinator, keys);
     clock.advance(LEASE - 1);
@@ -161,7 +152,6 @@ function claims(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('expired jobs are ended by the sweep', async () => {
-    const { coordinator, clock } = bench();
     const { keys } = await pairs(coordinator, 1);
     await claim(coordinator, keys);
     clock.advance(LEASE);
@@ -171,16 +161,15 @@ function claims(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function swaps(bench: () => Bench, { test }: TestFunctions): void {
+function swaps({ test, coordinator, clock, reopen }: Bench): void {
   test('a commit swaps inputs for outputs in one step, and offsets stay what they were', async () => {
-    const { coordinator, reopen } = bench();
     const { one, two, keys } = await pairs(coordinator, 4);
     const job = await claim(coordinator, keys.slice(1, 3));
     const output = mergedOutput(job, await reserveKey(coordinator));
     assert.deepEqual(await coordinator.commitJob(commitOf(job, [output])), { replayed: false });
     await reopen();
     for (const streamId of [one, two]) {
-      const runs = await allRuns(bench().coordinator, streamId);
+      const runs = await allRuns(coordinator, streamId);
       assert.deepEqual(spans(runs), [
         [0, 10],
         [10, 30],
@@ -190,36 +179,34 @@ function swaps(bench: () => Bench, { test }: TestFunctions): void {
         runs.map(({ objectKey }) => objectKey),
         [keys[0], output.key, keys[3]],
       );
-      const { records, userBytes, storedBytes } = await bench().coordinator.streamTotals(streamId);
+      const { records, userBytes, storedBytes } = await coordinator.streamTotals(streamId);
       assert.deepEqual([records, userBytes, storedBytes], [40, 400, 400]);
     }
-    assert.deepEqual(await bench().coordinator.classifyKeys([...keys, output.key]), [
+    assert.deepEqual(await coordinator.classifyKeys([...keys, output.key]), [
       'committed',
       'deleting',
       'deleting',
       'committed',
       'committed',
     ]);
-    const [, merged] = await bench().coordinator.listObjects({ state: 'committed', after: keys[0]! });
+    const [, merged] = await coordinator.listObjects({ state: 'committed', after: keys[0]! });
     assert.deepEqual([merged!.key, merged!.generation, merged!.jobId], [output.key, 1, undefined]);
   });
 
   test('a repeated commit of a job is answered and changes nothing', async () => {
-    const { coordinator, clock, reopen } = bench();
     const { keys } = await pairs(coordinator, 2);
     const job = await claim(coordinator, keys);
     const commit = commitOf(job, [mergedOutput(job, await reserveKey(coordinator))]);
     await coordinator.commitJob(commit);
     await reopen();
     clock.advance(LEASE * 5);
-    assert.deepEqual(await bench().coordinator.commitJob(commit), { replayed: true });
+    assert.deepEqual(await coordinator.commitJob(commit), { replayed: true });
     clock.advance(BENCH_TIMES.tombstoneRetention);
-    await bench().coordinator.expire();
-    await assert.rejects(bench().coordinator.commitJob(commit), lost);
+    await coordinator.expire();
+    await assert.rejects(coordinator.commitJob(commit), lost);
   });
 
   test('outputs may be several, and inputs not neighbours', async () => {
-    const { coordinator } = bench();
     const { one, keys } = await pairs(coordinator, 5);
     const job = await claim(coordinator, [keys[0]!, keys[2]!, keys[3]!]);
     const whole = mergedOutput(job, await reserveKey(coordinator));
@@ -237,7 +224,6 @@ function swaps(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a key compaction leaves offsets without records', async () => {
-    const { coordinator } = bench();
     const { one, keys } = await pairs(coordinator, 2);
     const job = await claim(coordinator, keys);
     const output = mergedOutput(job, await reserveKey(coordinator));
@@ -248,9 +234,8 @@ function swaps(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function meanwhile(bench: () => Bench, { test }: TestFunctions): void {
+function meanwhile({ test, coordinator }: Bench): void {
   test('runs trimmed between claim and commit become dead bytes of the output', async () => {
-    const { coordinator } = bench();
     const { one, two, keys } = await pairs(coordinator, 3);
     const job = await claim(coordinator, keys);
     await coordinator.trim(one, 15);
@@ -266,7 +251,6 @@ function meanwhile(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('when all of it died meanwhile, the output is deleting at once', async () => {
-    const { coordinator } = bench();
     const { one, two, keys } = await pairs(coordinator, 2);
     const job = await claim(coordinator, keys);
     const output = mergedOutput(job, await reserveKey(coordinator));
@@ -277,7 +261,6 @@ function meanwhile(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('runs truncated between claim and commit end where the truncation says', async () => {
-    const { coordinator } = bench();
     const { one, two, keys } = await pairs(coordinator, 3);
     const job = await claim(coordinator, keys);
     await coordinator.truncateStream({ streamId: one, nextOffset: 14, epoch: 1 });
@@ -293,7 +276,6 @@ function meanwhile(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('appends between claim and commit stay where they are', async () => {
-    const { coordinator } = bench();
     const { one, keys } = await pairs(coordinator, 2);
     const job = await claim(coordinator, keys);
     await commitRuns(coordinator, [sampleRun(one, 20, 10)]);
@@ -305,7 +287,6 @@ function meanwhile(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a rewrite may leave out what lies below the log start, also inside a run', async () => {
-    const { coordinator } = bench();
     const { one, keys } = await pairs(coordinator, 2);
     await coordinator.trim(one, 5);
     const job = await claim(coordinator, keys);
@@ -317,7 +298,7 @@ function meanwhile(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function coverage(bench: () => Bench, { test }: TestFunctions): void {
+function coverage({ test, coordinator, clock }: Bench): void {
   const faults: [string, (output: JobOutput) => Partial<CommitJob>][] = [
     ['leaves out a run', (output) => ({ outputs: [{ ...output, runs: output.runs.slice(1) }] })],
     ['leaves out a parent', (output) => ({ outputs: [changed(output, (run) => ({ parents: run.parents.slice(1) }))] })],
@@ -358,7 +339,6 @@ function coverage(bench: () => Bench, { test }: TestFunctions): void {
   ];
   for (const [what, fault] of faults) {
     test(`a commit that ${what} is a conflict and changes nothing`, async () => {
-      const { coordinator } = bench();
       const { one, keys } = await pairs(coordinator, 3);
       const job = await claim(coordinator, keys.slice(1));
       const output = mergedOutput(job, await reserveKey(coordinator));
@@ -374,7 +354,6 @@ function coverage(bench: () => Bench, { test }: TestFunctions): void {
   }
 
   test('an output must be reserved', async () => {
-    const { coordinator, clock } = bench();
     const { keys } = await pairs(coordinator, 1);
     const expired = await reserveKey(coordinator);
     clock.advance(BENCH_TIMES.reservationTtl);

@@ -2,7 +2,9 @@
  * A coordinator as one would write it without a thought for size, speed or disks: plain lists, sums computed when
  * asked. What the real ones answer to a random history has to be what this one answers.
  */
+import type { BatchAnswer, BatchPart, BatchRefusal } from '../../coordinator/batches.ts';
 import type {
+  BatchCommit,
   CommitRun,
   CoordinatorTimes,
   FlushedSlot,
@@ -320,4 +322,37 @@ function truncate(stream: ModelStream, { nextOffset, epoch }: Truncation): void 
   for (const run of stream.runs) run.endOffset = Math.min(run.endOffset, nextOffset);
   stream.nextOffset = nextOffset;
   stream.epoch = epoch;
+}
+
+/**
+ * What the model makes of a commit with batches. For a first commit without publishers, and far from the limit of
+ * references.
+ */
+export function commitBatchesTo(
+  model: CoordinatorModel,
+  commit: BatchCommit,
+): { offsets: readonly (number | undefined)[]; batches: readonly BatchAnswer[] } {
+  const ends = new Map([...model.streams.values()].map(({ streamId, nextOffset }) => [streamId, nextOffset]));
+  const endAfter = ({ streamId, run }: BatchPart): number =>
+    ends.get(streamId)! + (run === undefined ? 0 : commit.runs[run]!.nextOffset);
+  const faults: [BatchRefusal['reason'], (part: BatchPart) => boolean][] = [
+    ['deleted', ({ streamId }) => !ends.has(streamId)],
+    ['conflict', ({ streamId, expectedOffset }) => ![undefined, ends.get(streamId)].includes(expectedOffset)],
+    ['outOfRange', (part) => [...(part.offsets?.values() ?? [])].some((offset) => offset >= endAfter(part))],
+  ];
+  const applied: BatchPart[] = [];
+  const refused: BatchPart[] = [];
+  const batches = commit.batches.map((parts): BatchAnswer => {
+    const nextOffsets = parts.map(({ streamId }) => ends.get(streamId));
+    const fault = faults.find(([, isMet]) => parts.some(isMet));
+    (fault === undefined ? applied : refused).push(...parts);
+    if (fault !== undefined) return { nextOffsets, refusal: { reason: fault[0], part: parts.findIndex(fault[1]) } };
+    for (const part of parts) ends.set(part.streamId, endAfter(part));
+    return { nextOffsets };
+  });
+  const { offsets } = model.commit({ ...commit, relative: true }, new Set(refused.map(({ run }) => run)));
+  for (const { streamId, offsets: stored = [] } of applied) {
+    for (const [reference, offset] of stored) model.stream(streamId).consumers.set(reference, offset);
+  }
+  return { offsets, batches };
 }

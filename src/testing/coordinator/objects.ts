@@ -4,23 +4,21 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import { allRuns, commitRuns, makeStream, reserveKey, sampleCommit, sampleRun } from './samples.ts';
 import { BENCH_START, BENCH_TIMES, type Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 const conflict = withCode('ERR_MILLRACE_CONFLICT');
 
-export function objects(bench: () => Bench, functions: TestFunctions): void {
-  reservations(bench, functions);
-  commits(bench, functions);
-  relativeCommits(bench, functions);
-  lanes(bench, functions);
-  refusals(bench, functions);
+export function objects(bench: Bench): void {
+  reservations(bench);
+  commits(bench);
+  relativeCommits(bench);
+  lanes(bench);
+  refusals(bench);
 }
 
-function reservations(bench: () => Bench, { test }: TestFunctions): void {
+function reservations({ test, coordinator, clock, reopen }: Bench): void {
   test('keys are ascending, well formed, and never made twice, not even after reopening', async () => {
     const keys: string[] = [];
     for (let round = 0; round < 3; round += 1) {
-      const { coordinator, reopen } = bench();
       const reservations = await Promise.all([coordinator.reserveObjects(5), coordinator.reserveObjects(1)]);
       for (const reservation of reservations) {
         keys.push(...reservation.keys);
@@ -34,7 +32,6 @@ function reservations(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('after its deadline a reservation can no longer be committed, and its object is to be deleted', async () => {
-    const { coordinator, clock } = bench();
     const streamId = await makeStream(coordinator, 's');
     const key = await reserveKey(coordinator);
     clock.advance(BENCH_TIMES.reservationTtl);
@@ -46,7 +43,6 @@ function reservations(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('an aborted key is to be deleted and cannot be committed; a committed one cannot be aborted', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const key = await reserveKey(coordinator);
     assert.equal(await coordinator.abortObject(key), true);
@@ -59,7 +55,6 @@ function reservations(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a key that was never reserved cannot be committed', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const key = await reserveKey(coordinator);
     const run = sampleRun(streamId, 0, 1);
@@ -70,9 +65,8 @@ function reservations(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function commits(bench: () => Bench, { test }: TestFunctions): void {
+function commits({ test, coordinator, clock, reopen }: Bench): void {
   test('a commit makes its runs readable, and moves the watermarks', async () => {
-    const { coordinator, reopen } = bench();
     const one = await makeStream(coordinator, 'one');
     const two = await makeStream(coordinator, 'two');
     const key = await reserveKey(coordinator);
@@ -86,15 +80,14 @@ function commits(bench: () => Bench, { test }: TestFunctions): void {
       const expected = commit.runs
         .slice(0, 2)
         .map((run) => ({ ...run, objectKey: key, endOffset: run.nextOffset, trackingSnapshot: false }));
-      assert.deepEqual(await allRuns(bench().coordinator, one), expected);
-      const { firstOffset, nextOffset } = await bench().coordinator.findRuns(one, 0, { maxRuns: 1, maxBytes: 1 });
+      assert.deepEqual(await allRuns(coordinator, one), expected);
+      const { firstOffset, nextOffset } = await coordinator.findRuns(one, 0, { maxRuns: 1, maxBytes: 1 });
       assert.deepEqual({ firstOffset, nextOffset }, { firstOffset: 0, nextOffset: 7 });
       await reopen();
     }
   });
 
   test('a repeated commit returns the stored answer and changes nothing, whatever happened since', async () => {
-    const { coordinator, clock, reopen } = bench();
     const streamId = await makeStream(coordinator, 's');
     const key = await reserveKey(coordinator);
     const commit = sampleCommit(key, [sampleRun(streamId, 0, 3)], {
@@ -106,13 +99,12 @@ function commits(bench: () => Bench, { test }: TestFunctions): void {
     clock.advance(BENCH_TIMES.reservationTtl * 2);
     await coordinator.trim(streamId, 5);
     await reopen();
-    assert.deepEqual(await bench().coordinator.commitObject(commit), { runs, replayed: true });
-    const totals = await bench().coordinator.streamTotals(streamId);
+    assert.deepEqual(await coordinator.commitObject(commit), { runs, replayed: true });
+    const totals = await coordinator.streamTotals(streamId);
     assert.equal(totals.nextOffset, 5);
   });
 
   test('the same commit twice at the same time takes effect once', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 0, 3)], { relative: true });
     const answers = await Promise.all([coordinator.commitObject(commit), coordinator.commitObject(commit)]);
@@ -122,7 +114,6 @@ function commits(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a key that is committed with another content is a conflict', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 0, 3)]);
     await coordinator.commitObject(commit);
@@ -135,7 +126,6 @@ function commits(bench: () => Bench, { test }: TestFunctions): void {
     ['an overlap', 2],
   ] as const) {
     test(`${what} between the watermark and a run is a conflict that names both, and changes nothing`, async () => {
-      const { coordinator } = bench();
       const streamId = await makeStream(coordinator, 's');
       const other = await makeStream(coordinator, 'other');
       await commitRuns(coordinator, [sampleRun(streamId, 0, 3)]);
@@ -154,7 +144,6 @@ function commits(bench: () => Bench, { test }: TestFunctions): void {
   }
 
   test('a run of an epoch that the stream has left is a conflict', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 1, { epoch: 3 })]);
     const key = await reserveKey(coordinator);
@@ -167,9 +156,8 @@ function commits(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function relativeCommits(bench: () => Bench, { test }: TestFunctions): void {
+function relativeCommits({ test, coordinator, clock, reopen }: Bench): void {
   test('relative runs get the next offsets in the order of commits, and the answer is kept', async () => {
-    const { coordinator, clock, reopen } = bench();
     const streamId = await makeStream(coordinator, 's');
     const gone = await makeStream(coordinator, 'gone');
     const { keys } = await coordinator.reserveObjects(3);
@@ -183,7 +171,7 @@ function relativeCommits(bench: () => Bench, { test }: TestFunctions): void {
     await coordinator.commitObject(commits[0]!);
     await coordinator.commitObject(commits[1]!);
     const offsets = async (commit: ObjectCommit): Promise<(number | undefined)[]> => {
-      const answer = await bench().coordinator.commitObject(commit);
+      const answer = await coordinator.commitObject(commit);
       assert.equal(answer.replayed, true);
       return answer.runs.map(({ firstOffset }) => firstOffset);
     };
@@ -192,7 +180,7 @@ function relativeCommits(bench: () => Bench, { test }: TestFunctions): void {
     assert.deepEqual(await offsets(commits[2]!), [0, 0, 3]);
     assert.deepEqual(await offsets(commits[0]!), [undefined, 13, 14]);
     assert.deepEqual(await offsets(commits[1]!), [undefined, 24, 26]);
-    const runs = await allRuns(bench().coordinator, streamId);
+    const runs = await allRuns(coordinator, streamId);
     assert.deepEqual(
       runs.map(({ firstOffset }) => firstOffset),
       [0, 3, 13, 14, 24, 26],
@@ -200,27 +188,24 @@ function relativeCommits(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a relative run counts from 0', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 1, 1)], { relative: true });
     await assert.rejects(coordinator.commitObject(commit), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
   });
 }
 
-function lanes(bench: () => Bench, { test }: TestFunctions): void {
+function lanes({ test, coordinator, reopen }: Bench): void {
   test('a commit advances its lane in the same step, and survives reopening', async () => {
-    const { coordinator, reopen } = bench();
     const streamId = await makeStream(coordinator, 's');
     assert.deepEqual(await coordinator.flushedSlots(), []);
     const wal = { lane: 1, slotSequence: 5, blockSequence: 40 };
     await commitRuns(coordinator, [sampleRun(streamId, 0, 1)], { wal });
     await coordinator.advanceFlushed({ lane: 0, slotSequence: 9, blockSequence: 90 });
     await reopen();
-    assert.deepEqual(await bench().coordinator.flushedSlots(), [{ lane: 0, slotSequence: 9, blockSequence: 90 }, wal]);
+    assert.deepEqual(await coordinator.flushedSlots(), [{ lane: 0, slotSequence: 9, blockSequence: 90 }, wal]);
   });
 
   test('a lane never goes back', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await coordinator.advanceFlushed({ lane: 0, slotSequence: 5, blockSequence: 7 });
     await coordinator.advanceFlushed({ lane: 0, slotSequence: 5, blockSequence: 7 });
@@ -234,7 +219,7 @@ function lanes(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function refusals(bench: () => Bench, { test }: TestFunctions): void {
+function refusals({ test, coordinator }: Bench): void {
   const badRuns: [string, Partial<CommitRun>][] = [
     ['without bytes', { byteLength: 0 }],
     ['with more records than offsets', { records: 6 }],
@@ -248,7 +233,6 @@ function refusals(bench: () => Bench, { test }: TestFunctions): void {
   ];
   for (const [what, part] of badRuns) {
     test(`a run ${what} is refused`, async () => {
-      const { coordinator } = bench();
       const streamId = await makeStream(coordinator, 's');
       const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 0, 5, part)]);
       await assert.rejects(coordinator.commitObject(commit), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
@@ -256,7 +240,6 @@ function refusals(bench: () => Bench, { test }: TestFunctions): void {
   }
 
   test('runs that overlap, or leave their object, are refused', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 0, 5), sampleRun(streamId, 5, 5)]);
     const invalid = withCode('ERR_MILLRACE_INVALID_ARGUMENT');
@@ -269,7 +252,6 @@ function refusals(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a number of keys that is none is refused', async () => {
-    const { coordinator } = bench();
     for (const count of [0, -1, 1.5, NaN]) {
       await assert.rejects(coordinator.reserveObjects(count), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
     }

@@ -2,9 +2,8 @@
 import assert from 'node:assert/strict';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
 import type { CommitAnswer, Coordinator, PublisherClaim } from '../../coordinator/coordinator.ts';
-import { commitRuns, makeStream, reserveKey, sampleCommit, sampleRun } from './samples.ts';
+import { commitRuns, makeStream, offsetMap, reserveKey, sampleCommit, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 function claim(
   reference: string,
@@ -29,26 +28,21 @@ async function offsetsOf(coordinator: Coordinator, streamId: number): Promise<Re
   return (await coordinator.trackedOffsets(streamId)).offsets;
 }
 
-export function references(bench: () => Bench, { test }: TestFunctions): void {
+export function references({ test, coordinator, reopen }: Bench): void {
   test('one consumer more than a stream may have is refused, until one goes', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'read');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
     const names = Array.from({ length: REFERENCES_MAX }, (_, index) => `reader-${index}`);
     await coordinator.storeOffsets(streamId, new Map(names.map((name) => [name, 1])));
     const tooMany = { code: 'ERR_MILLRACE_TOO_MANY_REFERENCES' };
-    await assert.rejects(coordinator.storeOffsets(streamId, new Map([['one more', 1]])), tooMany);
-    const swap = new Map<string, number | undefined>([
-      ['one more', 1],
-      ['reader-7', undefined],
-    ]);
+    await assert.rejects(coordinator.storeOffsets(streamId, offsetMap({ 'one more': 1 })), tooMany);
+    const swap = offsetMap({ 'one more': 1, 'reader-7': undefined });
     await coordinator.storeOffsets(streamId, swap);
     const offsets = await offsetsOf(coordinator, streamId);
     assert.deepEqual([offsets.size, offsets.get('one more'), offsets.has('reader-7')], [REFERENCES_MAX, 1, false]);
   });
 
   test('the publisher whose latest record lies lowest is forgotten when there is one too many', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'written');
     const publishers = Array.from({ length: PUBLISHERS_MAX }, (_, index) => claim(`p${index}`, undefined, 1, index));
     const runs = [sampleRun(streamId, 0, PUBLISHERS_MAX, { publishers })];
@@ -63,61 +57,30 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
         { publishingId: 1, offset: 2 },
       ],
     );
-    assert.deepEqual(await coordinator.verify(), []);
   });
 
   test('the store id is one of 16 bytes that stays the same', async () => {
-    const { storeId } = bench().coordinator;
+    const { storeId } = coordinator;
     assert.equal(storeId.length, 16);
-    await bench().reopen();
-    assert.deepEqual([...bench().coordinator.storeId], [...storeId]);
+    await reopen();
+    assert.deepEqual([...coordinator.storeId], [...storeId]);
   });
 
   test('offsets of consumers are stored, replaced and forgotten, and survive a reopening', async () => {
-    const streamId = await makeStream(bench().coordinator, 'read');
-    await commitRuns(bench().coordinator, [sampleRun(streamId, 0, 10)]);
-    await bench().coordinator.storeOffsets(
-      streamId,
-      new Map([
-        ['a', 3],
-        ['ü', 9],
-        ['gone', 1],
-      ]),
-    );
-    await bench().coordinator.storeOffsets(
-      streamId,
-      new Map<string, number | undefined>([
-        ['a', 2],
-        ['gone', undefined],
-      ]),
-    );
-    await bench().reopen();
-    assert.deepEqual(
-      await offsetsOf(bench().coordinator, streamId),
-      new Map([
-        ['a', 2],
-        ['ü', 9],
-      ]),
-    );
-    assert.deepEqual(await bench().coordinator.verify(), []);
+    const streamId = await makeStream(coordinator, 'read');
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
+    await coordinator.storeOffsets(streamId, offsetMap({ a: 3, ü: 9, gone: 1 }));
+    await coordinator.storeOffsets(streamId, offsetMap({ a: 2, gone: undefined }));
+    await reopen();
+    assert.deepEqual(await offsetsOf(coordinator, streamId), offsetMap({ a: 2, ü: 9 }));
   });
 
   test('an offset that holds no record yet is refused, and none of its call is stored', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'read');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
-    await assert.rejects(
-      coordinator.storeOffsets(
-        streamId,
-        new Map([
-          ['a', 1],
-          ['b', 10],
-        ]),
-      ),
-      {
-        code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
-      },
-    );
+    await assert.rejects(coordinator.storeOffsets(streamId, offsetMap({ a: 1, b: 10 })), {
+      code: 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
+    });
     for (const reference of ['', 'x'.repeat(256), 'a\0b', '\ud800']) {
       await assert.rejects(coordinator.storeOffsets(streamId, new Map([[reference, 1]])), {
         code: 'ERR_MILLRACE_INVALID_REFERENCE',
@@ -127,40 +90,20 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('consumers below the log start are not listed', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'read');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
-    await coordinator.storeOffsets(
-      streamId,
-      new Map([
-        ['slow', 3],
-        ['fast', 8],
-      ]),
-    );
+    await coordinator.storeOffsets(streamId, offsetMap({ slow: 3, fast: 8 }));
     await coordinator.trim(streamId, 5);
-    const offsets = new Map([['fast', 8]]);
+    const offsets = offsetMap({ fast: 8 });
     assert.deepEqual(await coordinator.trackedOffsets(streamId), { offsets, firstOffset: 5, nextOffset: 10 });
-    await coordinator.storeOffsets(
-      streamId,
-      new Map([
-        ['slow', 4],
-        ['third', 5],
-      ]),
-    );
-    assert.deepEqual(
-      await offsetsOf(coordinator, streamId),
-      new Map([
-        ['fast', 8],
-        ['third', 5],
-      ]),
-    );
+    await coordinator.storeOffsets(streamId, offsetMap({ slow: 4, third: 5 }));
+    assert.deepEqual(await offsetsOf(coordinator, streamId), offsetMap({ fast: 8, third: 5 }));
   });
 
   test('what is kept of consumers below the log start, if anything, is what they stored', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'read');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
-    const stored = new Map(Object.entries({ slow: 1, done: 4, fast: 8 }));
+    const stored = offsetMap({ slow: 1, done: 4, fast: 8 });
     await coordinator.storeOffsets(streamId, stored);
     await coordinator.trim(streamId, 5);
     await coordinator.storeOffsets(streamId, stored);
@@ -170,58 +113,52 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a stream takes its consumers and publishers with it', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'read');
     await publish(coordinator, streamId, claim('p', undefined, 4, 9));
-    await coordinator.storeOffsets(streamId, new Map([['a', 3]]));
+    await coordinator.storeOffsets(streamId, offsetMap({ a: 3 }));
     await coordinator.deleteStream(streamId);
     const missing = { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' };
     await assert.rejects(coordinator.trackedOffsets(streamId), missing);
     await assert.rejects(coordinator.publisherMark(streamId, 'p'), missing);
-    await assert.rejects(coordinator.storeOffsets(streamId, new Map([['a', 3]])), missing);
-    assert.deepEqual(await coordinator.verify(), []);
+    await assert.rejects(coordinator.storeOffsets(streamId, offsetMap({ a: 3 })), missing);
   });
 
   test('a publisher moves with the run that holds its records', async () => {
-    const streamId = await makeStream(bench().coordinator, 'written');
-    assert.equal(await bench().coordinator.publisherMark(streamId, 'p'), undefined);
-    await publish(bench().coordinator, streamId, claim('p', undefined, 0, 4), claim('q', undefined, 7, 9));
-    await publish(bench().coordinator, streamId, claim('p', 0, 30, 2));
-    await bench().reopen();
-    assert.deepEqual(await bench().coordinator.publisherMark(streamId, 'p'), { publishingId: 30, offset: 12 });
-    assert.deepEqual(await bench().coordinator.publisherMark(streamId, 'q'), { publishingId: 7, offset: 9 });
-    assert.deepEqual(await bench().coordinator.verify(), []);
+    const streamId = await makeStream(coordinator, 'written');
+    assert.equal(await coordinator.publisherMark(streamId, 'p'), undefined);
+    await publish(coordinator, streamId, claim('p', undefined, 0, 4), claim('q', undefined, 7, 9));
+    await publish(coordinator, streamId, claim('p', 0, 30, 2));
+    await reopen();
+    assert.deepEqual(await coordinator.publisherMark(streamId, 'p'), { publishingId: 30, offset: 12 });
+    assert.deepEqual(await coordinator.publisherMark(streamId, 'q'), { publishingId: 7, offset: 9 });
   });
 
   test('a run is refused alone when a publisher of its has moved on, also when it is committed again', async () => {
-    const streamId = await makeStream(bench().coordinator, 'written');
-    const other = await makeStream(bench().coordinator, 'other');
-    await publish(bench().coordinator, streamId, claim('p', undefined, 5, 9));
+    const streamId = await makeStream(coordinator, 'written');
+    const other = await makeStream(coordinator, 'other');
+    await publish(coordinator, streamId, claim('p', undefined, 5, 9));
     const publishers = [claim('fresh', undefined, 1, 0), claim('p', undefined, 6, 9)];
     const runs = [sampleRun(streamId, 0, 10, { publishers }), sampleRun(other, 0, 10)];
-    const commit = sampleCommit(await reserveKey(bench().coordinator), runs, { relative: true });
-    const answer = await bench().coordinator.commitObject(commit);
+    const commit = sampleCommit(await reserveKey(coordinator), runs, { relative: true });
+    const answer = await coordinator.commitObject(commit);
     assert.deepEqual(answer.runs, [
       { streamId, firstOffset: undefined, refused: true },
       { streamId: other, firstOffset: 0 },
     ]);
-    await bench().reopen();
-    assert.deepEqual(await bench().coordinator.commitObject(commit), { runs: answer.runs, replayed: true });
-    assert.equal((await bench().coordinator.streamTotals(streamId)).nextOffset, 10);
-    assert.equal(await bench().coordinator.publisherMark(streamId, 'fresh'), undefined);
-    assert.deepEqual(await bench().coordinator.publisherMark(streamId, 'p'), { publishingId: 5, offset: 9 });
-    assert.deepEqual(await bench().coordinator.verify(), []);
+    await reopen();
+    assert.deepEqual(await coordinator.commitObject(commit), { runs: answer.runs, replayed: true });
+    assert.equal((await coordinator.streamTotals(streamId)).nextOffset, 10);
+    assert.equal(await coordinator.publisherMark(streamId, 'fresh'), undefined);
+    assert.deepEqual(await coordinator.publisherMark(streamId, 'p'), { publishingId: 5, offset: 9 });
   });
 
   test('an object of which every run is refused is deleted', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'written');
     const key = await reserveKey(coordinator);
     const runs = [sampleRun(streamId, 0, 10, { publishers: [claim('p', 3, 6, 9)] })];
     const { runs: answers } = await coordinator.commitObject(sampleCommit(key, runs, { relative: true }));
     assert.equal(answers[0]?.refused, true);
     assert.deepEqual(await coordinator.classifyKeys([key]), ['deleting']);
-    assert.deepEqual(await coordinator.verify(), []);
   });
 
   for (const [who, previousId] of [
@@ -229,7 +166,6 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
     ['ahead of', 6],
   ] as const) {
     test(`a claim from ${who} where its publisher is says that somebody else has published`, async () => {
-      const { coordinator } = bench();
       const streamId = await makeStream(coordinator, 'written');
       await publish(coordinator, streamId, claim('p', undefined, 5, 9));
       const { runs } = await publish(coordinator, streamId, claim('p', previousId, 7, 0));
@@ -240,7 +176,6 @@ export function references(bench: () => Bench, { test }: TestFunctions): void {
   }
 
   test('claims that cannot be are refused before anything changes', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'written');
     const invalid = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
     await assert.rejects(publish(coordinator, streamId, claim('p', undefined, 5, 10)), invalid);

@@ -5,7 +5,6 @@ import type { StreamConfig } from '../../record/stream-config.ts';
 import { commitRuns, makeStream, PLAIN, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 const JUDGED: TrimBasis = { epoch: 0, config: { ...PLAIN, retention: { maxAge: 5000, maxBytes: 100 } } };
 
@@ -32,10 +31,9 @@ async function judged(coordinator: Coordinator, name: string): Promise<number> {
   return streamId;
 }
 
-export function retention(bench: () => Bench, { test }: TestFunctions): void {
+export function retention({ test, coordinator }: Bench): void {
   for (const [what, change] of Object.entries(CHANGES)) {
     test(`a trim that was judged before ${what} is refused, and one beside it is not`, async () => {
-      const { coordinator } = bench();
       const changed = await judged(coordinator, 'changed');
       const other = await judged(coordinator, 'other');
       await change(coordinator, changed);
@@ -49,7 +47,6 @@ export function retention(bench: () => Bench, { test }: TestFunctions): void {
   }
 
   test('a trim that was judged before a deletion spares a new stream of that name', async () => {
-    const { coordinator } = bench();
     const deleted = await judged(coordinator, 's');
     await coordinator.deleteStream(deleted);
     const successor = await judged(coordinator, 's');
@@ -58,7 +55,6 @@ export function retention(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('appends, trims and new metadata leave the judgement valid', async () => {
-    const { coordinator } = bench();
     const streamId = await judged(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 20, 10)]);
     await coordinator.trim(streamId, 5);

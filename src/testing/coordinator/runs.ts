@@ -3,7 +3,6 @@ import type { Coordinator, FoundRuns } from '../../coordinator/coordinator.ts';
 import { allRuns, commitRuns, EVERYTHING, makeStream, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 /** Ten runs of ten records, [0, 100). */
 async function hundred(coordinator: Coordinator): Promise<number> {
@@ -16,15 +15,14 @@ function starts({ runs }: FoundRuns): number[] {
   return runs.map(({ firstOffset }) => firstOffset);
 }
 
-export function runs(bench: () => Bench, functions: TestFunctions): void {
-  finding(bench, functions);
-  trimming(bench, functions);
-  totals(bench, functions);
+export function runs(bench: Bench): void {
+  finding(bench);
+  trimming(bench);
+  totals(bench);
 }
 
-function finding(bench: () => Bench, { test }: TestFunctions): void {
+function finding({ test, coordinator }: Bench): void {
   test('every offset finds the run that covers it, and the ones behind', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     for (let offset = 0; offset < 100; offset += 1) {
       const found = await coordinator.findRuns(streamId, offset, { maxRuns: 2, maxBytes: Infinity });
@@ -34,7 +32,6 @@ function finding(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('at and above the high watermark there are no runs', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     for (const offset of [100, 101, 1e15]) {
       assert.deepEqual(await coordinator.findRuns(streamId, offset, EVERYTHING), {
@@ -47,7 +44,6 @@ function finding(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('runs come up to the bytes that are asked for, and one at least', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     const find = async (maxBytes: number): Promise<number> =>
       (await coordinator.findRuns(streamId, 15, { maxRuns: 5, maxBytes })).runs.length;
@@ -58,7 +54,6 @@ function finding(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a run that covers no offset is not found by offset', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 0, { trackingBytes: 50 })]);
     await commitRuns(coordinator, [sampleRun(streamId, 0, 5)]);
@@ -68,7 +63,6 @@ function finding(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a timestamp finds the first run that may hold it or a later one, also where time went back', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     const spans = [
       [100, 200],
@@ -96,28 +90,25 @@ function finding(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function trimming(bench: () => Bench, { test }: TestFunctions): void {
+function trimming({ test, coordinator, reopen }: Bench): void {
   test('a trim moves the log start to any offset, and only whole runs below it die', async () => {
-    const { coordinator, reopen } = bench();
     const streamId = await hundred(coordinator);
     assert.deepEqual(await coordinator.trim(streamId, 25), { firstOffset: 25, runs: 2, bytes: 200 });
     assert.deepEqual(await coordinator.trim(streamId, 7), { firstOffset: 25, runs: 0, bytes: 0 });
     assert.deepEqual(await coordinator.trim(streamId, 30), { firstOffset: 30, runs: 1, bytes: 100 });
     await reopen();
-    const found = await bench().coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
+    const found = await coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
     assert.equal(found.firstOffset, 30);
     assert.deepEqual(starts(found), [30]);
   });
 
   test('below the log start, reading begins at the log start', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     await coordinator.trim(streamId, 55);
     assert.deepEqual(starts(await coordinator.findRuns(streamId, 3, { maxRuns: 1, maxBytes: 1 })), [50]);
   });
 
   test('a trim at the high watermark leaves nothing, and appending goes on from there', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     assert.equal((await coordinator.trim(streamId, 100)).runs, 10);
     assert.deepEqual(await allRuns(coordinator, streamId), []);
@@ -127,7 +118,6 @@ function trimming(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a trim beyond the high watermark is refused', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     await assert.rejects(coordinator.trim(streamId, 101), withCode('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
     await assert.rejects(coordinator.trim(streamId, -1), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
@@ -135,7 +125,6 @@ function trimming(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('an object dies with its last run, whichever stream that was of', async () => {
-    const { coordinator } = bench();
     const one = await makeStream(coordinator, 'one');
     const two = await makeStream(coordinator, 'two');
     const key = await commitRuns(coordinator, [sampleRun(one, 0, 5), sampleRun(two, 0, 5, { byteLength: 70 })]);
@@ -152,9 +141,8 @@ function trimming(bench: () => Bench, { test }: TestFunctions): void {
   });
 }
 
-function totals(bench: () => Bench, { test }: TestFunctions): void {
+function totals({ test, coordinator }: Bench): void {
   test('totals are exact, also when the log start lies inside a dense run', async () => {
-    const { coordinator } = bench();
     const streamId = await hundred(coordinator);
     await coordinator.trim(streamId, 25);
     assert.deepEqual(await coordinator.streamTotals(streamId), {
@@ -174,7 +162,6 @@ function totals(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a sparse run counts its records, and whole when it is cut', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10, { records: 4 })]);
     await commitRuns(coordinator, [sampleRun(streamId, 10, 10)]);
@@ -186,7 +173,6 @@ function totals(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a stream without records has no timestamps', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 0, { trackingBytes: 9 })]);
     const { firstTimestamp, lastTimestamp, trackingBytes, segments } = await coordinator.streamTotals(streamId);
@@ -194,7 +180,6 @@ function totals(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('runs of one stream in one object are one segment', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 5), sampleRun(streamId, 5, 5)]);
     const { runs: count, segments } = await coordinator.streamTotals(streamId);

@@ -44,20 +44,29 @@ export function sampleRun(
 }
 
 /** Lays the runs out one after the other, behind a header of 64 bytes. */
-export function sampleCommit(key: string, runs: readonly CommitRun[], more: Partial<ObjectCommit> = {}): ObjectCommit {
+function layOut<Run extends CommitRun>(runs: readonly Run[]): { bytes: number; checksum: string; runs: Run[] } {
   let position = 64;
   const placed = runs.map((run) => {
     const byteOffset = position;
     position += run.byteLength;
     return { ...run, byteOffset };
   });
-  return { key, bytes: position + 32, checksum: sampleChecksum(placed), runs: placed, ...more };
+  return { bytes: position + 32, checksum: sampleChecksum(placed), runs: placed };
+}
+
+export function sampleCommit(key: string, runs: readonly CommitRun[], more: Partial<ObjectCommit> = {}): ObjectCommit {
+  return { key, ...layOut(runs), ...more };
 }
 
 /** As `sampleCommit`, of relative runs with batches. */
 export function sampleBatches(key: string, runs: readonly CommitRun[], batches: BatchCommit['batches']): BatchCommit {
   if (runs.length === 0) return { key, bytes: 0, checksum: '0'.repeat(16), runs, batches };
   return { ...sampleCommit(key, runs), checksum: sampleChecksum([runs, batches]), batches };
+}
+
+/** The offsets of consumers, by reference. */
+export function offsetMap<Offset extends number | undefined>(offsets: Record<string, Offset>): Map<string, Offset> {
+  return new Map(Object.entries(offsets));
 }
 
 export async function reserveKey(coordinator: Coordinator): Promise<string> {
@@ -115,14 +124,8 @@ export function mergedOutput(job: Job, key: string, place?: (run: FoundRun) => n
       merged.push({ ...facts, ...cut(run), parents });
     }
   }
-  let position = 64;
-  const placed = merged.map((run) => {
-    const byteOffset = position;
-    position += run.byteLength;
-    return { ...run, byteOffset };
-  });
   const generation = Math.max(...job.inputs.map((input) => input.generation)) + 1;
-  return { key, bytes: position + 32, checksum: sampleChecksum(placed), generation, runs: placed };
+  return { key, generation, ...layOut(merged) };
 }
 
 /** What a rewrite copies of a run: nothing beyond its end. */
@@ -134,25 +137,15 @@ function cut(run: FoundRun): { nextOffset: number; records: number } {
 
 function joined(before: JobRun, run: FoundRun, parents: JobRun['parents']): JobRun {
   const { nextOffset, records } = cut(run);
-  const none = records === 0;
+  const dated = before.records === 0 ? [run] : records === 0 ? [before] : [before, run];
   return {
     ...before,
     nextOffset,
     records: before.records + records,
     userBytes: before.userBytes + run.userBytes,
     trackingBytes: before.trackingBytes + run.trackingBytes,
-    firstTimestamp:
-      before.records === 0
-        ? run.firstTimestamp
-        : none
-          ? before.firstTimestamp
-          : Math.min(before.firstTimestamp, run.firstTimestamp),
-    lastTimestamp:
-      before.records === 0
-        ? run.lastTimestamp
-        : none
-          ? before.lastTimestamp
-          : Math.max(before.lastTimestamp, run.lastTimestamp),
+    firstTimestamp: Math.min(...dated.map(({ firstTimestamp }) => firstTimestamp)),
+    lastTimestamp: Math.max(...dated.map(({ lastTimestamp }) => lastTimestamp)),
     epoch: Math.max(before.epoch, run.epoch),
     byteLength: before.byteLength + run.byteLength,
     chunks: before.chunks + run.chunks,

@@ -5,8 +5,9 @@ import type { StreamConfig } from '../../record/stream-config.ts';
 import { allRuns, commitRuns, makeStream, PLAIN, reserveKey, sampleCommit, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
+/** What a database's JSON type would reorder, round or refuse. */
+const AWKWARD = String.raw`{"zz":"\u0000 \ud800 😀 \\u0000 ' $1","a":[1e+21,5e-324,{}],"__proto__":{"\u0000":1}}`;
 const FULL: StreamConfig = {
   compression: 'none',
   retention: { maxBytes: 5, maxAge: 6 },
@@ -14,13 +15,12 @@ const FULL: StreamConfig = {
   deletionDeadline: 7,
 };
 
-export function streams(bench: () => Bench, { test }: TestFunctions): void {
+export function streams({ test, coordinator, reopen }: Bench): void {
   test('the coordinator has every method that a store asks for', async () => {
-    assert.deepEqual(missingMethods(bench().coordinator), []);
+    assert.deepEqual(missingMethods(coordinator), []);
   });
 
   test('a listing has only the streams that pass its filter', async () => {
-    const { coordinator } = bench();
     const streamIds = [await makeStream(coordinator, 'b2'), await makeStream(coordinator, 'a', FULL)];
     await makeStream(coordinator, 'b1');
     const names = async (filter: StreamFilter) => (await coordinator.streams(filter)).map(({ name }) => name).join();
@@ -29,7 +29,6 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a stream is created once, and found by its name afterwards', async () => {
-    const { coordinator } = bench();
     const { stream, created } = await coordinator.createStream('orders', FULL);
     assert.equal(created, true);
     assert.deepEqual(stream, { streamId: stream.streamId, name: 'orders', config: FULL });
@@ -39,20 +38,17 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('creating an existing stream returns it with its own config', async () => {
-    const { coordinator } = bench();
     const { stream } = await coordinator.createStream('orders', FULL);
     assert.deepEqual(await coordinator.createStream('orders', PLAIN), { stream, created: false });
   });
 
   test('creations of one name at the same time make one stream', async () => {
-    const { coordinator } = bench();
     const answers = await Promise.all(Array.from({ length: 20 }, () => coordinator.createStream('orders', PLAIN)));
     assert.equal(answers.filter(({ created }) => created).length, 1);
     assert.equal(new Set(answers.map(({ stream }) => stream.streamId)).size, 1);
   });
 
   test('a config is replaced as a whole', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'orders', FULL);
     const configured = await coordinator.configureStream(streamId, () => PLAIN);
     assert.deepEqual(configured, { streamId, name: 'orders', config: PLAIN });
@@ -60,7 +56,6 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('changes of a config at the same time keep each other', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'orders', PLAIN);
     await Promise.all([
       coordinator.configureStream(streamId, (config) => ({ ...config, compression: 'none' })),
@@ -72,7 +67,6 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a change of a config that throws changes nothing', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 'orders', FULL);
     const change = (): never => {
       throw new Error('not so');
@@ -82,7 +76,6 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('streams are listed by ascending id, and survive reopening', async () => {
-    const { coordinator, reopen } = bench();
     const ids: number[] = [];
     for (const name of ['c', 'a', 'ü/b', 'x'.repeat(255)]) ids.push(await makeStream(coordinator, name, FULL));
     const before = await coordinator.streams();
@@ -91,11 +84,10 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
       [...ids].sort((left, right) => left - right),
     );
     await reopen();
-    assert.deepEqual(await bench().coordinator.streams(), before);
+    assert.deepEqual(await coordinator.streams(), before);
   });
 
   test('a deleted stream is gone with its runs, and its id is never used again', async () => {
-    const { coordinator, reopen } = bench();
     const streamId = await makeStream(coordinator, 'orders');
     const key = await commitRuns(coordinator, [sampleRun(streamId, 0, 5)]);
     assert.equal(await coordinator.deleteStream(streamId), true);
@@ -103,13 +95,12 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
     assert.equal(await coordinator.findStream('orders'), undefined);
     assert.deepEqual(await coordinator.classifyKeys([key]), ['deleting']);
     await reopen();
-    const again = await makeStream(bench().coordinator, 'orders');
+    const again = await makeStream(coordinator, 'orders');
     assert.ok(again > streamId);
-    assert.deepEqual(await allRuns(bench().coordinator, again), []);
+    assert.deepEqual(await allRuns(coordinator, again), []);
   });
 
   test('a run of a stream that was deleted meanwhile becomes dead bytes', async () => {
-    const { coordinator } = bench();
     const gone = await makeStream(coordinator, 'gone');
     const here = await makeStream(coordinator, 'here');
     await coordinator.deleteStream(gone);
@@ -127,7 +118,6 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('an object of deleted streams alone is deleting at once, and its commit still answers a replay', async () => {
-    const { coordinator } = bench();
     const gone = await makeStream(coordinator, 'gone');
     await coordinator.deleteStream(gone);
     const key = await reserveKey(coordinator);
@@ -138,7 +128,6 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('questions about a stream that does not exist are refused', async () => {
-    const { coordinator } = bench();
     const notFound = withCode('ERR_MILLRACE_STREAM_NOT_FOUND');
     await assert.rejects(
       coordinator.configureStream(99, () => PLAIN),
@@ -157,12 +146,11 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
 
   for (const name of ['', 'x'.repeat(256), 'é'.repeat(128), '\ud800']) {
     test(`a name of ${name.length} characters that cannot be stored exactly is refused`, async () => {
-      await assert.rejects(bench().coordinator.createStream(name, PLAIN), withCode('ERR_MILLRACE_INVALID_STREAM_NAME'));
+      await assert.rejects(coordinator.createStream(name, PLAIN), withCode('ERR_MILLRACE_INVALID_STREAM_NAME'));
     });
   }
 
   test('a config that cannot be stored is refused', async () => {
-    const { coordinator } = bench();
     const bad: Partial<Record<keyof StreamConfig, unknown>>[] = [
       { compression: 'zip' },
       { cleanup: 'burn' },
@@ -175,5 +163,42 @@ export function streams(bench: () => Bench, { test }: TestFunctions): void {
       await assert.rejects(coordinator.createStream('bad', config), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
     }
     assert.deepEqual(await coordinator.streams(), []);
+  });
+}
+
+export function metadata({ test, coordinator, reopen }: Bench): void {
+  const stored = async (): Promise<string | undefined> =>
+    JSON.stringify((await coordinator.findStream('orders'))?.config.metadata);
+
+  test('keyCompaction is kept until it is cleared, and reaches jobs', async () => {
+    const keyCompaction = { minLag: 5, maxLag: Number.MAX_SAFE_INTEGER, tombstoneRetention: 0 };
+    const streamId = await makeStream(coordinator, 'orders', { keyCompaction });
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
+    await reopen();
+    const stream = { streamId, name: 'orders', config: { ...PLAIN, keyCompaction } };
+    assert.deepEqual(await coordinator.streams({ configured: true }), [stream]);
+    const inputKeys = (await coordinator.listObjects({ state: 'committed' })).map(({ key }) => key);
+    const job = await coordinator.claimJob('worker', { kind: 'rewrite', inputKeys, hints: {} }, 1_000);
+    assert.deepEqual(job?.streams[0]?.stream.config, stream.config);
+    await coordinator.configureStream(streamId, () => PLAIN);
+    await reopen();
+    assert.deepEqual((await coordinator.findStream('orders'))?.config, PLAIN);
+  });
+
+  test('metadata is kept exactly until it is replaced or cleared', async () => {
+    const metadata = JSON.parse(AWKWARD) as Record<string, unknown>;
+    const streamId = await makeStream(coordinator, 'orders', { metadata });
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
+    await coordinator.configureStream(streamId, (config) => ({ ...config, compression: 'none' }));
+    await reopen();
+    assert.equal(await stored(), AWKWARD);
+    const config = { ...PLAIN, compression: 'none', metadata };
+    assert.deepEqual(await coordinator.streams(), [{ streamId, name: 'orders', config }]);
+    await coordinator.configureStream(streamId, () => ({ ...PLAIN, metadata: { owner: 'billing' } }));
+    await reopen();
+    assert.equal(await stored(), '{"owner":"billing"}');
+    await coordinator.configureStream(streamId, () => PLAIN);
+    await reopen();
+    assert.deepEqual(await coordinator.findStream('orders'), { streamId, name: 'orders', config: PLAIN });
   });
 }

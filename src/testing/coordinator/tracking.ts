@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { allRuns, commitRuns, EVERYTHING, makeStream, mergedOutput, reserveKey, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 /** Runs of ten records; `marks` says which carry a snapshot (s), a delta (d), or no tracking at all (-). */
 async function tracked(coordinator: Coordinator, marks: string): Promise<number> {
@@ -21,7 +20,7 @@ async function trackingStarts(coordinator: Coordinator, streamId: number): Promi
   return (await coordinator.findTrackingRuns(streamId)).map(({ firstOffset }) => firstOffset);
 }
 
-export function tracking(bench: () => Bench, { test }: TestFunctions): void {
+export function tracking({ test, coordinator, reopen }: Bench): void {
   for (const [marks, expected] of [
     ['---', []],
     ['-d-d-', [10, 30]],
@@ -30,30 +29,27 @@ export function tracking(bench: () => Bench, { test }: TestFunctions): void {
     ['dds', [20]],
   ] as const) {
     test(`of runs ${marks}, those from the newest snapshot on hold the tracking state`, async () => {
-      const { coordinator } = bench();
       const streamId = await tracked(coordinator, marks);
       assert.deepEqual(await trackingStarts(coordinator, streamId), expected);
     });
   }
 
   test('trimmed runs stay for their tracking, uncounted and unreadable, until a newer snapshot', async () => {
-    const { coordinator, reopen } = bench();
     const streamId = await tracked(coordinator, '-sd-');
     assert.deepEqual(await coordinator.trim(streamId, 40), { firstOffset: 40, runs: 1, bytes: 100 });
     await reopen();
-    const after = bench().coordinator;
-    const { records, userBytes, trackingBytes, storedBytes, heldBytes, runs } = await after.streamTotals(streamId);
+    const { records, userBytes, trackingBytes, storedBytes, heldBytes, runs } =
+      await coordinator.streamTotals(streamId);
     assert.deepEqual([records, userBytes, trackingBytes, storedBytes, heldBytes, runs], [0, 0, 0, 0, 300, 0]);
-    assert.deepEqual(await allRuns(after, streamId), []);
-    assert.deepEqual(await trackingStarts(after, streamId), [10, 20]);
-    await commitRuns(after, [sampleRun(streamId, 40, 10, { trackingBytes: 20, trackingSnapshot: true })]);
-    assert.equal((await after.streamTotals(streamId)).heldBytes, 0);
-    assert.equal((await after.stats()).objects.deleting, 4);
-    assert.deepEqual(await trackingStarts(after, streamId), [40]);
+    assert.deepEqual(await allRuns(coordinator, streamId), []);
+    assert.deepEqual(await trackingStarts(coordinator, streamId), [10, 20]);
+    await commitRuns(coordinator, [sampleRun(streamId, 40, 10, { trackingBytes: 20, trackingSnapshot: true })]);
+    assert.equal((await coordinator.streamTotals(streamId)).heldBytes, 0);
+    assert.equal((await coordinator.stats()).objects.deleting, 4);
+    assert.deepEqual(await trackingStarts(coordinator, streamId), [40]);
   });
 
   test('a run without offsets at the log start is counted, and held once the log start passes', async () => {
-    const { coordinator } = bench();
     const streamId = await makeStream(coordinator, 's');
     await commitRuns(coordinator, [sampleRun(streamId, 0, 0, { trackingBytes: 30, trackingSnapshot: true })]);
     await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
@@ -65,7 +61,6 @@ export function tracking(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a job may drop held runs once its output holds the tracking', async () => {
-    const { coordinator } = bench();
     const streamId = await tracked(coordinator, 'sd--');
     await coordinator.trim(streamId, 20);
     assert.equal((await coordinator.streamTotals(streamId)).heldBytes, 200);

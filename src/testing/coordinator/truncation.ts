@@ -3,7 +3,6 @@ import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { allRuns, commitRuns, makeStream, reserveKey, sampleCommit, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
-import type { TestFunctions } from '../test-functions.ts';
 
 /** Three runs of ten records at epoch 1. */
 async function thirty(coordinator: Coordinator): Promise<number> {
@@ -18,9 +17,8 @@ async function shape(coordinator: Coordinator, streamId: number): Promise<number
   return runs.map(({ firstOffset, endOffset, nextOffset }) => [firstOffset, endOffset, nextOffset]);
 }
 
-export function truncation(bench: () => Bench, { test }: TestFunctions): void {
+export function truncation({ test, coordinator, reopen }: Bench): void {
   test('runs above die, a run across ends there, and appending goes on at the cut', async () => {
-    const { coordinator, reopen } = bench();
     const streamId = await thirty(coordinator);
     await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
     assert.deepEqual(await shape(coordinator, streamId), [
@@ -29,19 +27,18 @@ export function truncation(bench: () => Bench, { test }: TestFunctions): void {
     ]);
     await commitRuns(coordinator, [sampleRun(streamId, 15, 3, { epoch: 2 })]);
     await reopen();
-    assert.deepEqual(await shape(bench().coordinator, streamId), [
+    assert.deepEqual(await shape(coordinator, streamId), [
       [0, 10, 10],
       [10, 15, 20],
       [15, 18, 18],
     ]);
-    const { records, nextOffset, epoch } = await bench().coordinator.streamTotals(streamId);
+    const { records, nextOffset, epoch } = await coordinator.streamTotals(streamId);
     assert.deepEqual([records, nextOffset, epoch], [18, 18, 2]);
-    const stats = await bench().coordinator.stats();
+    const stats = await coordinator.stats();
     assert.deepEqual([stats.objects.committed, stats.objects.deleting], [3, 1]);
   });
 
   test('a truncation at the watermark only raises the epoch', async () => {
-    const { coordinator } = bench();
     const streamId = await thirty(coordinator);
     await coordinator.truncateStream({ streamId, nextOffset: 30, epoch: 5 });
     assert.equal((await coordinator.streamTotals(streamId)).epoch, 5);
@@ -49,7 +46,6 @@ export function truncation(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('asked again it changes nothing; an older epoch is a conflict', async () => {
-    const { coordinator } = bench();
     const streamId = await thirty(coordinator);
     await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
     await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
@@ -61,7 +57,6 @@ export function truncation(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a truncation stays between log start and watermark', async () => {
-    const { coordinator } = bench();
     const streamId = await thirty(coordinator);
     await coordinator.trim(streamId, 12);
     for (const nextOffset of [11, 31]) {
@@ -76,7 +71,6 @@ export function truncation(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a commit truncates and appends in one step', async () => {
-    const { coordinator } = bench();
     const streamId = await thirty(coordinator);
     const cut = { streamId, nextOffset: 5, epoch: 2 };
     const key = await reserveKey(coordinator);
@@ -94,7 +88,6 @@ export function truncation(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('when a commit is refused, its truncation did not happen', async () => {
-    const { coordinator } = bench();
     const streamId = await thirty(coordinator);
     const cut = { streamId, nextOffset: 5, epoch: 2 };
     const key = await reserveKey(coordinator);
@@ -107,7 +100,6 @@ export function truncation(bench: () => Bench, { test }: TestFunctions): void {
   });
 
   test('a truncation of a stream that was deleted meanwhile is left out', async () => {
-    const { coordinator } = bench();
     const gone = await makeStream(coordinator, 'gone');
     const streamId = await makeStream(coordinator, 's');
     await coordinator.deleteStream(gone);
