@@ -18,10 +18,9 @@ import type { RecoveredLane } from '../wal/recovery.ts';
 import type { LanePlace } from '../wal/slot-files.ts';
 import { isBeingReplaced } from '../store/directory/wal-folder.ts';
 import { lanesOf } from '../store/recovery/lane-recovery.ts';
-import { LANE } from '../store/recovery/open-log.ts';
+import { LANE, NOTHING_FLUSHED } from '../store/recovery/open-log.ts';
 import { walFailure } from '../store/tail/wal-failure.ts';
 
-const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /** Passes over all files without a turn of the event loop. */
 const PASSES_AT_ONCE = 8;
 /** Passes in slices before those. Each reads what was written during the previous one. */

@@ -13,7 +13,7 @@ import { Watcher } from '../read/watcher.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
 import type { StoreParts } from './parts.ts';
 import { committedTail } from './tail/committed-tail.ts';
-import { followedTail } from './tail/followed-tail.ts';
+import { followedTail } from './tail/followed-streams.ts';
 import { WalTail } from './tail/wal-tail.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 import type { Trimming } from './maintenance/trimming.ts';

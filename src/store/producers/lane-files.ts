@@ -9,6 +9,7 @@ import { takeCleanMark, writeCleanMark } from '../../wal/clean-mark.ts';
 import { recoverLane } from '../../wal/recovery.ts';
 import { createEmptyLane } from '../../wal/slot-files.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
+import { flushedOf } from '../recovery/open-log.ts';
 import type { ServedLane } from './host.ts';
 import { isShortage, shortageError, withDescriptor } from '../../base/descriptors.ts';
 
@@ -52,22 +53,8 @@ async function make(files: LaneFiles): Promise<ServedLane> {
   }
   const ring = files.environment.allocateRing(geometry, files.hasAreas);
   // Reads and judges the headers alone: the log is known to hold nothing.
-  await recoverLane({
-    ...place,
-    geometry,
-    ring,
-    flushed,
-    stored: () => undefined,
-    clean: start,
-    salvage: false,
-  });
+  await recoverLane({ ...place, geometry, ring, flushed, stored: () => undefined, clean: start, salvage: false });
   // Before the WAL worker and the view of the lane look at it; its producer comes later, and sets the same.
   new LaneWords(ring).reset(start.blockSequence);
   return { lane, ring, geometry, start, released: start.slotSequence - 1 };
-}
-
-/** The last filling of a lane that is in segments. */
-export async function flushedOf(coordinator: Coordinator, lane: number): Promise<LaneStart> {
-  const slots = await coordinator.flushedSlots();
-  return slots.find((slot) => slot.lane === lane) ?? { slotSequence: -1, blockSequence: -1 };
 }

@@ -1,10 +1,15 @@
 /** What the WAL says of each stream behind its segments, gathered once at open. */
+import type { LaneIndex } from '../../append/lane-options.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
+import { type Followed, Memtable } from '../../memtable/memtable.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { trackingIn } from '../../record/tracking-frames.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
 import type { StoredEnd } from '../../read/stream-info.ts';
+import { slotBase } from '../../ring/geometry.ts';
+import { LogPositions } from '../../ring/log-positions.ts';
 import type { RecoveredFrame } from '../../wal/recovered-frames.ts';
+import type { OpenedLog } from './open-log.ts';
 
 export interface RecoveredStream {
   nextOffset: number;
@@ -39,4 +44,20 @@ export function* recoveredStreams(
     for (const entry of trackingIn(view, at, header)) stream.tracking = adding(stream.tracking, entry);
   });
   return streams;
+}
+
+/** Indexes the frames that recovery found in a ring, before anything can read, flush or append to it. */
+export function* recoveredMemtable(
+  { ring, geometry, recovered }: Pick<OpenedLog, 'ring' | 'geometry' | 'recovered'>,
+  followed?: Followed,
+): Sliced<LaneIndex> {
+  const positions = new LogPositions(geometry, recovered.start.slotSequence);
+  const memtable = new Memtable(ring, positions, followed);
+  yield* visit(recovered.frames, 1, ({ header, slotSequence, at }) => {
+    const { kind, streamId, firstOffset } = header;
+    const position = positions.of(slotSequence, at - slotBase(geometry, slotSequence));
+    if (kind === FRAME_KIND.truncation) memtable.truncate(streamId, firstOffset, position);
+    else if (header.offsetSpan > 0) memtable.add(streamId, firstOffset, position);
+  });
+  return { memtable, positions };
 }

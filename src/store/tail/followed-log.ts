@@ -14,12 +14,11 @@ import { existingGeometry, type LanePlace } from '../../wal/slot-files.ts';
 import { sameGeometry } from '../config/geometry.ts';
 import { isBeingReplaced } from '../directory/wal-folder.ts';
 import { lanesOf } from '../recovery/lane-recovery.ts';
-import { LANE } from '../recovery/open-log.ts';
+import { LANE, NOTHING_FLUSHED } from '../recovery/open-log.ts';
 import { FollowedLane } from './followed-lane.ts';
 import type { FollowedStreams } from './followed-streams.ts';
 import { walFailure } from './wal-failure.ts';
 
-const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 /**
  * A race with the writer cannot stop that many passes in a row for the same reason. The second finds the block that the
  * first has missed, unless the writer has reused its slot, and then the manifest of the third has the flush.

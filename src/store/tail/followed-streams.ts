@@ -1,16 +1,25 @@
 /** What a read-only store knows of its streams beyond the manifest: their lanes, ends and truncations. */
+import { finishesWithin } from '../../base/bounded-wait.ts';
 import { type Sliced, Slicer, visit } from '../../base/slices.ts';
+import type { Timers } from '../../base/timers.ts';
+import type { FoundRun } from '../../coordinator/coordinator.ts';
+import { findRunsBefore } from '../../coordinator/queries/stream-queries.ts';
 import { logStartOf } from '../../coordinator/state/pending-trims.ts';
 import type { StreamRow } from '../../coordinator/state/rows.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import type { Followers } from '../../read/followers.ts';
 import { Removals } from '../../read/removals.ts';
+import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { StoredEnd } from '../../read/stream-info.ts';
 import { Truncations } from '../../read/truncations.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import type { FrameHeader } from '../../record/frame-reader.ts';
+import type { StreamState, StreamTail } from '../../stream/tail.ts';
 import type { FollowedLane } from './followed-lane.ts';
-import { findMissedCut, type MissedCutSources } from './missed-cut.ts';
+import { tailInMemory } from './wal-tail.ts';
+
+/** Milliseconds that the search for a missed truncation may take. The store's reads wait for it. */
+const PATIENCE = 5_000;
 
 /** A stream with unflushed frames, which all lie in one lane. */
 interface Held {
@@ -152,5 +161,70 @@ export class FollowedStreams {
   *#all(state: State): Generator<number> {
     for (const known of [this.#held, this.#epochs, this.#inUse]) yield* known.keys();
     for (const { streamId } of state.streams.values()) yield streamId;
+  }
+}
+
+/**
+ * The streams of a read-only store with a WAL: what the manifest has, and what the writer's WAL adds to it. `committed`
+ * answers everything that concerns writing.
+ */
+export function followedTail(committed: StreamTail, streams: FollowedStreams): StreamTail {
+  const inMemory = tailInMemory((streamId) => streams.laneOf(streamId), streams.truncations);
+  return {
+    ...committed,
+    ...inMemory,
+    unflushed: {
+      ...inMemory.unflushed,
+      truncations: (streamId, since) => {
+        streams.use(streamId);
+        return streams.truncations.since(streamId, since);
+      },
+    },
+    unflushedTracking: (streamId) => streams.laneOf(streamId)?.tracking(streamId) ?? [],
+    assignedEnd: ({ streamId }: StreamState) => ({
+      nextOffset: -1,
+      get epoch() {
+        return streams.epochOf(streamId);
+      },
+    }),
+    released: (streamId) => streams.release(streamId),
+  };
+}
+
+interface MissedCutSources {
+  readonly segments: SegmentAccess;
+  readonly timers: Timers;
+}
+
+/**
+ * Finds in the segments where a stream was truncated, since the manifest keeps only the highest epoch of each run: the
+ * first offset with a later epoch than `epoch`, or the stream's end. Where records are unreadable, a lower one.
+ */
+async function findMissedCut(
+  { segments, timers }: MissedCutSources,
+  state: State,
+  row: StreamRow,
+  epoch: number,
+): Promise<number> {
+  const run = firstRunAfter(state, row, epoch);
+  if (run === undefined) return row.nextOffset;
+  let low = Math.max(run.firstOffset, logStartOf(row));
+  const search = async (): Promise<void> => {
+    for (let high = run.endOffset; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const record = await segments.find(run, middle).catch(() => undefined);
+      if (record !== undefined && record.epoch <= epoch) low = middle + 1;
+      else high = middle;
+    }
+  };
+  await finishesWithin(search(), PATIENCE, timers, { keepAlive: true });
+  return low;
+}
+
+function firstRunAfter(state: State, row: StreamRow, epoch: number): FoundRun | undefined {
+  for (let first: FoundRun | undefined; ;) {
+    const [run] = findRunsBefore(state, row, first?.firstOffset ?? row.nextOffset, 1).runs;
+    if (run === undefined || run.epoch <= epoch) return first;
+    first = run;
   }
 }

@@ -2,9 +2,10 @@
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
+import type { Memtable } from '../../memtable/memtable.ts';
 import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { Followers } from '../../read/followers.ts';
-import type { StoredEnd, StoredRange, UnflushedTotals } from '../../read/stream-info.ts';
+import type { StoredEnd, StoredRange } from '../../read/stream-info.ts';
 import type { StreamMarks } from '../../read/stream-marks.ts';
 import { Truncations } from '../../read/truncations.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
@@ -22,6 +23,8 @@ export interface WalTailParts {
 
 export class WalTail implements StreamTail {
   readonly unflushed: UnflushedRecords;
+  readonly unflushedTotals: StreamTail['unflushedTotals'];
+  readonly durableNextOffset: StreamTail['durableNextOffset'];
   readonly #writer: WalStoreWriter;
   readonly #parts: WalTailParts;
   readonly #truncations = new Truncations();
@@ -31,23 +34,13 @@ export class WalTail implements StreamTail {
   constructor(writer: WalStoreWriter, parts: WalTailParts) {
     this.#writer = writer;
     this.#parts = parts;
-    this.unflushed = unflushedRecords(writer, this.#truncations);
+    const inMemory = tailInMemory((streamId) => writer.memoryOf(streamId), this.#truncations);
+    this.unflushed = inMemory.unflushed;
+    this.unflushedTotals = inMemory.unflushedTotals;
+    this.durableNextOffset = inMemory.durableNextOffset;
     for (const [streamId, { truncated }] of parts.recovered) {
       for (const end of truncated) this.#truncations.add(streamId, end);
     }
-  }
-
-  unflushedTotals(streamId: number, stored: StoredRange): UnflushedTotals {
-    const { memtable, durableEnd } = this.#writer.memoryOf(streamId);
-    const totals = memtable.totals(streamId, stored, durableEnd);
-    return { ...totals, voidFrom: this.#truncations.voidFrom(streamId, stored.epoch) };
-  }
-
-  durableNextOffset(streamId: number, stored: StoredRange): number {
-    const { memtable, durableEnd } = this.#writer.memoryOf(streamId);
-    const inMemory = memtable.durableNextOffset(streamId, durableEnd);
-    const end = inMemory ?? Math.min(stored.nextOffset, this.#truncations.voidFrom(streamId, stored.epoch));
-    return Math.max(end, stored.firstOffset);
   }
 
   look(streamId: number): void {
@@ -171,22 +164,42 @@ export class WalTail implements StreamTail {
   }
 }
 
-function unflushedRecords(writer: WalStoreWriter, truncations: Truncations): UnflushedRecords {
+/** Where the unflushed frames of a stream lie, if it may have any. */
+type MemoryOf = (streamId: number) => { readonly memtable: Memtable; readonly durableEnd: number } | undefined;
+
+/** What a WAL adds to the manifest, whether this process writes it or follows it. */
+export function tailInMemory(
+  memoryOf: MemoryOf,
+  truncations: Truncations,
+): Pick<StreamTail, 'unflushed' | 'unflushedTotals' | 'durableNextOffset'> {
   return {
-    firstOffset: (streamId) => writer.memoryOf(streamId).memtable.firstOffset(streamId),
-    voidFrom: (streamId, storedEpoch) => truncations.voidFrom(streamId, storedEpoch),
-    truncations: (streamId, since) => truncations.since(streamId, since),
-    read: (streamId, offset, maxBytes) => {
-      const { memtable, durableEnd } = writer.memoryOf(streamId);
-      return memtable.read(streamId, offset, durableEnd, maxBytes);
+    unflushed: {
+      firstOffset: (streamId) => memoryOf(streamId)?.memtable.firstOffset(streamId),
+      voidFrom: (streamId, storedEpoch) => truncations.voidFrom(streamId, storedEpoch),
+      truncations: (streamId, since) => truncations.since(streamId, since),
+      read: (streamId, offset, maxBytes) => {
+        const lane = memoryOf(streamId);
+        return lane?.memtable.read(streamId, offset, lane.durableEnd, maxBytes);
+      },
+      visit: (streamId, from, to, visitor) => {
+        const lane = memoryOf(streamId);
+        lane?.memtable.visit(streamId, from, to, lane.durableEnd, visitor);
+      },
+      readBefore: (streamId, end, maxBytes) => {
+        const lane = memoryOf(streamId);
+        return lane?.memtable.readBefore(streamId, end, lane.durableEnd, maxBytes);
+      },
     },
-    visit: (streamId, from, to, visitor) => {
-      const { memtable, durableEnd } = writer.memoryOf(streamId);
-      memtable.visit(streamId, from, to, durableEnd, visitor);
+    unflushedTotals: (streamId, stored) => {
+      const lane = memoryOf(streamId);
+      const totals = lane?.memtable.totals(streamId, stored, lane.durableEnd) ?? { records: 0, userBytes: 0 };
+      return { ...totals, voidFrom: truncations.voidFrom(streamId, stored.epoch) };
     },
-    readBefore: (streamId, end, maxBytes) => {
-      const { memtable, durableEnd } = writer.memoryOf(streamId);
-      return memtable.readBefore(streamId, end, durableEnd, maxBytes);
+    durableNextOffset: (streamId, stored) => {
+      const lane = memoryOf(streamId);
+      const inMemory = lane?.memtable.durableNextOffset(streamId, lane.durableEnd);
+      const end = inMemory ?? Math.min(stored.nextOffset, truncations.voidFrom(streamId, stored.epoch));
+      return Math.max(end, stored.firstOffset);
     },
   };
 }

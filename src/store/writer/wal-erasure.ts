@@ -10,6 +10,7 @@ import type { FlushedSlot } from '../../coordinator/coordinator.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
+import { NOTHING_FLUSHED } from '../recovery/open-log.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
 
 const DEADLINE_SHARE = 0.25;
@@ -18,7 +19,6 @@ const WAIT_MIN = 1_000;
 const ERASURE_WAIT_MAX = 30_000;
 /** How long `catchUp` waits for a flush, which an outage or a busy producer may hold up. */
 export const FLUSH_PATIENCE = 5_000;
-const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 
 /** What opening found. */
 export interface ErasureStart {
