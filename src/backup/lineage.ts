@@ -9,7 +9,7 @@ import { changeFile, commitTo } from '../base/file-changes.ts';
 import { nameOf } from './target/catalogue.ts';
 import { checksumOf } from './target/point-format.ts';
 import type { FileSystem } from '../base/file-system.ts';
-import { readFileAtSync } from '../base/whole-file.ts';
+import { readSmallFileSync } from '../base/whole-file.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { REPLICA_FILE } from '../store/directory/paths.ts';
 
@@ -21,10 +21,11 @@ const FILE_BYTES_MAX: number = 16 * SECTION_BYTES;
 
 /** Keeps only the names of the targets. It writes in place, so that a full disk does not stop it. */
 export async function forgetPoints(fileSystem: FileSystem, root: string): Promise<void> {
-  const [path, all] = [join(root, REPLICA_FILE), Buffer.alloc(FILE_BYTES_MAX)];
-  if (fileSystem.statSync(path) === undefined) return;
-  const bytes = all.subarray(0, readFileAtSync(fileSystem, path, all));
-  for (let at = 0; at < bytes.length; at += SECTION_BYTES) all.fill(0, at + CHECKSUM_BYTES, at + SECTION_BYTES);
+  const path = join(root, REPLICA_FILE);
+  const bytes = readSmallFileSync(fileSystem, path, FILE_BYTES_MAX);
+  if (bytes.length === 0) return;
+  for (let at = 0; at < bytes.length; at += SECTION_BYTES)
+    bytes.subarray(at + CHECKSUM_BYTES, at + SECTION_BYTES).fill(0);
   await changeFile(fileSystem, { type: 'overwrite', path, bytes, syncs: true });
 }
 
@@ -79,7 +80,6 @@ export class Lineage {
   }
 
   #read(): Buffer {
-    const bytes = Buffer.alloc(FILE_BYTES_MAX);
-    return bytes.subarray(0, this.exists ? readFileAtSync(this.#fileSystem, this.path, bytes) : 0);
+    return readSmallFileSync(this.#fileSystem, this.path, FILE_BYTES_MAX);
   }
 }

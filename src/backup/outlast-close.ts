@@ -1,10 +1,10 @@
 /** A backup that `close()` has overtaken starts again from the closed directory. */
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { attempt } from '../base/any-error.ts';
 import { isDirectoryPath } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { STORE_FILE } from '../store/directory/identity.ts';
-import { attempt } from '../store/directory/reserve-file.ts';
 import type { BackupTarget } from './backup-target.ts';
 import type { BackupSubject } from './backup.ts';
 import type { BackupOptions, BackupReport } from './target/backup.ts';

@@ -44,3 +44,10 @@ export function readFileAtSync(fileSystem: FileSystem, path: string, target: Uin
     handle.closeSync();
   }
 }
+
+/** The content of a small file, or its first `maxBytes`. A missing file is empty. */
+export function readSmallFileSync(fileSystem: FileSystem, path: string, maxBytes?: number): Buffer {
+  const stat = fileSystem.statSync(path);
+  const bytes = Buffer.alloc(stat === undefined ? 0 : (maxBytes ?? stat.size));
+  return bytes.length === 0 ? bytes : bytes.subarray(0, readFileAtSync(fileSystem, path, bytes));
+}

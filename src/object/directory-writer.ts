@@ -8,6 +8,7 @@
  * and would report success.
  */
 import { dirname } from 'node:path';
+import { attempt } from '../base/any-error.ts';
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../base/file-system.ts';
@@ -92,6 +93,7 @@ export class DirectoryWriter implements ObjectWriter {
     // Its descriptor may be another file's the moment it is closed.
     await this.#writing;
     const { fileSystem, path, temporaryPath } = this.#options;
+    // Cleaning up must not hide the error that led here. What stays behind is removed when the store is opened again.
     attempt(() => this.#closeFile());
     attempt(() => fileSystem.removeSync(temporaryPath));
     // The directory sync failed: nobody was told that the object exists.
@@ -169,13 +171,4 @@ export class DirectoryWriter implements ObjectWriter {
 
 function isAligned(bytes: Uint8Array, position: number): boolean {
   return position % PAGE_BYTES === 0 && bytes.byteLength % PAGE_BYTES === 0 && bytes.byteOffset % PAGE_BYTES === 0;
-}
-
-/** Cleaning up must not hide the error that led here. What stays behind is removed when the store is opened again. */
-function attempt(action: () => void): void {
-  try {
-    action();
-  } catch {
-    // Nothing better is known than to go on with the rest.
-  }
 }

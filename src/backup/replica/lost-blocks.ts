@@ -2,6 +2,7 @@
  * A directory whose WAL has lost blocks that a point holds. A lost tail looks like the end of the WAL, so only `SENT`
  * shows it. The directory no longer descends from its points, and would give their offsets to other records.
  */
+import { attempt } from '../../base/any-error.ts';
 import { nameOf } from '../target/catalogue.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -11,7 +12,6 @@ import { descriptorOf } from '../backup-target.ts';
 import { forgetPoints, Lineage } from '../lineage.ts';
 import { readSentMark, writeSentMark } from '../sent-mark.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
-import { attempt } from '../../store/directory/reserve-file.ts';
 
 /** Records a loss also without a `replica`, because later appends and flushes hide it. `blocks`: as in `Position`. */
 export async function checkSentBlocks(

@@ -2,6 +2,7 @@
  * Copies of the heads of a replica's points, many in one object, so that listing the points takes few requests. They
  * are only a shortcut: a point that has no valid copy is read itself. See `docs/internals/formats/replica.md`.
  */
+import { attempt } from '../../base/any-error.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { writeObject } from '../../object/write-object.ts';
 import { type BackupPlace, readHead, type TargetCatalogue, unlessCorrupt, unlessPruned } from './catalogue.ts';
@@ -55,12 +56,8 @@ export async function readHeads(
 }
 
 function copyIn(index: Uint8Array | undefined, number: number, size: number): BackupHead | undefined {
-  try {
-    const at = positionOf(number);
-    return index && decodeHead(index.subarray(at, at + BACKUP_HEAD_BYTES), backupKey(number), size);
-  } catch {
-    return undefined;
-  }
+  const at = positionOf(number);
+  return index && attempt(() => decodeHead(index.subarray(at, at + BACKUP_HEAD_BYTES), backupKey(number), size));
 }
 
 function positionOf(number: number): number {

@@ -5,6 +5,7 @@
  * A partition is a chain of blocks, of which the last stays in memory.
  * Block: checksum u64, next block u32, used bytes u32, entries. Entry: hash u32, ordinal u32, key bytes u32, held key.
  */
+import { attempt } from '../../base/any-error.ts';
 import { assert, required } from '../../base/assert.ts';
 import { viewOf } from '../../base/bytes.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -139,13 +140,4 @@ function visitEntries(bytes: Uint8Array, used: number, visit: KeySink['add']): v
 
 function checksumOf(bytes: Uint8Array, block: number): bigint {
   return xxh64(bytes.subarray(BLOCK.next), BigInt(block));
-}
-
-/** `undefined` when the file system fails. */
-function attempt<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
-  }
 }

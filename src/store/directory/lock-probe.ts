@@ -1,6 +1,7 @@
 /** How a process that cannot call `flock` finds out whether another one holds it. */
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { HOLDER_FILE } from '../../base/fence.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
@@ -29,17 +30,10 @@ export function isVisiblyFlocked(path: string, only?: 'self'): boolean {
   return only === undefined ? someNumberIn('/proc', isHolder) : isHolder(only);
 }
 
-function someNumberIn(directory: string, matches: (name: string) => boolean): boolean {
-  return ifVisible(() => readdirSync(directory).some((name) => /^\d+$/.test(name) && ifVisible(() => matches(name))));
-}
-
 /** Processes and descriptors come and go, and those of other users are hidden. */
-function ifVisible<T>(look: () => T): T | false {
-  try {
-    return look();
-  } catch {
-    return false;
-  }
+function someNumberIn(directory: string, matches: (name: string) => boolean): boolean {
+  const names = attempt(() => readdirSync(directory)) ?? [];
+  return names.some((name) => /^\d+$/.test(name) && attempt(() => matches(name)) === true);
 }
 
 /** Creates a file in the holder's marker and waits for it to be deleted. Returns its path; it stays if ignored. */
@@ -50,11 +44,11 @@ export async function ping(marker: string, signal?: AbortSignal): Promise<string
   } catch (error) {
     if (!isSystemError(error, 'ENOENT', 'ENOTDIR')) throw error;
   }
-  const touchedAt = (): unknown => ifVisible(() => statSync(join(marker, HOLDER_FILE)).mtimeMs);
+  const touchedAt = (): unknown => attempt(() => statSync(join(marker, HOLDER_FILE)).mtimeMs);
   const before = touchedAt();
   for (let look = 0; look < PING_LOOKS && signal?.aborted !== true && existsSync(path); look += 1) {
     await systemTimers.sleep(PING_PAUSE);
-    if (touchedAt() !== before) ifVisible(() => unlinkSync(path));
+    if (touchedAt() !== before) attempt(() => unlinkSync(path));
   }
   return path;
 }

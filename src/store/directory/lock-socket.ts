@@ -1,7 +1,17 @@
 /** A listening socket as a lock. Its file outlives a killed process, but refuses connections from then on. */
-import { closeSync, mkdirSync, readdirSync, renameSync, rmdirSync, symlinkSync, unlinkSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmdirSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import { basename, dirname, join, sep } from 'node:path';
-import { net } from '../../base/built-ins.ts';
+import { attempt } from '../../base/any-error.ts';
+import { crypto, net } from '../../base/built-ins.ts';
 import { atExit } from '../../base/at-exit.ts';
 import { identityAt } from '../../base/fence.ts';
 import { inheritOwner } from '../../base/inherit-owner.ts';
@@ -11,7 +21,6 @@ import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { systemRandom } from '../../base/random.ts';
 import { createFile } from './lock-succession.ts';
-import { attempt } from './reserve-file.ts';
 
 /** Milliseconds between attempts at the guard of a socket, and how many: it is held for a few milliseconds. */
 const GUARD_PAUSE = 10;
@@ -66,13 +75,9 @@ export async function takeSocket(path: string, ticket: string, platform: Platfor
   return release;
 }
 
-/** Never throws: what stays behind on a failed disk is stale, as after a kill. */
+/** Never throws: what stays behind on a failed disk is stale, as after a kill, and the next opener takes it over. */
 export function removeLockEntry(path: string): void {
-  try {
-    removeTreeSync(path);
-  } catch {
-    // The next opener takes it over.
-  }
+  attempt(() => removeTreeSync(path));
 }
 
 /**
@@ -164,4 +169,13 @@ export async function withAddress<Result>(
   } finally {
     unlinkSync(link);
   }
+}
+
+/** The pipe that a writer holds on Windows, which is the same for every spelling of the path. */
+export function pipeName(directory: string): string {
+  const given = realpathSync(directory);
+  // It fails on some RAM disks.
+  const canonical = attempt(() => realpathSync.native(directory)) ?? given;
+  const path = canonical.replace(/^[a-z]:/, (drive) => drive.toUpperCase());
+  return `\\\\.\\pipe\\millrace-${crypto().createHash('sha256').update(path).digest('hex').slice(0, 32)}`;
 }

@@ -16,6 +16,7 @@ import {
   utimesSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { identityAt, REVOKED_SECONDS, TOKEN, TOKEN_PREFIX, tokenAt } from '../../base/fence.ts';
 import { inheritOwner } from '../../base/inherit-owner.ts';
 import { whenUnpinnedSync } from '../../base/pinned-files.ts';
@@ -23,7 +24,7 @@ import { systemRandom } from '../../base/random.ts';
 import { removeFileSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
-import { attempt, isNearlyFull } from './reserve-file.ts';
+import { isNearlyFull } from './reserve-file.ts';
 
 export interface Succession {
   /** Path of the holder's token; absent if it can have none. */

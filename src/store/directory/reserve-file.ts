@@ -1,5 +1,6 @@
 /** The file `RESERVE`, which takes up the disk space that a store keeps for itself. */
 import { join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import type { FileHandle, FileSystem } from '../../base/file-system.ts';
 import { freeBytes } from '../../base/node-file-system.ts';
@@ -69,13 +70,5 @@ function hasRoomFor(path: string, write: () => boolean): boolean {
   } catch (error) {
     if (isDiskFull(writeFailure(path, error))) return false;
     throw error;
-  }
-}
-
-export function attempt<T>(action: () => T): T | undefined {
-  try {
-    return action();
-  } catch {
-    return undefined;
   }
 }

@@ -5,9 +5,10 @@
  * See `docs/internals/formats/store.md`.
  */
 import { dirname, join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
-import { readFileAtSync, writeWholeSync } from '../../base/whole-file.ts';
+import { readSmallFileSync, writeWholeSync } from '../../base/whole-file.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { SESSION_TOKEN, SESSIONS_FILE, type StorePaths } from './paths.ts';
 
@@ -94,12 +95,7 @@ function withChecksum(json: string): string {
 }
 
 function readText(fileSystem: FileSystem, path: string): string {
-  try {
-    const bytes = Buffer.alloc(fileSystem.statSync(path)?.size ?? 0);
-    return bytes.length === 0 ? '' : bytes.toString('latin1', 0, readFileAtSync(fileSystem, path, bytes));
-  } catch {
-    return '';
-  }
+  return attempt(() => readSmallFileSync(fileSystem, path).toString('latin1')) ?? '';
 }
 
 function writeText(fileSystem: FileSystem, path: string, text: string, kind: 'new' | 'replaced' | 'extended'): void {

@@ -1,12 +1,12 @@
 /** Assembles the writer of a directory, in the order that recovery needs: lock, manifest, objects, pool, WAL. */
 import { resolve } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { WritingLedger } from '../../coordinator/writing-ledger.ts';
 import { type Closer, closingOnFailure } from '../closing.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { optionsFile, removeUnfinishedOptions } from '../directory/options-file.ts';
 import { SENT_FILE } from '../directory/paths.ts';
-import { attempt } from '../directory/reserve-file.ts';
 import type { LocalParts } from '../parts.ts';
 import { DiskRoom } from '../space/disk-room.ts';
 import { Store } from '../store.ts';

@@ -1,13 +1,13 @@
 /** The option `lockTimeout`: an opening waits for the writer that has the directory. */
 import { join, resolve } from 'node:path';
 import { onAbort } from '../../base/abort-listeners.ts';
+import { attempt } from '../../base/any-error.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { STORE_FILE } from '../directory/identity.ts';
 import { SENT_FILE } from '../directory/paths.ts';
-import { attempt } from '../directory/reserve-file.ts';
 
 /** Milliseconds after an attempt that another waiter has won. */
 const RETRY_PAUSE = 20;

@@ -3,12 +3,13 @@
  * a directory keeps its latest one in the file `OWNER`. See `docs/internals/formats/store.md`.
  */
 import { join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { changeFile } from '../../base/file-changes.ts';
 import type { Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import type { Random } from '../../base/random.ts';
-import { readFileAtSync } from '../../base/whole-file.ts';
+import { readSmallFileSync } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OWNER_FILE } from '../directory/paths.ts';
 
@@ -66,13 +67,8 @@ export function encodeClaim(claim: Claim): Uint8Array {
 
 /** `undefined` for a corrupt one. Throws `ERR_MILLRACE_FORMAT_TOO_NEW`. */
 export function decodeClaim(bytes: Uint8Array, file: string): Claim | undefined {
-  let parsed: Partial<Claim & { version: number }>;
-  try {
-    parsed = { ...(JSON.parse(new TextDecoder().decode(bytes)) as object) };
-  } catch {
-    return undefined;
-  }
-  const { version, key, owner, location } = parsed;
+  const parsed: unknown = attempt(() => JSON.parse(new TextDecoder().decode(bytes)));
+  const { version, key, owner, location } = (parsed ?? {}) as Partial<Claim & { version: number }>;
   if (typeof version === 'number' && version > VERSION) {
     throw new MillraceError(
       'ERR_MILLRACE_FORMAT_TOO_NEW',
@@ -96,9 +92,7 @@ function isLocation(value: unknown): value is Location {
 /** `undefined` where the file is missing, corrupt or another store's. */
 export function readOwnerFile(fileSystem: FileSystem, directory: string, prefix: string): Claim | undefined {
   const path = join(directory, OWNER_FILE);
-  if (fileSystem.statSync(path) === undefined) return undefined;
-  const bytes = new Uint8Array(CLAIM_BYTES_MAX);
-  const claim = decodeClaim(bytes.subarray(0, readFileAtSync(fileSystem, path, bytes)), path);
+  const claim = decodeClaim(readSmallFileSync(fileSystem, path, CLAIM_BYTES_MAX), path);
   return claim?.key.startsWith(prefix) === true ? claim : undefined;
 }
 

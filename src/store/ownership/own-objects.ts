@@ -3,9 +3,10 @@
  * ones from a number on, and a note tells that number to later processes. See `docs/internals/formats/store.md`.
  */
 import { join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { changeFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import { readFileAtSync } from '../../base/whole-file.ts';
+import { readSmallFileSync } from '../../base/whole-file.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -77,16 +78,10 @@ export class OwnObjects {
     };
   }
 
+  /** Without a note, fewer objects are deleted. */
   #read(directory: string): string[] {
-    const bytes = Buffer.alloc(NOTE_BYTES_MAX);
-    try {
-      return [
-        bytes.toString('latin1', 0, readFileAtSync(this.#parts.fileSystem, join(directory, WRITTEN_FILE), bytes)),
-      ];
-    } catch {
-      // Without a note, fewer objects are deleted.
-      return [];
-    }
+    const path = join(directory, WRITTEN_FILE);
+    return attempt(() => [readSmallFileSync(this.#parts.fileSystem, path, NOTE_BYTES_MAX).toString('latin1')]) ?? [];
   }
 
   async #write(note: string): Promise<void> {

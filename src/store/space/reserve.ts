@@ -3,12 +3,13 @@
  * that has filled its disk would not have. It is lent for the time of such a write, and what is left is taken back.
  */
 import { join } from 'node:path';
+import { attempt } from '../../base/any-error.ts';
 import { changeFile } from '../../base/file-changes.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { Turns } from '../../base/turns.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
-import { attempt, extend, RESERVE_BYTES, RESERVE_FILE, resize } from '../directory/reserve-file.ts';
+import { extend, RESERVE_BYTES, RESERVE_FILE, resize } from '../directory/reserve-file.ts';
 
 /** With less room than this beside the reserve, the disk is full. */
 const MARGIN_BYTES: number = 16 * KIB;

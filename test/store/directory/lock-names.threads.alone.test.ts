@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { test, type TestContext } from 'node:test';
-import { pipeName } from '../../../src/store/directory/lock-names.ts';
+import { pipeName } from '../../../src/store/directory/lock-socket.ts';
 
 /** As on Windows, where only the native function corrects the spelling. */
 function resolveTo(t: TestContext, native: () => string): void {
