@@ -1,12 +1,12 @@
 /** The options of a restore, and their checks. */
 import { resolve } from 'node:path';
+import { describeDirectory } from '../object/directory-object-store.ts';
 import type { CopyOptions } from './target/copier.ts';
 import type { CoordinatorComponent } from '../coordinator/component.ts';
 import { canImport } from '../coordinator/state-import.ts';
 import { checkComponent, checkProgress, flag, invalid, isDirectoryPath, optional } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
-import { describeDirectory } from '../object/directory-component.ts';
 import type { ObjectStoreComponent } from '../object/object-store.ts';
 import { OBJECTS_EXPECTED } from '../store/config/options.ts';
 import { refuseInside } from '../store/directory/refuse-inside.ts';

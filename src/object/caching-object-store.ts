@@ -50,13 +50,10 @@ const OBJECTS_REMEMBERED_MAX = 16_384;
 const BYPASS_DIVISOR = 4;
 
 /** A block on its way. */
-interface PendingBlock {
+interface PendingBlock extends PromiseWithResolvers<Uint8Array> {
   readonly index: number;
   /** Where its request ends in the object; `Infinity` until that is sent. */
   end: number;
-  readonly promise: Promise<Uint8Array>;
-  readonly resolve: (bytes: Uint8Array) => void;
-  readonly reject: (error: unknown) => void;
 }
 
 /** What is being fetched of one object. */
@@ -250,22 +247,20 @@ export class CachingObjectStore implements ObjectStore {
   }
 
   #fetch(object: CachedObject, index: number, end: number): Promise<Uint8Array> {
-    const fetches = this.#fetchesOf(object);
+    const fetches = this.#fetches.getOrInsertComputed(object, () => ({ object, pending: new Map(), queue: [] }));
     const joined = fetches.pending.get(index);
     if (joined !== undefined && joined.end >= end) {
       this.counters.joined += 1;
       return joined.promise;
     }
     this.counters.misses += 1;
-    const block = pendingBlock(index);
+    const block: PendingBlock = { index, end: Infinity, ...Promise.withResolvers<Uint8Array>() };
+    // Everybody who waits may have been aborted.
+    block.promise.catch(() => undefined);
     fetches.pending.set(index, block);
     // All reads of this tick are in the queue before the first request is made.
     if (fetches.queue.push(block) === 1) queueMicrotask(() => this.#send(fetches));
     return block.promise;
-  }
-
-  #fetchesOf(object: CachedObject): ObjectFetches {
-    return this.#fetches.getOrInsertComputed(object, () => ({ object, pending: new Map(), queue: [] }));
   }
 
   #send(fetches: ObjectFetches): void {
@@ -317,18 +312,6 @@ export class CachingObjectStore implements ObjectStore {
     assert(filled === length, 'the blocks cover the range');
     return target;
   }
-}
-
-function pendingBlock(index: number): PendingBlock {
-  let resolve: (bytes: Uint8Array) => void = () => undefined;
-  let reject: (error: unknown) => void = () => undefined;
-  const promise = new Promise<Uint8Array>((onResolve, onReject) => {
-    resolve = onResolve;
-    reject = onReject;
-  });
-  // Everybody who waits may have been aborted.
-  promise.catch(() => undefined);
-  return { index, end: Infinity, promise, resolve, reject };
 }
 
 /** Cuts sorted blocks into runs of neighbours, each at most `maxBlocks` long. */

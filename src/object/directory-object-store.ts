@@ -5,8 +5,9 @@
  * Reads are asynchronous, for they run on the application's thread, unless memory is likely to answer a short one;
  * writers block, for they run in pool workers, and elsewhere only for little.
  */
+import { modeLike } from '../base/copy-mode.ts';
 import { throwIfAborted } from '../errors/aborted.ts';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import { PAGE_BYTES } from '../base/bytes.ts';
 import { isInPages } from '../base/page-memory.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
@@ -17,7 +18,7 @@ import { Slicer } from '../base/slices.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { type Random, systemRandom } from '../base/random.ts';
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { invalid } from '../errors/argument-checks.ts';
 import { BlockingReads } from './blocking-reads.ts';
 import { DirectoryWriter } from './directory-writer.ts';
 import { FolderTree } from './folder-tree.ts';
@@ -25,7 +26,14 @@ import { MountFileSystem } from './mount-file-system.ts';
 import { KIB } from '../limits/limits.ts';
 import { checkRange, notPlain, objectEndsEarly, objectNotFound, readFailed, writeFailed } from './object-errors.ts';
 import { isObjectKey } from './object-key.ts';
-import type { DeleteFailed, ObjectEntry, ObjectStore, ObjectStoreDescriptor, ObjectWriter } from './object-store.ts';
+import type {
+  DeleteFailed,
+  ObjectEntry,
+  ObjectStore,
+  ObjectStoreComponent,
+  ObjectStoreDescriptor,
+  ObjectWriter,
+} from './object-store.ts';
 import { DIRECTORY_MODULE } from './own-modules.ts';
 import { OpenHandles, type OpenObject } from './open-handles.ts';
 import { Fence, type FenceData } from '../base/fence.ts';
@@ -349,8 +357,7 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
     (maxOpenFiles === undefined || (Number.isInteger(maxOpenFiles) && Number(maxOpenFiles) > 0)) &&
     (direct === undefined || typeof direct === 'boolean');
   if (!valid) {
-    throw new MillraceError(
-      'ERR_MILLRACE_INVALID_ARGUMENT',
+    throw invalid(
       'options of a directory object store: root must be a path, maxOpenFiles a positive integer, direct a boolean',
     );
   }
@@ -365,4 +372,24 @@ export async function openObjectStore(options: ObjectStoreDescriptor['options'])
     ...(nonBlocking === true ? { syncDirectory } : {}),
     ...(isTemporary === true ? { fileSystem: new NodeFileSystem(unsyncedPlatform), syncDirectory: undefined } : {}),
   });
+}
+
+/**
+ * A directory as an object store that has been chosen and not opened. Processes of one machine may share it. The
+ * directory is made when the store is opened, unless it is only looked at. It is as private as `store`, and root gives
+ * it to `store`'s owner.
+ */
+export function describeDirectory(path: string, readOnly = false, store?: string): ObjectStoreComponent {
+  const root = resolve(path);
+  return {
+    descriptor: describeDirectoryStore({ root }),
+    open: () => {
+      const fileSystem = new NodeFileSystem();
+      // The dot makes a link tell of what it leads to.
+      const isLinked = (): boolean =>
+        fileSystem.statSync(root)?.kind === 'other' && fileSystem.statSync(root + sep + '.') !== undefined;
+      if (!readOnly && !isLinked()) fileSystem.makeDirectorySync(root, store, modeLike(store));
+      return Promise.resolve(new DirectoryObjectStore({ root, fileSystem, syncDirectory }));
+    },
+  };
 }

@@ -47,6 +47,25 @@ async function metered<T>(counters: OperationCounters, call: () => Promise<T>, a
   }
 }
 
+/** As `metered`, for a call that yields its result in pieces. */
+async function* meteredPieces<T>(
+  counters: OperationCounters,
+  call: () => AsyncIterable<T>,
+  add: (piece: T) => void,
+): AsyncGenerator<T, void, void> {
+  try {
+    for await (const piece of call()) {
+      add(piece);
+      yield piece;
+    }
+  } catch (error) {
+    countError(counters, error);
+    throw error;
+  } finally {
+    counters.calls += 1;
+  }
+}
+
 function countError(counters: OperationCounters, error: unknown): void {
   const code = isMillraceError(error) ? error.code : 'UNCODED';
   counters.errors[code] = (counters.errors[code] ?? 0) + 1;
@@ -73,7 +92,7 @@ export class MeteredObjectStore implements ObjectStore {
   get stream(): StreamRead | undefined {
     const { stream } = this.#inner;
     if (stream === undefined) return undefined;
-    return (...range) => this.#stream(stream.apply(this.#inner, range));
+    return (...range) => meteredPieces(this.counters.read, () => stream.apply(this.#inner, range), this.#countRead);
   }
 
   create(key: string, memory?: number, bytes?: number): Promise<ObjectWriter> {
@@ -82,33 +101,14 @@ export class MeteredObjectStore implements ObjectStore {
     return metered(this.counters.create, create);
   }
 
-  async *#stream(pieces: AsyncGenerator<Uint8Array, void, void>): AsyncGenerator<Uint8Array, void, void> {
-    const { read } = this.counters;
-    try {
-      for await (const piece of pieces) {
-        read.bytes += piece.byteLength;
-        noteProgress();
-        yield piece;
-      }
-    } catch (error) {
-      countError(read, error);
-      throw error;
-    } finally {
-      read.calls += 1;
-    }
+  read(key: string, position: number, length: number, signal?: AbortSignal, into?: Uint8Array): Promise<Uint8Array> {
+    return metered(this.counters.read, () => this.#inner.read(key, position, length, signal, into), this.#countRead);
   }
 
-  read(key: string, position: number, length: number, signal?: AbortSignal, into?: Uint8Array): Promise<Uint8Array> {
-    const { read } = this.counters;
-    return metered(
-      read,
-      () => this.#inner.read(key, position, length, signal, into),
-      (bytes) => {
-        read.bytes += bytes.byteLength;
-        noteProgress();
-      },
-    );
-  }
+  readonly #countRead = (bytes: Uint8Array): void => {
+    this.counters.read.bytes += bytes.byteLength;
+    noteProgress();
+  };
 
   /** Counts as a read if it succeeds. */
   readNow(key: string, position: number, into: Uint8Array): boolean {
@@ -134,19 +134,10 @@ export class MeteredObjectStore implements ObjectStore {
     );
   }
 
-  async *list(prefix?: string): AsyncIterable<ObjectEntry> {
+  list(prefix?: string): AsyncIterable<ObjectEntry> {
     const { list } = this.counters;
-    try {
-      for await (const entry of this.#inner.list(prefix)) {
-        list.objects += 1;
-        yield entry;
-      }
-    } catch (error) {
-      countError(list, error);
-      throw error;
-    } finally {
-      list.calls += 1;
-    }
+    const count = (): void => void (list.objects += 1);
+    return meteredPieces(list, () => this.#inner.list(prefix), count);
   }
 
   removeUnfinished(...which: Parameters<ObjectStore['removeUnfinished']>): Promise<number> {

@@ -4,6 +4,7 @@ import { AssertionError } from '../base/assert.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { deniedOr } from '../errors/access-denied.ts';
 import { ADVICE } from '../errors/advice.ts';
+import { invalid } from '../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { ROOM_REMEDY } from '../errors/write-failure.ts';
 import { isShortage, shortageError } from '../base/descriptors.ts';
@@ -12,10 +13,7 @@ export function objectNotFound(key: string, place: string, cause?: unknown): Mil
   return new MillraceError(
     'ERR_MILLRACE_OBJECT_NOT_FOUND',
     `object ${key} is not in ${place}: ${ADVICE.objectMissing}, or restore it from a backup`,
-    {
-      details: { key },
-      cause,
-    },
+    { details: { key }, cause },
   );
 }
 
@@ -43,10 +41,7 @@ export function readFailed(key: string, place: string, cause: unknown): Error {
   return new MillraceError(
     'ERR_MILLRACE_READ_FAILED',
     `object ${key} cannot be read from ${place}: ${explain(cause, 'try again, or check the disk')}`,
-    {
-      details: { key },
-      cause,
-    },
+    { details: { key }, cause },
   );
 }
 
@@ -95,19 +90,9 @@ export function notPlain(path: string, wanted: 'file' | 'directory'): MillraceEr
 
 /** Throws `ERR_MILLRACE_INVALID_ARGUMENT` for a range that no object can have. */
 export function checkRange(position: number, length: number): void {
-  const end = position + length;
-  if (
-    Number.isSafeInteger(position) &&
-    Number.isSafeInteger(length) &&
-    position >= 0 &&
-    length >= 0 &&
-    Number.isSafeInteger(end)
-  )
-    return;
-  throw new MillraceError(
-    'ERR_MILLRACE_INVALID_ARGUMENT',
-    `position ${position} and length ${length} are not a valid byte range`,
-  );
+  const isInteger = Number.isSafeInteger;
+  if (isInteger(position) && isInteger(length) && position >= 0 && length >= 0 && isInteger(position + length)) return;
+  throw invalid(`position ${position} and length ${length} are not a valid byte range`);
 }
 
 function explain(cause: unknown, advice: string): string {

@@ -3,7 +3,7 @@
  * a key never leaves the store's root and never collides with a temporary file.
  */
 import { TEMPORARY_SUFFIX } from '../base/whole-file.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { invalid } from '../errors/argument-checks.ts';
 
 export const KEY_CHARACTERS_MAX = 200;
 
@@ -20,8 +20,7 @@ export function isObjectKey(key: string): boolean {
 export function checkObjectKey(key: string): void {
   if (isObjectKey(key)) return;
   const shown = JSON.stringify(key.slice(0, KEY_CHARACTERS_MAX));
-  throw new MillraceError(
-    'ERR_MILLRACE_INVALID_ARGUMENT',
+  throw invalid(
     `object key ${shown} is invalid: keys must be 1 to ${KEY_CHARACTERS_MAX} characters of [0-9a-z/.-], ` +
       `without empty, "." or ".." segments, and must not end in "${TEMPORARY_SUFFIX}"`,
   );

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, w
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
 import { backups, open, restore, type Store, verifyBackup } from '../../src/index.ts';
-import { describeDirectory } from '../../src/object/directory-component.ts';
+import { describeDirectory } from '../../src/object/directory-object-store.ts';
 import { steered } from '../support/steered-object-store.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
 

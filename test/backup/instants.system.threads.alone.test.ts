@@ -4,7 +4,7 @@ import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { attachProducer, backups, restore, type Store, verifyBackup } from '../../src/index.ts';
-import { describeDirectory } from '../../src/object/directory-component.ts';
+import { describeDirectory } from '../../src/object/directory-object-store.ts';
 import type { ObjectStoreComponent } from '../../src/object/object-store.ts';
 import { FIRST_BLOCK_POSITION } from '../../src/ring/geometry.ts';
 import { capture, CAPTURE_PATIENCE } from '../../src/backup/capture.ts';

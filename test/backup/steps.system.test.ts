@@ -13,9 +13,12 @@ import { factsOf } from '../../src/coordinator/manifest/image.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
 import { verifyObjects } from '../../src/store/maintenance/verify.ts';
-import { describeDirectoryStore, DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
+import {
+  describeDirectory,
+  describeDirectoryStore,
+  DirectoryObjectStore,
+} from '../../src/object/directory-object-store.ts';
 import { backups, verifyBackup } from '../../src/index.ts';
-import { describeDirectory } from '../../src/object/directory-component.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import type { ObjectEntry, ObjectStore, ObjectWriter } from '../../src/object/object-store.ts';
 import { coded, numbered, StoreFolder } from '../support/test-store.ts';

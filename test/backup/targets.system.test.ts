@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { suite, test } from 'node:test';
 import { backups } from '../../src/index.ts';
-import { describeDirectory } from '../../src/object/directory-component.ts';
+import { describeDirectory } from '../../src/object/directory-object-store.ts';
 import { coded, numbered, StoreFolder } from '../support/test-store.ts';
 
 suite('backup targets', () => {

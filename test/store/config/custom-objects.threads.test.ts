@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { open, restore } from '../../../src/index.ts';
-import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { describeDirectory } from '../../../src/object/directory-object-store.ts';
 import { coded, StoreFolder } from '../../support/test-store.ts';
 
 test('the error for a wrong backend mentions custom ones', async (t) => {

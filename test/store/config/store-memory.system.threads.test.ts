@@ -8,7 +8,7 @@ import { Signal } from '../../../src/base/signal.ts';
 import { attachProducer, isMillraceError, type OpenOptions, type Producer, type Store } from '../../../src/index.ts';
 import { KIB, MIB } from '../../../src/limits/limits.ts';
 import { planMemory } from '../../../src/limits/memory-budget.ts';
-import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { describeDirectory } from '../../../src/object/directory-object-store.ts';
 import { SpareRings } from '../../../src/ring/spare-rings.ts';
 import { serve } from '../../../src/server.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';

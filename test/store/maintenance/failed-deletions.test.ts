@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { MillraceError, type Store } from '../../../src/index.ts';
-import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { describeDirectory } from '../../../src/object/directory-object-store.ts';
 import type { ObjectStore } from '../../../src/object/object-store.ts';
 import { Collector } from '../../../src/store/maintenance/collector.ts';
 import { SmallDisk } from '../../support/small-disk.ts';

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, statSync
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { attachProducer, isMillraceError, MillraceError, type Store } from '../../../src/index.ts';
-import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { describeDirectory } from '../../../src/object/directory-object-store.ts';
 import { openDescriptor } from '../../../src/object/open-descriptor.ts';
 import type { ObjectStoreDescriptor } from '../../../src/object/object-store.ts';
 import { LaneWords } from '../../../src/ring/lane-words.ts';

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';
-import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { describeDirectory } from '../../../src/object/directory-object-store.ts';
 import { type StoreEnvironment, systemEnvironment } from '../../../src/store/config/environment.ts';
 import { lockStore } from '../../../src/store/directory/lock.ts';
 import { openIn } from '../../../src/store/open/open.ts';

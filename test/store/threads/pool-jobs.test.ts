@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { describeDirectory } from '../../../src/object/directory-component.ts';
+import { describeDirectory } from '../../../src/object/directory-object-store.ts';
 import { until } from '../../support/child-processes.ts';
 import { StoreFolder, texts } from '../../support/test-store.ts';
 
