@@ -19,8 +19,7 @@ export interface Terms {
 }
 
 export async function readTerms({ objects }: BackupPlace): Promise<Terms> {
-  const entries: ObjectEntry[] = [];
-  for await (const entry of objects.list(TERM_PREFIX)) entries.push(entry);
+  const entries = await Array.fromAsync(objects.list(TERM_PREFIX));
   const terms = entries.filter(({ key }) => termNumber(key) > 0).sort((left, right) => (left.key < right.key ? -1 : 1));
   const [last, notes] = [terms.at(-1), entries.filter(({ key }) => /\.(closed|standby)$/.test(key))];
   const isClosed = last !== undefined && notes.some(({ key }) => key === closedKey(last.key));

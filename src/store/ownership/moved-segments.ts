@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import { writtenInPlaceAt } from '../../base/node-file-system.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
-import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
+import type { ObjectStore } from '../../object/object-store.ts';
 import { STORE_FILE } from '../directory/identity.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { isSegmentOf } from './segment-origin.ts';
@@ -34,8 +34,7 @@ export async function hasMovedSegments(parts: MoveParts): Promise<boolean> {
   const { coordinator, objects, storeId } = parts;
   const proof = await findProof(parts);
   if (proof === undefined) return false;
-  const entries: ObjectEntry[] = [];
-  for await (const entry of await Promise.resolve(objects.list('segments/'))) entries.push(entry);
+  const entries = await Array.fromAsync(await Promise.resolve(objects.list('segments/')));
   // A store whose clock was ahead has dated its commits too late, so the location's clock must agree.
   if (!entries.some(({ key, modifiedAt }) => key === proof.key && proof.writtenAt <= modifiedAt + ROUNDING))
     return false;

@@ -53,11 +53,7 @@ function callsOf(root: string, objects: ObjectStore): DirectoryCalls {
     write: (key, parts) => writeObject(objects, key, parts).then(() => parts.forEach(releaseMemory)),
     read: (...range) => objects.read(...range),
     size: (key) => objects.size(key),
-    list: async (prefix) => {
-      const entries: ObjectEntry[] = [];
-      for await (const entry of objects.list(prefix)) entries.push(entry);
-      return entries;
-    },
+    list: (prefix) => Array.fromAsync(objects.list(prefix)),
     delete: async (keys) => {
       const errors = new Map<string, ErrorData>();
       const gone = await objects.delete(keys, (key, error) => {

@@ -26,10 +26,7 @@ const SHARES_DESCRIPTORS: boolean = !('Deno' in globalThis);
 
 export const NOBODY: WalObserver = { ready: () => undefined, failed: () => undefined };
 
-interface Waiting<Result = void> {
-  readonly resolve: (result: Result) => void;
-  readonly reject: (error: unknown) => void;
-}
+type Waiting<Result = void> = Omit<PromiseWithResolvers<Result>, 'promise'>;
 
 export class WalThread implements WalRunner {
   readonly bell: SharedArrayBuffer;
@@ -167,9 +164,7 @@ export class WalThread implements WalRunner {
 
   async #stopWorker(): Promise<void> {
     if (this.#ended || this.#worker === undefined) return;
-    const ended = new Promise<void>((resolve) => {
-      this.#onEnd = resolve;
-    });
+    const ended = new Promise<void>((resolve) => (this.#onEnd = resolve));
     this.#keepAlive();
     this.#send({ type: 'stop' });
     await ended;
