@@ -117,11 +117,7 @@ export class Excerpt {
   /** Each group is sorted by itself, which one sort of all runs could not do in slices. */
   *#runsBy(owner: 'object_number' | 'stream_id', order: 'byte_offset' | 'position'): Sliced<Map<number, RunRecord[]>> {
     const groups = new Map<number, RunRecord[]>();
-    yield* visit(this.#runs.values(), 1, (record) => {
-      const group = groups.get(record[owner]);
-      if (group === undefined) groups.set(record[owner], [record]);
-      else group.push(record);
-    });
+    yield* visit(this.#runs.values(), 1, (record) => groups.getOrInsert(record[owner], []).push(record));
     for (const group of groups.values()) yield group.sort((left, right) => left[order] - right[order]).length;
     return groups;
   }

@@ -46,7 +46,7 @@ export function stretchesOf({ session, tables }: Loader, inputs: readonly number
         string_agg(object_number || ':' || byte_offset, ',' ORDER BY position) AS keys
       FROM (${runsQuery(tables, ALL_STREAMS)}) AS run GROUP BY stream_id
     ) AS stretch ORDER BY stream_id`;
-  return session.list(text, [inputs], (stretch: Stretch) => stretch);
+  return session.list<Stretch>(text, [inputs]);
 }
 
 /** Once the streams are pinned and the inputs locked: whether no run has died since, or been cut by a truncation. */

@@ -76,9 +76,7 @@ export function listInline(database: Database): Promise<InlineEntry[]> {
   const text = `
     SELECT key, bytes, live_runs AS "liveRuns" FROM ${objects}
     WHERE ${IS_INLINE} AND number NOT IN (SELECT object_number FROM ${job_inputs}) ORDER BY committed_at, number`;
-  return database.poll((poll) =>
-    poll.list('inline objects', () => poll.session.list(text, [], (entry: InlineEntry) => entry)),
-  );
+  return database.poll((poll) => poll.list('inline objects', () => poll.session.list<InlineEntry>(text)));
 }
 
 export async function inlineTotals(database: Database): Promise<InlineTotals> {

@@ -136,10 +136,9 @@ async function inputsOf({ session, tables }: Loader, jobId: number): Promise<num
 }
 
 function spansOf({ session, tables }: Loader, inputs: readonly number[], range: StreamRange): Promise<Span[]> {
-  return session.list(
+  return session.list<Span>(
     `SELECT stream_id, min(position) AS first, max(position) AS last FROM (${runsQuery(tables, range)}) AS run
       GROUP BY stream_id ORDER BY stream_id`,
     [inputs],
-    (span: Span) => span,
   );
 }

@@ -213,7 +213,7 @@ export function surveyGarbage(database: Database, abandonedAge: number, keptBelo
     async (session) => {
       const poll = await Poll.begin(session, database);
       const read = (within: Within): Promise<(BlockRow & GarbagePart)[]> =>
-        session.list(text(within), [], (row: BlockRow & GarbagePart) => row);
+        session.list<BlockRow & GarbagePart>(text(within));
       const parts = await poll.sums(`garbage from ${keptBelow}`, ['objects'], read, summed);
       return surveyOf(parts.flat(), poll.moment.now, abandonedAge, keptBelow);
     },
@@ -262,14 +262,14 @@ export async function countAll(poll: Poll): Promise<CoordinatorStats> {
     const text = `SELECT number / ${BLOCK} AS block, state, count(*), sum(bytes)::bigint AS bytes,
         sum(live_bytes)::bigint AS live_bytes, sum(live_runs)::bigint AS runs
       FROM ${tables.objects} WHERE ${within('number')} GROUP BY 1, 2`;
-    return session.list(text, [], (row: TotalsRow) => row);
+    return session.list<TotalsRow>(text);
   };
   const totals = await poll.sums('totals', ['objects'], read, totalsByState);
   const streams = await poll.blocks('count', ['created', 'settings'], (within) => {
     const text = `SELECT stream_id / ${BLOCK} AS block, count(*) FROM ${tables.streams}
       WHERE ${within('stream_id')} AND NOT starts_with(name, '${INDEX_NAME_PREFIX}')
         AND NOT starts_with(name, '${CONSUMER_NAME_PREFIX}') GROUP BY 1`;
-    return session.list(text, [], (row: BlockRow & { readonly count: number }) => row);
+    return session.list<BlockRow & { readonly count: number }>(text);
   });
   const sum = (state: ObjectState, column: keyof Totals = 'count'): number =>
     totals.reduce((total, byState) => total + (byState[state]?.[column] ?? 0), 0);

@@ -14,8 +14,8 @@ import type { Database } from './database.ts';
 import { timeOf } from './keep-time.ts';
 import { FAR, type Loader } from './loader.ts';
 import { isStorable } from './records.ts';
-import { streamFact } from './find-stream.ts';
 import { loadTail } from './stream-places.ts';
+import { streamFact } from './stream-queries.ts';
 
 /** One would do, but a store with little garbage then equals one in any other coordinator. */
 const GARBAGE_MARKED = 1_000;
@@ -108,7 +108,7 @@ export function removeStream(database: Database, streamId: number): Promise<bool
     async (loader) => {
       await loader.lockStreams([streamId]);
       if (!loader.excerpt.lockedStreams.has(streamId)) return;
-      await loader.loadList(streamId, 0, FAR);
+      await loader.loadLists([{ stream_id: streamId, first: 0, last: FAR }]);
       await loader.lockObjects(loader.excerpt.objectNumbers());
     },
     (state) => deleteStream(state, streamId),

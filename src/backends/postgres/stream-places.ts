@@ -41,5 +41,5 @@ export async function loadTail(loader: Loader, streamId: number, nextOffset: num
       ORDER BY end_offset, position LIMIT 1`,
     [streamId, nextOffset],
   );
-  await loader.loadList(streamId, row?.position ?? FAR, FAR);
+  await loader.loadLists([{ stream_id: streamId, first: row?.position ?? FAR, last: FAR }]);
 }

@@ -1,6 +1,7 @@
 /** Questions about streams and their runs: one statement each, so that an answer is of one moment. */
 import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
+import { LEASE_STREAM } from '../../record/lease-stream.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
 import type {
   FindLimits,
@@ -10,9 +11,11 @@ import type {
   StreamSize,
   StreamTotals,
 } from '../../coordinator/coordinator.ts';
+import { BLOCK } from './change-notes.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
-import { foundRunOf, type RunRecord, type StreamRecord } from './records.ts';
+import type { BlockRow, Within } from './polls.ts';
+import { foundRunOf, isStorable, type RunRecord, type StreamRecord } from './records.ts';
 import { endSighting, lastCommit, type LastCommitRow } from './sightings.ts';
 import { settingsOf } from './stored-config.ts';
 
@@ -221,4 +224,51 @@ export function flushedSlots(database: Database): Promise<FlushedSlot[]> {
   const text = `SELECT lane, slot_sequence AS "slotSequence", block_sequence AS "blockSequence"
     FROM ${database.tables.lanes} ORDER BY lane`;
   return database.read((session) => session.rows<FlushedSlot>(text));
+}
+
+interface BlockMaximum extends BlockRow {
+  readonly bytes: number;
+}
+
+/** The streams with the most stored bytes. They lie in the blocks with the highest maxima, which a poll keeps. */
+export function largestStreams(database: Database, count: number): Promise<number[]> {
+  const { streams } = database.tables;
+  const maxima = (within: Within): string => `SELECT stream_id / ${BLOCK} AS block, max(stored_bytes) AS bytes
+    FROM ${streams} WHERE stored_bytes > 0 AND ${within('stream_id')} GROUP BY 1`;
+  const largest = `SELECT stream_id AS id FROM unnest($1::bigint[]) AS first CROSS JOIN LATERAL (
+      SELECT stream_id, stored_bytes FROM ${streams} WHERE stream_id >= first AND stream_id < first + ${BLOCK} OFFSET 0
+    ) AS stream ORDER BY stored_bytes DESC, stream_id LIMIT $2`;
+  return database.poll(async (poll) => {
+    const blocks = await poll.blocks('largest', ['streams'], (within) =>
+      poll.session.list<BlockMaximum>(maxima(within)),
+    );
+    const highest = blocks.toSorted((left, right) => right.bytes - left.bytes).slice(0, count);
+    const firstIds = highest.map(({ block }) => block * BLOCK);
+    return poll.session.list(largest, [firstIds, count], ({ id }: { readonly id: number }) => id);
+  });
+}
+
+/**
+ * The stream of a name. A writer keeps the id, which would go to another stream if a failover undid the creation. Only
+ * an empty stream is in question: whoever appended to it had found it so.
+ */
+export async function findStream(database: Database, name: string): Promise<StreamDescription | undefined> {
+  if (!isStorable(name)) return undefined;
+  const text = `SELECT stream_id, name, config, next_offset FROM ${database.tables.streams} WHERE name = $1`;
+  const [row] = await database.readDurably(
+    (session) => session.rows<DescriptionRecord & Pick<StreamRecord, 'next_offset'>>(text, [name]),
+    ([found]) => {
+      if (found === undefined || !database.isWriter) return [];
+      const creation = found.next_offset === 0 ? [streamFact(found.stream_id, name)] : [];
+      return [...creation, ...database.doubtsAbout(found.stream_id)];
+    },
+  );
+  database.history.lag?.checkName(name, row?.stream_id);
+  if (row !== undefined) database.history.note({ streamId: row.stream_id, name });
+  if (name === LEASE_STREAM) database.leaseStreamId = row?.stream_id;
+  return row === undefined ? undefined : descriptionOf(row);
+}
+
+export function streamFact(streamId: number, name: string): string {
+  return `stream ${streamId} ${name}`;
 }
