@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { CODES } from '../../../src/products/kafka/errors.ts';
-import { FETCH } from '../../../src/products/kafka/fetch/fetch.ts';
+import { FETCH } from '../../../src/products/kafka/fetch/fetcher.ts';
 import { SESSION_LIFETIME } from '../../../src/products/kafka/fetch/session.ts';
 import type { Fields } from '../../support/kafka.ts';
 import { numbered } from '../../support/test-store.ts';

@@ -2,7 +2,7 @@
 import { messageOf } from '../../../base/any-error.ts';
 import { lru } from '../../../base/lru.ts';
 import { Semaphore } from '../../../base/semaphore.ts';
-import type { BrokerContext, Call, Peer } from '../api.ts';
+import { type Api, type BrokerContext, type Call, defineApi, type Peer } from '../api.ts';
 import { CODES, failureOf } from '../errors.ts';
 import { ITEMS_AT_ONCE } from '../lists.ts';
 import type { KafkaSettings } from '../options.ts';
@@ -12,7 +12,7 @@ import { totalBytes } from '../wire/writer.ts';
 import type { Interest } from './interests.ts';
 import { LongPoll } from './long-poll.ts';
 import { FetchMemory } from './memory.ts';
-import { type FetchRequest, type FetchResponse, NO_RECORDS, TOPIC_IDS_FROM } from './messages.ts';
+import { type FetchRequest, type FetchResponse, NO_RECORDS, REQUEST, RESPONSE, TOPIC_IDS_FROM } from './messages.ts';
 import { type PartitionOutcome, STALLED_AFTER } from './partition-fetch.ts';
 import { ResponseBuffer } from './response-buffer.ts';
 import { Session } from './session.ts';
@@ -134,3 +134,14 @@ export class Fetcher {
     return this.#sessions.getOrInsertComputed(peer, begin);
   }
 }
+
+/** Fetch, from the first version whose clients read message format 2. */
+export const FETCH: Api<{ readonly fetcher: Fetcher }> = defineApi({
+  key: 1,
+  name: 'Fetch',
+  versions: [4, 13],
+  flexibleFrom: 12,
+  request: REQUEST,
+  response: RESPONSE,
+  handle: (request, call, { fetcher }) => fetcher.fetch(request, call),
+});

@@ -1,15 +1,15 @@
 /** ListOffsets. Version 0 belongs to clients that cannot read message format 2. */
 import { onAbort } from '../../../base/abort-listeners.ts';
 import { unlessAborted } from '../../../errors/aborted.ts';
+import { isMillraceError } from '../../../errors/millrace-error.ts';
 import type { Stream } from '../../../index.ts';
-import { rangeOf } from '../../../internal.ts';
+import { newestTimestampOf, rangeOf } from '../../../internal.ts';
 import { type Api, type BrokerContext, defineApi } from '../api.ts';
 import { CODES } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';
 import { array, type Draft, int8, int16, int32, int64, since, string, struct, type ValueOf } from '../wire/schema.ts';
 import type { Fetcher } from './fetcher.ts';
 import { answerPartitions, LEADER_EPOCH, NO_EPOCH, type OpenPartition } from './leader.ts';
-import { firstSince, firstWithMaxTimestamp, type TimedOffset } from './time-search.ts';
 
 const LATEST = -1;
 const EARLIEST = -2;
@@ -115,4 +115,31 @@ function finder(signal: AbortSignal): (stream: Stream, timestamp: number) => Pro
       waiting.pop()?.();
     }
   };
+}
+
+interface TimedOffset {
+  readonly offset: number;
+  readonly timestamp: number;
+}
+
+/** The first record, in offset order, with this timestamp or a later one. Timestamps may come in any order. */
+async function firstSince(stream: Stream, timestamp: number, signal: AbortSignal): Promise<TimedOffset | undefined> {
+  for await (const batch of stream.readBatches({ from: { timestamp }, limit: 1, signal })) {
+    return { offset: batch.offset(0), timestamp: batch.timestamp(0) };
+  }
+  return undefined;
+}
+
+/** The first record with the largest timestamp. Starts again when records are removed meanwhile. */
+async function firstWithMaxTimestamp(stream: Stream, signal: AbortSignal): Promise<TimedOffset | undefined> {
+  for (;;) {
+    try {
+      const timestamp = await newestTimestampOf(stream, signal);
+      if (timestamp === -Infinity) return undefined;
+      const found = await firstSince(stream, timestamp, signal);
+      if (found !== undefined) return found;
+    } catch (error) {
+      if (!isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
+    }
+  }
 }

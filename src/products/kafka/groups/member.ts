@@ -1,7 +1,11 @@
 /** What is kept of a member's latest join. */
 import type { Random } from '../../../base/random.ts';
+import { ELEMENTS_MAX, ProtocolViolation, WireReader } from '../wire/reader.ts';
+import { array, int16, string, struct } from '../wire/schema.ts';
 import type { Identity, Join } from './messages.ts';
 
+/** How every version begins. */
+const SUBSCRIPTION = struct({ version: int16, topics: array(string) });
 /** About what the objects of one protocol take beside its name and metadata. */
 const PROTOCOL_OVERHEAD_BYTES = 256;
 /** The whole id must fit a string of the protocol. */
@@ -59,4 +63,23 @@ export function newMemberId(join: Join, random: Random): string {
   const prefix = Buffer.from(join.groupInstanceId ?? join.clientId).toString('utf8', 0, ID_PREFIX_BYTES_MAX);
   const digits = Buffer.from(random.bytes(16)).toString('hex');
   return `${prefix}-${digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')}`;
+}
+
+/**
+ * Reads the topics from the metadata of consumers. Apart from this, metadata is opaque to the broker. `undefined` if a
+ * subscription cannot be read, or there are too many topics to keep.
+ */
+export function subscribedTopics(members: Iterable<Member>, protocol: string): ReadonlySet<string> | undefined {
+  const topics = new Set<string>();
+  try {
+    for (const member of members) {
+      const reader = new WireReader(Buffer.from(member.protocols.get(protocol) ?? []));
+      for (const topic of SUBSCRIPTION.read(reader).topics) topics.add(topic);
+      if (topics.size > ELEMENTS_MAX) return undefined;
+    }
+  } catch (error) {
+    if (error instanceof ProtocolViolation) return undefined;
+    throw error;
+  }
+  return topics;
 }

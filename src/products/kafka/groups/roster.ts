@@ -1,9 +1,8 @@
 /** Who is in a group, with which protocols and assignments. Everything in it is paid for from the budget. */
 import type { CodeName } from '../errors.ts';
 import type { Budget } from './budget.ts';
-import { type Member, textBytes } from './member.ts';
+import { type Member, subscribedTopics, textBytes } from './member.ts';
 import type { Identity, Sync } from './messages.ts';
-import { subscribedTopics } from './subscriptions.ts';
 
 export class Roster {
   readonly #budget: Budget;
