@@ -6,7 +6,7 @@
 
 // Where a stream starts and ends.
 export { committedEndOf, isReadable, rangeOf, RangeWatch, type StreamRange } from './stream/stream-range.ts';
-export { newestTimestampOf } from './stream/newest-timestamp.ts';
+export { newestTimestampOf } from './stream/stream-range.ts';
 
 // Reading from a known range, and encoding batches without an object for each record.
 export { type RangePlace, RangeRead, type ReadSizes, readSizesOf, SMALLEST_READ } from './stream/range-read.ts';
@@ -70,4 +70,4 @@ export { isRetryable, retryIf } from './object/retry.ts';
 export { missingObjectOf } from './store/missing-object.ts';
 export { isCompacted } from './compaction/common/generation.ts';
 export { describeSpared } from './backup/target/retention.ts';
-export { sparedBackupsOf } from './store/spared-backups.ts';
+export { sparedBackupsOf } from './backup/entry.ts';

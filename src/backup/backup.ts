@@ -20,14 +20,13 @@ import { SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../limits/limits.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
 import { existingGeometry } from '../wal/slot-files.ts';
-import { ancestryOf } from './ancestry.ts';
 import { type BackupTarget, descriptorOf, withTarget } from './backup-target.ts';
 import { comparisonWith } from './descent.ts';
 import { capturedInstant, flushedInstant, type ImageTarget } from './instants.ts';
 import { readPoint } from './read-point.ts';
 import { optionsFile } from '../store/directory/options-file.ts';
 import type { StorePaths } from '../store/directory/paths.ts';
-import { blocksOf, readSessions } from '../store/directory/sessions.ts';
+import { blocksOf, readSessions, type Sessions } from '../store/directory/sessions.ts';
 import { LANE } from '../store/recovery/open-log.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid, optional } from '../errors/argument-checks.ts';
@@ -247,4 +246,22 @@ function unsupported(): MillraceError {
     'ERR_MILLRACE_UNSUPPORTED',
     'the metadata of this store is in a database: back up the database, then the objects; see docs/guides/backup.md',
   );
+}
+
+/**
+ * Proves from the sessions of a directory that it has, or has lost, the WAL of an earlier backup. `blocks`: in the new
+ * backup. `isCaptured`: it has flushed some of them itself.
+ */
+function ancestryOf({ history, sessions }: Sessions, blocks: number, isCaptured: boolean): Ancestry {
+  const writerOf = (count: number): Sessions['sessions'][number] | undefined =>
+    sessions.findLast(({ start }) => start < count);
+  const { id: session, isRecovered = false } = writerOf(blocks) ?? {};
+  return {
+    origin: session !== undefined && (isRecovered || isCaptured) ? { history, session, blocks } : undefined,
+    hasPassed: (origin) => {
+      const id = origin.history === history ? writerOf(origin.blocks)?.id : undefined;
+      if (id !== origin.session) return id === undefined ? undefined : false;
+      return origin.blocks <= blocks ? true : undefined;
+    },
+  };
 }

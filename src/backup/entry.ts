@@ -54,3 +54,8 @@ export async function restore(
   const request = requestOf(options);
   return (await loadRestore()).restoreChecked(toDirectory('backup target', target), request);
 }
+
+/** The numbers of the spared backups in the target. */
+export async function sparedBackupsOf(target: BackupTarget): Promise<number[]> {
+  return (await loadBackup()).sparedBackups(target);
+}

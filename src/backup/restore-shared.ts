@@ -2,6 +2,7 @@
  * Makes a shared store of a backup. The schema is marked first, and then claims the location: so a second attempt can
  * tell the segments of the first from anybody else's. The rows come last, in the transaction that removes the mark.
  */
+import { isSegmentOf } from '../store/ownership/foreign-segments.ts';
 import type { BackupPlace } from './target/catalogue.ts';
 import { type CopyOptions, copyAll } from './target/copier.ts';
 import { checksumText, type CopyJob } from './target/copy-job.ts';
@@ -25,7 +26,6 @@ import { SegmentReader } from '../segment/reader.ts';
 import { claimKey, claimPrefix, encodeClaim, generationOf } from '../store/ownership/claim-format.ts';
 import { listClaims, putAnchor, putOnce, surveyClaims } from '../store/ownership/claim-objects.ts';
 import { locationOf } from '../store/ownership/claim-rules.ts';
-import { isSegmentOf } from '../store/ownership/segment-origin.ts';
 import { copyPoolOf, systemEnvironment } from '../store/config/environment.ts';
 import type { ReadPoint } from './read-point.ts';
 import { makeShared } from './shared-state.ts';

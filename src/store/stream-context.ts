@@ -3,7 +3,6 @@ import { LoopShare } from '../base/loop-share.ts';
 import { freeBytes } from '../base/node-file-system.ts';
 import { Outages } from '../read/outages.ts';
 import type { Removals } from '../read/removals.ts';
-import type { SegmentAccess } from '../read/segment-access.ts';
 import { Spill } from '../read/spill.ts';
 import { CallOrder } from '../stream/call-order.ts';
 import type { ConsumerTies, StreamContext } from '../stream/context.ts';
@@ -31,13 +30,12 @@ export interface StoreGuards {
 
 export function streamContext(
   parts: StoreParts,
-  segments: SegmentAccess,
   removals: Removals,
   exitFlush: ExitFlush,
   consumers: ConsumerTies,
   guards: StoreGuards,
 ): StreamContext {
-  const { coordinator, writer, followers, compression } = parts;
+  const { coordinator, segments, writer, followers, compression } = parts;
   const tail = tailOf(parts, removals, () => guards.trimming());
   const order = new CallOrder();
   return {
@@ -46,7 +44,7 @@ export function streamContext(
     coordinator,
     segments,
     removals,
-    ...followingOf(parts, segments, removals),
+    ...followingOf(parts, removals),
     clock: parts.clock,
     timers: parts.timers,
     announcer: parts.announcer,
@@ -97,8 +95,7 @@ function tailOf(parts: StoreParts, { cuts }: Removals, trimming: () => Trimming)
 }
 
 function followingOf(
-  { coordinator, writer, followed, followers, shared, timers, announcer }: StoreParts,
-  segments: SegmentAccess,
+  { coordinator, segments, writer, followed, followers, shared, timers, announcer }: StoreParts,
   removals: Removals,
 ): Pick<StreamContext, 'outages' | 'watcher' | 'follow'> {
   const outages = new Outages(timers, announcer);

@@ -2,7 +2,7 @@
 import { onAbort } from '../base/abort-listeners.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { countTruncations, type CursorStart, type CursorTarget, readAborted, stepsFrom } from '../read/cursor.ts';
+import { countTruncations, type CursorStart, readAborted, stepsFrom } from '../read/cursor.ts';
 import { ExpiredTombstones } from '../read/expired-tombstones.ts';
 import type { Halt } from '../read/halt.ts';
 import { Patience } from '../read/outages.ts';
@@ -71,41 +71,24 @@ function cursorAt(
 ): Steps<RecordBatch> {
   stream.watch?.started?.(start);
   const { from } = options;
-  if (typeof from === 'object' && 'reference' in from)
-    return resume(context, stream, from.reference, start, options, halt);
-  return stepsFrom(context, targetOf(context, stream, options), start, options, halt);
+  const isResumed = typeof from === 'object' && 'reference' in from;
+  const reference = isResumed ? from.reference : stream.watch?.consumer;
+  if (reference === undefined) return stepsFrom(context, stream, start, options, halt);
+  const { streamId, name, givesUp } = stream;
+  const skipped = telling(context, stream, reference, options);
+  const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);
+  const target = { streamId, name, reached: stream.reached.bind(stream), givesUp, expired };
+  if (!isResumed) return stepsFrom(context, target, start, options, halt);
+  const { since, until, key, where, signal, limit, follow, reuse, onCaughtUp } = options;
+  const onTrimmed = skipsTrimmed(options) ? 'skip' : 'error';
+  const resuming = { since, until, key, where, signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
+  return stepsFrom(context, target, start, resuming as BatchReadOptions, halt);
 }
 
-function targetOf(context: StreamContext, stream: ReadStream, options: BatchReadOptions): CursorTarget {
-  const { streamId, name, givesUp, watch } = stream;
-  if (watch?.consumer === undefined) return stream;
-  const skipped = telling(context, stream, watch.consumer, options);
-  const expired = new ExpiredTombstones(context.coordinator, streamId, watch.consumer, skipped);
-  return { streamId, name, reached: (nextOffset) => stream.reached(nextOffset), givesUp, expired };
-}
-
+/** The store's event tells of every gap that a consumer passes. */
 function telling(context: StreamContext, stream: ReadStream, reference: string, options: BatchReadOptions) {
   return (from: number, to: number): void => {
     context.announcer.tell('overtaken', () => ({ stream: stream.name, reference, from, to }));
     options.skipped?.(from, to);
   };
-}
-
-/** The store's event tells of every gap that a consumer passes. */
-function resume(
-  context: StreamContext,
-  stream: ReadStream,
-  reference: string,
-  start: CursorStart,
-  options: BatchReadOptions,
-  halt: Halt,
-): Steps<RecordBatch> {
-  const { since, until, key, where, signal, limit, follow, reuse, onCaughtUp } = options;
-  const onTrimmed = skipsTrimmed(options) ? 'skip' : 'error';
-  const skipped = telling(context, stream, reference, options);
-  const resuming = { since, until, key, where, signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
-  const reached = (nextOffset: number): void => stream.reached(nextOffset);
-  const { streamId, name, givesUp } = stream;
-  const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);
-  return stepsFrom(context, { streamId, name, reached, givesUp, expired }, start, resuming as BatchReadOptions, halt);
 }

@@ -1,12 +1,14 @@
-/** How a process that cannot call `flock` finds out whether another one holds it. */
+/** Finds out who holds a lock without calling `flock`: another process, or this one. */
 import { existsSync, readdirSync, readFileSync, readlinkSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { attempt } from '../../base/any-error.ts';
-import { HOLDER_FILE } from '../../base/fence.ts';
+import { HOLDER_FILE, identityAt } from '../../base/fence.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { systemRandom } from '../../base/random.ts';
+import type { Release } from './lock-socket.ts';
 
+const HELD: unique symbol = Symbol.for('millrace.heldLocks');
 /** Milliseconds between looks at a ping, and how many. An idle WAL worker answers once a second. */
 const PING_PAUSE = 50;
 const PING_LOOKS = 60;
@@ -51,4 +53,21 @@ export async function ping(marker: string, signal?: AbortSignal): Promise<string
     if (touchedAt() !== before) attempt(() => unlinkSync(path));
   }
   return path;
+}
+
+/** The identities of this thread's lock files, shared by all copies of this module unless globals are frozen. */
+const held: Set<string> = (globalThis as { [HELD]?: Set<string> })[HELD] ?? new Set();
+Reflect.defineProperty(globalThis, HELD, { value: held, configurable: true });
+
+export function registerLock(identity: string): Release {
+  held.add(identity);
+  return () => held.delete(identity);
+}
+
+/**
+ * Whether this process holds a lock, for the text of an error. A process id would not tell: containers repeat them. The
+ * locks of other threads are visible only on Linux, with `flock`.
+ */
+export function isOwnLock(file: string): boolean {
+  return held.has(identityAt(file)) || isVisiblyFlocked(file, 'self');
 }

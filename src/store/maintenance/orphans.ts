@@ -12,7 +12,7 @@ import { checkedDelete } from '../../object/checked-delete.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
 import { type DurationInput, toMilliseconds } from '../../units/values.ts';
 import { isOwnershipKey } from '../ownership/claim-format.ts';
-import { isSegmentOf } from '../ownership/segment-origin.ts';
+import { isSegmentOf } from '../ownership/foreign-segments.ts';
 import { unfinishedBefore } from './janitor.ts';
 
 /** How orphans are looked for. */

@@ -9,7 +9,7 @@ import type { Coordinator, ObjectDescription } from '../../coordinator/coordinat
 import type { ObjectStore } from '../../object/object-store.ts';
 import { STORE_FILE } from '../directory/identity.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { isSegmentOf } from './segment-origin.ts';
+import { isSegmentOf } from './foreign-segments.ts';
 
 /** S3 and tar round modification times down to a second. */
 const ROUNDING = 1_000;

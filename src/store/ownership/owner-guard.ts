@@ -19,13 +19,12 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-sto
 import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { hasSegmentsOf, isBlank } from './blank-store.ts';
 import { claimPrefix, type Location } from './claim-format.ts';
 import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { isProbed, refuseForeignSegments } from './foreign-segments.ts';
+import { hasSegmentsOf, isBlank, isProbed, refuseForeignSegments } from './foreign-segments.ts';
 import type { DeletionRights } from './guarded-objects.ts';
 import { hasMovedSegments } from './moved-segments.ts';
 import { OwnObjects } from './own-objects.ts';
