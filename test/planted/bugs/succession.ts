@@ -42,7 +42,7 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'successor on Windows takes the pipe of its own spelling',
-    file: 'src/store/directory/lock-names.ts',
+    file: 'src/store/directory/lock-socket.ts',
     source: `const path = canonical.replace(`,
     replacement: `const path = given.replace(`,
     breaks: 'a store has one writer',

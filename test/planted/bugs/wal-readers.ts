@@ -30,7 +30,7 @@ export const WAL_READER_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'reader misses a flushed truncation',
-    file: 'src/store/tail/followed-tail.ts',
+    file: 'src/store/tail/followed-streams.ts',
     source: 'streams.use(streamId);',
     replacement: '',
     breaks: 'a read fails when records that it has returned are truncated',
