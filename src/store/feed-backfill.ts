@@ -10,12 +10,12 @@ import { FeedEntries } from '../record/feed-entries.ts';
 import { PAGE_ENTRIES_MAX, pageAt } from '../record/feed-page.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { streamPages, userStreams } from './stream-listing.ts';
-import type { WalStoreWriter } from './writer/store-writer.ts';
+import type { LocalWriter } from './writer/local-writer.ts';
 
 const ENTRIES_AT_ONCE: number = 1_024 * PAGE_ENTRIES_MAX;
 
 /** `feed` is deferred. Resolves when it no longer is, and the entries so far are in segments. */
-export async function backfill(context: StreamContext, writer: WalStoreWriter, feed: TappedFeed): Promise<void> {
+export async function backfill(context: StreamContext, writer: LocalWriter, feed: TappedFeed): Promise<void> {
   const { coordinator } = context;
   const { lane } = writer;
   const appended = new FirstEntries(feed.entries);

@@ -28,7 +28,8 @@ import type { ChangeGate } from '../base/change-gate.ts';
 import type { Bystander } from '../backup/replica/bystander.ts';
 import type { Replica } from '../backup/replica/replica.ts';
 import type { FollowedLog } from './tail/followed-log.ts';
-import type { StoreWriter, WalStoreWriter } from './writer/store-writer.ts';
+import type { LocalWriter } from './writer/local-writer.ts';
+import type { StoreWriter } from './writer/store-writer.ts';
 
 /** Counts that only `stats()` looks at. */
 export interface StoreUsage {
@@ -90,7 +91,7 @@ export interface LocalParts extends WriterParts, InDirectory {
   /** As `WritingLedger.lacks`. */
   readonly lacksStream: (name: string) => boolean;
   /** With a WAL: the same writer, what recovery found, and what notes how far the writer has come once it is closed. */
-  readonly wal?: WalStoreWriter;
+  readonly wal?: LocalWriter;
   readonly recovery?: RecoveryReport;
   readonly endSession?: () => Promise<void>;
   /** Without a WAL: the thread that writes the manifest. */

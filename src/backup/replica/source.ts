@@ -1,5 +1,6 @@
 /** The store as its replica sees it: whether it has changed, and what a crash at one instant would leave of it. */
 import { join } from 'node:path';
+import type { LocalWriter } from '../../store/writer/local-writer.ts';
 import type { BackupHead } from '../target/format.ts';
 import type { Piece } from '../target/point-format.ts';
 import { required } from '../../base/assert.ts';
@@ -17,7 +18,7 @@ import { STORE_FILE } from '../../store/directory/identity.ts';
 import type { StorePaths } from '../../store/directory/paths.ts';
 import type { Collector } from '../../store/maintenance/collector.ts';
 import type { OwnerGuard } from '../../store/ownership/owner-guard.ts';
-import type { StoreWriter, WalStoreWriter } from '../../store/writer/store-writer.ts';
+import type { StoreWriter } from '../../store/writer/store-writer.ts';
 import { cutLane, durableBlocks, type Filling } from './unflushed.ts';
 
 export interface ReplicaSource {
@@ -27,7 +28,7 @@ export interface ReplicaSource {
   readonly ledger: WritingLedger;
   readonly gate: ChangeGate;
   readonly writer: StoreWriter;
-  readonly wal: WalStoreWriter | undefined;
+  readonly wal: LocalWriter | undefined;
   readonly objects: ObjectStoreDescriptor;
   readonly collector: Collector;
   /** The location of a restored store's objects, if its predecessor may be using it. */

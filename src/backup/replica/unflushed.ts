@@ -1,4 +1,5 @@
 /** Takes the durable frames that are in no segment out of a lane's ring, as pieces. */
+import type { OpenLane } from '../../store/writer/local-writer.ts';
 import { encodeChunk, type Piece, type PointFilling } from '../target/point-format.ts';
 import { assert } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
@@ -11,7 +12,6 @@ import { BLOCK_HEADER_BYTES, blockBytes, isBlockAt, payloadBytesAt } from '../..
 import { FIRST_BLOCK_POSITION, slotBase } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import { followSlot } from '../../wal/block-cursor.ts';
-import type { OpenLane } from '../../store/writer/store-writer.ts';
 import { beforeNext, bytesOf, newPiece, PIECE_BYTES } from './pieces.ts';
 
 /** Small blocks are compressed together. */

@@ -2,7 +2,6 @@
 import { ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { outOfRange } from '../../errors/offset-checks.ts';
-import type { Memtable } from '../../memtable/memtable.ts';
 import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { StoredEnd, StoredRange } from '../../read/stream-info.ts';
@@ -12,7 +11,8 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamState, StreamTail, Truncation } from '../../stream/tail.ts';
 import type { Trimming } from '../maintenance/trimming.ts';
 import type { RecoveredStream } from '../recovery/recovered-streams.ts';
-import type { WalStoreWriter } from '../writer/store-writer.ts';
+import type { LocalWriter } from '../writer/local-writer.ts';
+import type { UnflushedMemory } from '../writer/store-writer.ts';
 
 export interface WalTailParts {
   readonly followers: Followers;
@@ -25,13 +25,13 @@ export class WalTail implements StreamTail {
   readonly unflushed: UnflushedRecords;
   readonly unflushedTotals: StreamTail['unflushedTotals'];
   readonly durableNextOffset: StreamTail['durableNextOffset'];
-  readonly #writer: WalStoreWriter;
+  readonly #writer: LocalWriter;
   readonly #parts: WalTailParts;
   readonly #truncations = new Truncations();
   /** By stream, the log position behind its last truncation, until that is durable. */
   readonly #truncating = new Map<number, number>();
 
-  constructor(writer: WalStoreWriter, parts: WalTailParts) {
+  constructor(writer: LocalWriter, parts: WalTailParts) {
     this.#writer = writer;
     this.#parts = parts;
     const inMemory = tailInMemory((streamId) => writer.memoryOf(streamId), this.#truncations);
@@ -165,7 +165,7 @@ export class WalTail implements StreamTail {
 }
 
 /** Where the unflushed frames of a stream lie, if it may have any. */
-type MemoryOf = (streamId: number) => { readonly memtable: Memtable; readonly durableEnd: number } | undefined;
+type MemoryOf = (streamId: number) => UnflushedMemory | undefined;
 
 /** What a WAL adds to the manifest, whether this process writes it or follows it. */
 export function tailInMemory(
