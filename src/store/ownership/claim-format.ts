@@ -67,7 +67,7 @@ export function encodeClaim(claim: Claim): Uint8Array {
 
 /** `undefined` for a corrupt one. Throws `ERR_MILLRACE_FORMAT_TOO_NEW`. */
 export function decodeClaim(bytes: Uint8Array, file: string): Claim | undefined {
-  const parsed: unknown = attempt(() => JSON.parse(new TextDecoder().decode(bytes)));
+  const parsed = attempt((): unknown => JSON.parse(new TextDecoder().decode(bytes)));
   const { version, key, owner, location } = (parsed ?? {}) as Partial<Claim & { version: number }>;
   if (typeof version === 'number' && version > VERSION) {
     throw new MillraceError(
