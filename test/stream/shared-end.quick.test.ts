@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StreamContext } from '../../src/stream/context.ts';
-import { sharedEnd } from '../../src/stream/stream-range.ts';
+import { sharedEnd } from '../../src/stream/shared-end.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 
 test('an empty append does not wait for a coordinator that hangs, or beyond its signal', async () => {

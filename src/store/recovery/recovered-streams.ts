@@ -6,10 +6,10 @@ import { FRAME_KIND } from '../../record/frame-format.ts';
 import { trackingIn } from '../../record/tracking-frames.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
 import type { StoredEnd } from '../../read/stream-info.ts';
-import { slotBase } from '../../ring/geometry.ts';
+import { type RingGeometry, slotBase } from '../../ring/geometry.ts';
 import { LogPositions } from '../../ring/log-positions.ts';
 import type { RecoveredFrame } from '../../wal/recovered-frames.ts';
-import type { OpenedLog } from './open-log.ts';
+import type { RecoveredLane } from '../../wal/recovery.ts';
 
 export interface RecoveredStream {
   nextOffset: number;
@@ -48,7 +48,7 @@ export function* recoveredStreams(
 
 /** Indexes the frames that recovery found in a ring, before anything can read, flush or append to it. */
 export function* recoveredMemtable(
-  { ring, geometry, recovered }: Pick<OpenedLog, 'ring' | 'geometry' | 'recovered'>,
+  { ring, geometry, recovered }: { ring: SharedArrayBuffer; geometry: RingGeometry; recovered: RecoveredLane },
   followed?: Followed,
 ): Sliced<LaneIndex> {
   const positions = new LogPositions(geometry, recovered.start.slotSequence);

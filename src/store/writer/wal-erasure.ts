@@ -10,7 +10,7 @@ import type { FlushedSlot } from '../../coordinator/coordinator.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
-import { NOTHING_FLUSHED } from '../recovery/open-log.ts';
+import { NOTHING_FLUSHED } from '../producers/lane-files.ts';
 import type { WalRunner } from '../threads/wal-runner.ts';
 
 const DEADLINE_SHARE = 0.25;
