@@ -17,7 +17,8 @@ export interface Operation {
 }
 
 export interface OpenApi {
-  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+  /** By path: its operations by method, and as `parameters` those that they share. */
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>> & Pick<Operation, 'parameters'>>>;
   readonly components: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
@@ -148,7 +149,9 @@ function operationOf(method: string, path: string): Operation | undefined {
 function checkDocumented(method: string, path: string, { status, headers, text }: Answer): void {
   const operation = operationOf(method, path);
   if (operation === undefined) return;
-  const response = operation.responses[String(status)];
+  const { description } = OPENAPI.components['responses']?.['CommonProblem'] as { description: string };
+  const response =
+    operation.responses[status] ?? (description.includes(String(status)) ? operation.responses['default'] : undefined);
   assert.ok(response !== undefined, `${operation.operationId} does not document ${status}: ${text}`);
   const type = headers['content-type']?.split(';')[0];
   const types = response.$ref === undefined ? Object.keys(response.content ?? {}) : ['application/problem+json'];
