@@ -67,16 +67,21 @@ function jsonObject(text: string): StreamMetadata | undefined {
   }
 }
 
-export function parseOffset(text: string): number {
-  const offset = wholeNumber(text);
-  if (offset === undefined) throw new InvalidArgumentError('Use an offset: a non-negative integer.');
-  return offset;
-}
+export const parseOffset: ParseNumber = integer('Use an offset: a non-negative integer.');
+export const parseLimit: ParseNumber = integer('Use a non-negative integer.');
+export const parsePositive: ParseNumber = integer('Use a positive integer.', 1);
+export const parseLine: ParseNumber = integer('Use the number of a line, counted from 1.', 1);
+/** 0 stands for any that is free. */
+export const parsePort: ParseNumber = integer(`Use an integer from 0 to ${PORT_MAX}.`, 0, PORT_MAX);
 
-export function parsePositive(text: string): number {
-  const value = wholeNumber(text);
-  if (value === undefined || value < 1) throw new InvalidArgumentError('Use a positive integer.');
-  return value;
+type ParseNumber = (text: string) => number;
+
+function integer(advice: string, least: number = 0, most: number = Infinity): ParseNumber {
+  return (text) => {
+    const value = wholeNumber(text);
+    if (value === undefined || value < least || value > most) throw new InvalidArgumentError(advice);
+    return value;
+  };
 }
 
 /** Milliseconds. */
@@ -126,19 +131,6 @@ export function parseTime(text: string): Time {
 /** A path, or a file URL. */
 export function parsePath(text: string): string {
   return checked(() => toPath('it', text));
-}
-
-export function parseLimit(text: string): number {
-  const limit = wholeNumber(text);
-  if (limit === undefined) throw new InvalidArgumentError('Use a non-negative integer.');
-  return limit;
-}
-
-/** 0 stands for any that is free. */
-export function parsePort(text: string): number {
-  const port = wholeNumber(text);
-  if (port === undefined || port > PORT_MAX) throw new InvalidArgumentError(`Use an integer from 0 to ${PORT_MAX}.`);
-  return port;
 }
 
 export function parseCompression(text: string): Compression {

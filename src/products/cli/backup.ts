@@ -12,7 +12,7 @@ import type { BackupReport, OpenOptions, Store } from '../../index.ts';
 import { describeSpared } from '../../internal.ts';
 import { parsePositive } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
-import { noteRemaining } from './deletion-note.ts';
+import { noteRemaining } from './failure-notes.ts';
 import { interruptible } from './interruption.ts';
 import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';

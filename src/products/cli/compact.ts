@@ -5,7 +5,7 @@ import { bytes, counted } from '../command/text.ts';
 import type { CompactSummary, Store } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
 import { type CompactionFlags, compactionOption, tuningOf } from './compaction-options.ts';
-import { judgeDeletion, notingDeletions } from './deletion-note.ts';
+import { judgeDeletion, notingDeletions } from './failure-notes.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, requireOwnerOption, withPlace } from './place.ts';

@@ -1,9 +1,11 @@
 /** A store waits out failures and tries again, which would otherwise look like a command that hangs or succeeds. */
 import type { EventEmitter } from 'node:events';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { messageOf } from '../../base/any-error.ts';
 import type { ErrorMessage } from '../../base/channels.ts';
 import type { StoreEvents } from '../../index.ts';
 import { isRetryable } from '../../internal.ts';
+import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import { note } from './output.ts';
 import { forShell } from './shell-words.ts';
 
@@ -39,4 +41,47 @@ export function taskNotes(json: boolean, compacts: boolean): (message: ErrorMess
     quiet.add(task);
     setTimeout(() => quiet.delete(task), INTERVAL).unref();
   };
+}
+
+/** Every command that writes also deletes obsolete objects, beside its work: a failure of that is a note. */
+export function noteRemaining(what: string, error: unknown, json: boolean): void {
+  note(`${what} remain: ${forShell(messageOf(error))}`, json);
+}
+
+function isNotOwner(error: unknown): boolean {
+  return isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER');
+}
+
+/**
+ * For a command that is there to delete: a refusal fails it, and a failure that may pass is left to its next run. That
+ * the store is not the owner has been noted.
+ */
+export function judgeDeletion(what: string, error: MillraceError | undefined, json: boolean): void {
+  if (error === undefined || isNotOwner(error)) return;
+  if (!error.retryable) throw error;
+  noteRemaining(what, error, json);
+}
+
+/**
+ * Notes that the store is not the owner and, unless the command `judges` it itself, the first failure during `work`:
+ * each round of housekeeping would repeat them. Other background failures are noted once a minute.
+ */
+export async function notingDeletions<T>(json: boolean, work: () => Promise<T>, judges: boolean = false): Promise<T> {
+  const noted = { ownership: false, failure: judges };
+  const noteTask = taskNotes(json, judges);
+  const listen = (message: unknown): void => {
+    const { where, error } = message as ErrorMessage;
+    if (where !== 'deletion') noteTask(message as ErrorMessage);
+    const kind = isNotOwner(error) ? 'ownership' : 'failure';
+    if (where !== 'deletion' || noted[kind]) return;
+    noted[kind] = true;
+    if (kind === 'ownership') note(forShell(messageOf(error)), json);
+    else noteRemaining('obsolete objects', error, json);
+  };
+  subscribe('millrace:error', listen);
+  try {
+    return await work();
+  } finally {
+    unsubscribe('millrace:error', listen);
+  }
 }

@@ -4,7 +4,7 @@ import type { PlaceOptions } from '../command/open-place.ts';
 import { bytes, counted, time } from '../command/text.ts';
 import type { OrphanOptions, OrphanReport } from '../../index.ts';
 import { parseDuration } from './arguments.ts';
-import { judgeDeletion } from './deletion-note.ts';
+import { judgeDeletion } from './failure-notes.ts';
 import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';

@@ -1,11 +1,11 @@
 /** The options that say how an input becomes records, for `ingest` and for the payload file of `load`. */
-import { InvalidArgumentError, Option } from 'commander';
+import { Option } from 'commander';
 import { parseSeparator } from '../command/format-options.ts';
 import { TIMESTAMP_UNITS } from '../../text/event-time.ts';
 import { LINE_FORMATS } from '../../text/line-reader.ts';
 import { QUOTINGS } from '../../text/table-shape.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
-import { parseHeader } from './arguments.ts';
+import { parseHeader, parseLine } from './arguments.ts';
 import { Subcommand } from './subcommand.ts';
 
 export function withFormatOptions(command: Subcommand): Subcommand {
@@ -52,9 +52,4 @@ export function withFormatOptions(command: Subcommand): Subcommand {
     )
     .option('--crlf', 'strip CRLF as well as LF line endings; otherwise the CR stays in the record')
     .option('--raw', 'split any bytes at LF only: decode no gzip, zstd, byte order mark or CR line ending');
-}
-
-export function parseLine(text: string): number {
-  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Use the number of a line, counted from 1.');
-  return Number(text);
 }

@@ -4,7 +4,7 @@ import { limitGarbage } from '../../base/garbage-limit.ts';
 import { PACKAGE_VERSION } from '../../base/package-version.ts';
 import { silence } from '../../errors/warnings.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
-import { notingDeletions } from './deletion-note.ts';
+import { notingDeletions } from './failure-notes.ts';
 import { withCommonOptions } from './common-options.ts';
 
 const DETAILS = `

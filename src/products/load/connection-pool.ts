@@ -4,7 +4,6 @@ import { messageOf } from '../../base/any-error.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { Client } from '../client/client.ts';
 import { preciseNow } from './stamp.ts';
-import type { ServerAccess } from './thread-messages.ts';
 
 /** How long the opening of connections may go without any answer. */
 export const CONNECT_SILENCE_MAX = 5_000;
@@ -18,6 +17,11 @@ const REUSE_SHARE = 0.9;
 /** Each takes a port. */
 const CONNECTIONS_MAX = 65_535;
 const LOOK_INTERVAL = 10;
+
+export interface ServerAccess {
+  readonly url: string;
+  readonly token: string;
+}
 
 /** A pool in this thread or another. */
 export interface Connections {

@@ -1,6 +1,7 @@
 /** The report of a load test: one HTML file with its plots. */
 import { machineText } from '../command/machine.ts';
 import { bytes, count } from '../command/text.ts';
+import { MIB } from '../../limits/limits.ts';
 import { scaled, short, shortScaled, significant } from '../report/format.ts';
 import { escape, htmlTable } from '../report/html.ts';
 import { type Line, linePlot, type LinePlot } from '../report/line-plot.ts';
@@ -11,7 +12,6 @@ import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
 import { castText, scheduleText, targetText, verdictText } from './text.ts';
 
-const MEBIBYTE = 1_024 * 1_024;
 const NINES = 5;
 
 export function loadPage(result: LoadResult): string {
@@ -28,8 +28,8 @@ export function loadPage(result: LoadResult): string {
       'counts',
     'for every record that it delays.</p>',
     ...plotGroup(result, [
-      latencyPlot(result, 'Due to acknowledged', ({ latency }) => latency),
-      latencyPlot(result, 'Due to read by a follower', ({ endToEnd }) => endToEnd),
+      latencyPlot(result, 'Due to acknowledged', 'latency'),
+      latencyPlot(result, 'Due to read by a follower', 'endToEnd'),
       percentilePlot(result),
     ]),
     percentileTable(result),
@@ -109,15 +109,8 @@ function searchPlots(result: LoadResult): string[] {
   return [...plots, `<p>All other figures are those of the trial at ${count(settings.rate)} records/s.</p>`];
 }
 
-function cards({
-  verdict,
-  seconds,
-  settings,
-  latency,
-  endToEnd,
-  peakResidentBytes,
-  processorSeconds,
-}: LoadResult): string {
+function cards(result: LoadResult): string {
+  const { verdict, seconds, settings, latency, endToEnd, peakResidentBytes, processorSeconds } = result;
   const rate = verdict.achievedRate;
   const facts: (readonly [string, string])[] = [
     ['asked', `${scaled(verdict.askedRate)}/s`],
@@ -136,36 +129,22 @@ function cards({
     .join('')}</dl>`;
 }
 
+/** How each line of a plot gets its value from a sample, by the name of the line. */
+type Readings = Readonly<Record<string, (sample: LoadSample) => number | undefined>>;
+
 /** A plot over the time of the test. */
-function overTime(result: LoadResult, plot: Omit<LinePlot, 'x' | 'xText'>): LinePlot {
-  return {
-    ...plot,
-    x: result.samples.map(({ seconds }) => seconds),
-    xText: (value) => `${short(value)} s`,
-  };
+function overTime({ samples }: LoadResult, title: string, readings: Readings, more?: Partial<LinePlot>): LinePlot {
+  const lines = Object.entries(readings).map(([name, read]) => ({ name, values: samples.map(read) }));
+  return { title, lines, x: samples.map(({ seconds }) => seconds), xText: (value) => `${short(value)} s`, ...more };
 }
 
-function valuesOf<T>(result: LoadResult, of: (sample: LoadSample) => T): T[] {
-  return result.samples.map(of);
-}
-
-function latencyPlot(result: LoadResult, title: string, of: (sample: LoadSample) => Percentiles | undefined): LinePlot {
-  const values = (pick: (percentiles: Percentiles) => number): (number | undefined)[] =>
-    valuesOf(result, (sample) => {
-      const percentiles = of(sample);
-      return percentiles && pick(percentiles);
-    });
-  return overTime(result, {
-    title,
-    note: 'ms, logarithmic',
-    scale: 'log',
-    lines: [
-      { name: 'p50', values: values(({ p50 }) => p50) },
-      { name: 'p99', values: values(({ p99 }) => p99) },
-      { name: 'p99.9', values: values(({ p999 }) => p999) },
-      { name: 'slowest', values: values(({ max }) => max) },
-    ],
-  });
+function latencyPlot(result: LoadResult, title: string, of: 'latency' | 'endToEnd'): LinePlot {
+  const at =
+    (name: keyof Percentiles): Readings[string] =>
+    (sample) =>
+      sample[of]?.[name];
+  const readings = { p50: at('p50'), p99: at('p99'), 'p99.9': at('p999'), slowest: at('max') };
+  return overTime(result, title, readings, { note: 'ms, logarithmic', scale: 'log' });
 }
 
 function percentilePlot({ latencyCurve, endToEndCurve, baseline }: LoadResult): LinePlot {
@@ -208,75 +187,44 @@ function percentileTable({ latency, endToEnd, lateness }: LoadResult): string {
 }
 
 function resourcePlots(result: LoadResult): LinePlot[] {
-  const hasRing = result.settings.target !== 'server';
+  const plot = overTime.bind(undefined, result);
+  const rates: Readings = {
+    due: ({ dueRate }) => dueRate,
+    acknowledged: ({ acknowledgedRate }) => acknowledgedRate,
+    ...(result.endToEnd.count > 0 && { 'read by all followers': ({ receivedRate }) => receivedRate }),
+  };
+  const memory: Readings = {
+    resident: ({ residentBytes }) => residentBytes / MIB,
+    'JavaScript heap': ({ heapBytes }) => heapBytes / MIB,
+  };
+  const ring = result.settings.target !== 'server' && {
+    note: 'MiB; the dashed line is the ring at its full size',
+    limit: { name: 'ring', value: (result.slots * result.slotBytes) / MIB },
+  };
+  const slots = { note: 'slots with unflushed records', limit: { name: 'all slots', value: result.slots } };
+  const inFlight = { note: 'sent and not acknowledged', yText: shortScaled };
+  const cores = { limit: { name: 'all cores', value: result.machine.cores } };
   return [
-    overTime(result, {
-      title: 'Records per second',
-      yText: shortScaled,
-      lines: [
-        { name: 'due', values: valuesOf(result, ({ dueRate }) => dueRate) },
-        { name: 'acknowledged', values: valuesOf(result, ({ acknowledgedRate }) => acknowledgedRate) },
-        ...(result.endToEnd.count === 0
-          ? []
-          : [{ name: 'read by all followers', values: valuesOf(result, ({ receivedRate }) => receivedRate) }]),
-      ],
-    }),
-    overTime(result, {
-      title: 'Memory',
-      note: hasRing ? 'MiB; the dashed line is the ring at its full size' : 'MiB',
-      lines: [
-        { name: 'resident', values: valuesOf(result, ({ residentBytes }) => residentBytes / MEBIBYTE) },
-        { name: 'JavaScript heap', values: valuesOf(result, ({ heapBytes }) => heapBytes / MEBIBYTE) },
-      ],
-      ...(hasRing && { limit: { name: 'ring', value: (result.slots * result.slotBytes) / MEBIBYTE } }),
-    }),
-    overTime(result, {
-      title: 'Ring',
-      note: 'slots with unflushed records',
-      lines: [{ name: 'slots in use', values: valuesOf(result, ({ slotsInUse }) => slotsInUse) }],
-      limit: { name: 'all slots', value: result.slots },
-    }),
-    overTime(result, {
-      title: 'Records in flight',
-      note: 'sent and not acknowledged',
-      yText: shortScaled,
-      lines: [{ name: 'in flight', values: valuesOf(result, ({ inFlight }) => inFlight) }],
-    }),
-    overTime(result, {
-      title: 'Cores in use',
-      lines: [{ name: 'cores', values: valuesOf(result, ({ processors }) => processors) }],
-      limit: { name: 'all cores', value: result.machine.cores },
-    }),
-    overTime(result, {
-      title: 'Event-loop delay',
-      note: 'p99, ms',
-      lines: [{ name: 'p99', values: valuesOf(result, ({ loopDelay }) => loopDelay) }],
-    }),
+    plot('Records per second', rates, { yText: shortScaled }),
+    plot('Memory', memory, { note: 'MiB', ...ring }),
+    plot('Ring', { 'slots in use': (sample) => sample.slotsInUse }, slots),
+    plot('Records in flight', { 'in flight': (sample) => sample.inFlight }, inFlight),
+    plot('Cores in use', { cores: (sample) => sample.processors }, cores),
+    plot('Event-loop delay', { p99: (sample) => sample.loopDelay }, { note: 'p99, ms' }),
   ];
 }
 
 function storagePlots(result: LoadResult): LinePlot[] {
+  const plot = overTime.bind(undefined, result);
+  const backlog: Readings = {
+    live: ({ objects }) => objects,
+    'waiting for deletion': (sample) => sample.deletingObjects,
+  };
+  const jobs: Readings = { done: (sample) => sample.compactionJobs, running: (sample) => sample.compactionRunning };
   return [
-    overTime(result, {
-      title: 'Compaction backlog',
-      note: 'objects',
-      lines: [
-        { name: 'live', values: valuesOf(result, ({ objects }) => objects) },
-        { name: 'waiting for deletion', values: valuesOf(result, ({ deletingObjects }) => deletingObjects) },
-      ],
-    }),
-    overTime(result, {
-      title: 'Dead bytes not deleted yet',
-      note: 'MiB',
-      lines: [{ name: 'dead', values: valuesOf(result, ({ deadBytes }) => deadBytes / MEBIBYTE) }],
-    }),
-    overTime(result, {
-      title: 'Compaction jobs',
-      lines: [
-        { name: 'done', values: valuesOf(result, ({ compactionJobs }) => compactionJobs) },
-        { name: 'running', values: valuesOf(result, ({ compactionRunning }) => compactionRunning) },
-      ],
-    }),
+    plot('Compaction backlog', backlog, { note: 'objects' }),
+    plot('Dead bytes not deleted yet', { dead: ({ deadBytes }) => deadBytes / MIB }, { note: 'MiB' }),
+    plot('Compaction jobs', jobs),
   ];
 }
 

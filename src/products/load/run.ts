@@ -7,14 +7,18 @@ import type { Warn } from '../../text/input-forms.ts';
 import { awaitFollowers, connect } from './connecting.ts';
 import { Follower } from './follower.ts';
 import type { LoadOptions } from './options.ts';
-import type { Plan } from './plan.ts';
+import { connectionsOf, type Plan } from './plan.ts';
 import { segmentsOf } from './profile.ts';
 import { LOAD_RESULT_VERSION, type LoadFigures } from './result.ts';
 import { Sampler } from './sampler.ts';
-import type { LoadSource } from './sender.ts';
-import { type Sending, startHere, startThread } from './sending.ts';
+import { type LoadSource, Sender } from './sender.ts';
 import { preciseNow } from './stamp.ts';
-import type { Target, TargetStream } from './targets.ts';
+import { producersOf, type Target, type TargetStream } from './targets.ts';
+import type { Ledger } from './ledger.ts';
+import { makerOf, type OwnRecords, recordsOfParts } from './makers.ts';
+import type { PayloadFile } from './payload-file.ts';
+import type { LoadSettings } from './settings.ts';
+import { ThreadSender } from './thread-sender.ts';
 
 /** Samples of a test, and the least time between two. */
 const SAMPLES = 240;
@@ -27,7 +31,12 @@ const LEAD = 50;
 const FOLLOW_LIMIT = 30_000;
 const FOLLOW_POLL = 5;
 
-export interface Run extends Sending {
+export interface Run {
+  readonly settings: LoadSettings;
+  readonly ledger: Ledger | undefined;
+  /** Without either, records are made up. */
+  readonly payload: PayloadFile | undefined;
+  readonly own: OwnRecords | undefined;
   readonly plan: Plan;
   /** Of its streams. That of the settings covers all trials of a search. */
   readonly prefix: string;
@@ -166,4 +175,34 @@ function figuresOf(target: Target, sampler: Sampler, senders: readonly LoadSourc
     },
     samples,
   };
+}
+
+async function startHere(streams: readonly TargetStream[], run: Run): Promise<LoadSource> {
+  const { settings, ledger, payload, own } = run;
+  const { producers, publishers } = settings;
+  const appenders = await producersOf([...streams.keys()], producers, ledger, (stream, producer) =>
+    (streams[stream] as TargetStream).appender(publishers ? `producer-${producer}` : undefined),
+  );
+  const maker = makerOf(settings, payload === undefined ? own : await recordsOfParts(payload.nextPart));
+  return new Sender({ ...settings, connections: connectionsOf(settings), number: 0, appenders, maker });
+}
+
+/** Every thread has a share of the rate, the streams, the producers and the connections. */
+async function startThread(
+  number: number,
+  target: Target,
+  streams: readonly TargetStream[],
+  { settings, ledger, payload }: Run,
+): Promise<LoadSource> {
+  const { threads, producers } = settings;
+  const shares = { producers: Math.ceil(producers / threads), connections: connectionsOf(settings) };
+  const names = streams.map(({ name }, index) => [index, name] as const);
+  const data = {
+    number,
+    access: await target.threadAccess(),
+    streams: new Map(names.filter(([index]) => index % threads === number)),
+    settings: { ...settings, ...shares },
+    ledger: ledger?.memory,
+  };
+  return ThreadSender.start(data, payload);
 }

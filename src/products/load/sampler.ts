@@ -58,7 +58,8 @@ export class Sampler {
     const counts = newCounts();
     for (const sender of senders) addCounts(counts, sender.takeCounts());
     const { acknowledged, latency } = counts;
-    const endToEnd = merged(followers.map((follower) => follower.takeLatency()));
+    const endToEnd = followers[0]?.takeLatency() ?? new TimeHistogram();
+    for (const follower of followers.slice(1)) endToEnd.add(follower.takeLatency());
     addCounts(this.totals, counts);
     this.totals.received += endToEnd.count;
     this.totals.endToEnd.add(endToEnd);
@@ -125,11 +126,3 @@ type StoreFigures = Pick<
   LoadSample,
   'slotsInUse' | 'queuedBytes' | 'objects' | 'deletingObjects' | 'deadBytes' | 'compactionJobs' | 'compactionRunning'
 >;
-
-function merged(parts: readonly TimeHistogram[]): TimeHistogram {
-  const [only] = parts;
-  if (parts.length === 1 && only !== undefined) return only;
-  const sum = new TimeHistogram();
-  for (const part of parts) sum.add(part);
-  return sum;
-}

@@ -1,9 +1,8 @@
 /** What a test needs of a store, wherever that is, and how producers share its streams. */
-import type { ProducerStream, Store, StreamOptions } from '../../index.ts';
+import type { ProducerHandle, ProducerStream, Store, StreamOptions } from '../../index.ts';
 import type { OffsetRange } from '../server/append-tally.ts';
-import type { Connections } from './connection-pool.ts';
+import type { Connections, ServerAccess } from './connection-pool.ts';
 import type { Call } from './makers.ts';
-import type { ThreadAccess } from './thread-messages.ts';
 
 export const STREAM_PREFIX = 'load-';
 
@@ -12,6 +11,8 @@ export type Stored = number | readonly OffsetRange[];
 
 /** Resolves when all records are durable. */
 export type Appender = (call: Call) => Promise<Stored>;
+
+export type ThreadAccess = ServerAccess | { readonly handle: ProducerHandle };
 
 export interface ReadIds {
   readonly ids: readonly number[];

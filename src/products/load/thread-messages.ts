@@ -1,15 +1,9 @@
 /** What the command and its threads say to each other. Types only: importing this runs nothing. */
-import type { ProducerHandle } from '../../index.ts';
 import type { PayloadPart } from './makers.ts';
 import type { Phase } from './plan.ts';
+import type { LoadSource, SenderCounts } from './sender.ts';
 import type { LoadSettings } from './settings.ts';
-
-export interface ServerAccess {
-  readonly url: string;
-  readonly token: string;
-}
-
-export type ThreadAccess = ServerAccess | { readonly handle: ProducerHandle };
+import type { ThreadAccess } from './targets.ts';
 
 /** What a thread is started with. */
 export interface LoadThreadData {
@@ -33,25 +27,16 @@ export type LoadOrder =
   | { readonly type: 'close' }
   | { readonly type: 'stop' };
 
+/** With the histograms as text. */
+type PackedCounts = Omit<SenderCounts, 'latency' | 'lateness'> & Readonly<Record<'latency' | 'lateness', string>>;
+type SenderState = Pick<LoadSource, 'inFlight' | 'unsent' | 'held' | 'utilization'>;
+
 /** From a thread. */
 export type LoadReply =
   | { readonly type: 'ready' }
   /** It wants the next part of the payload file. */
   | { readonly type: 'more' }
   /** What has happened since the last one. */
-  | {
-      readonly type: 'counts';
-      readonly sent: number;
-      readonly bytes: number;
-      readonly acknowledged: number;
-      readonly failed: readonly (readonly [string, number])[];
-      /** Packed histograms. */
-      readonly latency: string;
-      readonly lateness: string;
-      readonly inFlight: number;
-      readonly unsent: number;
-      readonly held: number;
-      readonly utilization: number;
-    }
+  | { readonly type: 'counts'; readonly counts: PackedCounts; readonly state: SenderState }
   /** An order is carried out. The last counts of a schedule came before. `refusal` is the result of `open`. */
   | { readonly type: 'done'; readonly refusal?: string | undefined };

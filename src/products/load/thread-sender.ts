@@ -68,19 +68,13 @@ export class ThreadSender implements LoadSource {
     await this.#worker.terminate();
   }
 
-  async #carryOut(order: LoadOrder, signal?: AbortSignal): Promise<string | undefined> {
+  #carryOut(order: LoadOrder, signal?: AbortSignal): Promise<string | undefined> {
     const done = this.#awaited();
-    const stop = (): void => {
-      this.#order({ type: 'stop' });
-    };
+    const stop = (): void => this.#order({ type: 'stop' });
     if (signal?.aborted === true) stop();
     this.#order(order);
     signal?.addEventListener('abort', stop, { once: true });
-    try {
-      return await done;
-    } finally {
-      signal?.removeEventListener('abort', stop);
-    }
+    return done.finally(() => signal?.removeEventListener('abort', stop));
   }
 
   async #sendPart(payload: PayloadFile): Promise<void> {
@@ -104,9 +98,9 @@ export class ThreadSender implements LoadSource {
     if (reply.type === 'done') this.#done(reply.refusal);
     // Under `--watch`, Node posts messages of its own on this port.
     if (reply.type !== 'counts') return;
-    const { sent, bytes, acknowledged, failed, inFlight, unsent, held, utilization } = reply;
-    const [latency, lateness] = [TimeHistogram.unpack(reply.latency), TimeHistogram.unpack(reply.lateness)];
-    addCounts(this.#counts, { sent, bytes, acknowledged, failed: new Map(failed), latency, lateness });
-    Object.assign(this, { inFlight, unsent, held, utilization });
+    const { counts, state } = reply;
+    const latency = TimeHistogram.unpack(counts.latency);
+    addCounts(this.#counts, { ...counts, latency, lateness: TimeHistogram.unpack(counts.lateness) });
+    Object.assign(this, state);
   }
 }

@@ -5,8 +5,8 @@ import { Ledger } from './ledger.ts';
 import { makerOf, type PayloadPart, recordsOfParts } from './makers.ts';
 import { Sender } from './sender.ts';
 import { ServerTarget } from './server-target.ts';
-import { type Appender, appending, producersOf } from './targets.ts';
-import type { LoadOrder, LoadReply, LoadThreadData, ThreadAccess } from './thread-messages.ts';
+import { type Appender, appending, producersOf, type ThreadAccess } from './targets.ts';
+import type { LoadOrder, LoadReply, LoadThreadData } from './thread-messages.ts';
 
 export interface LoadThreadPort {
   onOrder(listener: (order: LoadOrder) => void): void;
@@ -33,9 +33,7 @@ export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort):
       void pool?.open(order.count, controller.signal).then((refusal) => port.send({ type: 'done', refusal }));
     }
     if (order.type !== 'run') return;
-    const timer = setInterval(() => {
-      sendCounts(sender, port);
-    }, COUNTS_INTERVAL);
+    const timer = setInterval(() => sendCounts(sender, port), COUNTS_INTERVAL);
     void sender.run(order.phase, order.start, controller.signal).then(() => {
       clearInterval(timer);
       sendCounts(sender, port);
@@ -70,18 +68,8 @@ function partsFrom(port: LoadThreadPort): () => Promise<PayloadPart> {
 }
 
 function sendCounts(sender: Sender, port: LoadThreadPort): void {
-  const { sent, bytes, acknowledged, failed, latency, lateness } = sender.takeCounts();
-  port.send({
-    type: 'counts',
-    sent,
-    bytes,
-    acknowledged,
-    failed: [...failed],
-    latency: latency.pack(),
-    lateness: lateness.pack(),
-    inFlight: sender.inFlight,
-    unsent: sender.unsent,
-    held: sender.held,
-    utilization: sender.utilization,
-  });
+  const { inFlight, unsent, held, utilization } = sender;
+  const taken = sender.takeCounts();
+  const counts = { ...taken, latency: taken.latency.pack(), lateness: taken.lateness.pack() };
+  port.send({ type: 'counts', counts, state: { inFlight, unsent, held, utilization } });
 }

@@ -1,8 +1,8 @@
 /** Appends batches of one request, as a publisher or not, and keeps account of where the records went. */
-import { MillraceError } from '../../errors/millrace-error.ts';
 import type { Published, Publisher, Stream } from '../../index.ts';
 import { type GroupSplit, StagedRecords } from '../../internal.ts';
 import type { AppendTarget, Records } from '../lines/bounded-appender.ts';
+import { invalid } from '../../errors/argument-checks.ts';
 
 /** Records with consecutive offsets. */
 export interface OffsetRange {
@@ -99,7 +99,7 @@ export class AppendTally implements AppendTarget {
       const publishingId = Number.isNaN(given) ? this.#nextPublishingId : given;
       this.#nextPublishingId = publishingId + 1;
       if (!Number.isSafeInteger(publishingId)) {
-        throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'publishing id must not exceed 2^53 - 1');
+        throw invalid('publishing id must not exceed 2^53 - 1');
       }
       ids.push(publishingId);
     }

@@ -1,5 +1,5 @@
-/** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. Answered when all of it is durable. */
-import { MillraceError, isMillraceError } from '../../errors/millrace-error.ts';
+/** Appends over HTTP. They are answered when all of it is durable. */
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { AppendCondition, AppendOptions, Stream } from '../../index.ts';
 import { offsetConflict } from '../../internal.ts';
@@ -11,9 +11,11 @@ import { checkLimits, LINE_FORMATS } from '../../text/line-reader.ts';
 import { headersOfText, type LineRecord } from '../../text/record-line.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { readTime } from '../../units/place.ts';
+import { commitBatchBody } from '../lines/batch-body.ts';
+import { invalid } from '../../errors/argument-checks.ts';
 import { AppendTally, type PublisherPosition } from './append-tally.ts';
 import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts';
-import { mediaTypeOf, withBody } from './body.ts';
+import { atomicBytesMax, checkIsJson, mediaTypeOf, withBody } from './body.ts';
 import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { conditionally, passes } from './preconditions.ts';
@@ -42,6 +44,7 @@ interface Publishing extends PublisherPosition {
 type LineQuery = Omit<BodyLineOptions, 'maxRecordBytes' | 'warn'> & AppendCondition;
 type AppendBody = (stream: Stream, position?: Publishing) => Promise<void>;
 
+/** `POST /v1/streams/{stream}/records`: many records as lines, or one as it is. */
 export async function append(exchange: Exchange): Promise<void> {
   const headers = publisherOf(exchange);
   if (headers === undefined) return appenderOf(exchange)(await targetOf(exchange));
@@ -252,10 +255,22 @@ function publisherOf({ request }: Exchange): { reference: string; firstPublishin
   const id = request.headers[PUBLISHING_ID_HEADER];
   if (reference === undefined && id === undefined) return undefined;
   if (typeof reference !== 'string' || typeof id !== 'string' || !WHOLE.test(id)) {
-    throw new MillraceError(
-      'ERR_MILLRACE_INVALID_ARGUMENT',
+    throw invalid(
       'Millrace-Publisher and Millrace-Publishing-Id must be sent together, and the id must be a non-negative integer',
     );
   }
   return { reference: decoded(reference), firstPublishingId: Number(id) };
+}
+
+/** `POST /v1/batch`: appends and consumer offsets that become durable together, or not at all. */
+export async function commitBatch(exchange: Exchange): Promise<void> {
+  const { store, connections } = exchange.context;
+  const { request } = exchange;
+  const { appends } = connections.of(request.socket);
+  checkIsJson(exchange);
+  const commit = (body: Buffer): Promise<object> =>
+    exchange.patiently(
+      commitBatchBody(store, body, exchange.withdrawal, (streams) => appends.parsed(request, streams)),
+    );
+  exchange.json(await withBody(exchange, atomicBytesMax(exchange), commit));
 }

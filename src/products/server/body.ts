@@ -3,13 +3,13 @@ import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
 import { youngBuffers } from '../../base/garbage-limit.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import { KIB, METADATA_DEPTH_MAX } from '../../limits/limits.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
 import { type Compression, compressionOf, decompressed } from '../lines/decompress.ts';
 import { type Chunks, startOf } from '../lines/input-decoder.ts';
 import { JsonProblem, scanJson } from '../../text/json-scanner.ts';
+import { invalid } from '../../errors/argument-checks.ts';
 import { ClientGone } from './connections.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest, type HttpError } from './problem.ts';
@@ -129,7 +129,7 @@ function parsedObject(exchange: Exchange, bytes: Buffer): Record<string, unknown
     if (!(error instanceof JsonProblem)) throw error;
     problem = `: ${error.message}`;
   }
-  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `request body must be a JSON object in UTF-8${problem}`);
+  throw invalid(`request body must be a JSON object in UTF-8${problem}`);
 }
 
 /** A page of another origin can send other types without being asked whether it may. */

@@ -1,7 +1,7 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
-import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ConsumerOffset, Feed, Stream } from '../../index.ts';
 import { changeOffsets, isFeed, LAG_SERIES_MAX, ownedOffset, trackingStreamOf } from '../../internal.ts';
+import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
 import { objectOf } from './body.ts';
 import { feedOf, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -31,17 +31,8 @@ export async function listConsumers(exchange: Exchange): Promise<void> {
 /** `{"set": {consumer: offset}, "delete": [consumer]}`: several durable changes, all checked before any applies. */
 export async function patchConsumers(exchange: Exchange): Promise<void> {
   const { set = {}, delete: deleted = [], ...others } = await objectOf(exchange);
-  if (
-    typeof set !== 'object' ||
-    set === null ||
-    Array.isArray(set) ||
-    !Array.isArray(deleted) ||
-    Object.keys(others).length > 0
-  ) {
-    throw new MillraceError(
-      'ERR_MILLRACE_INVALID_ARGUMENT',
-      'request body must be {"set": {<consumer>: <offset>}, "delete": [<consumer>]}, or one of the two',
-    );
+  if (!isPlainObject(set) || !Array.isArray(deleted) || Object.keys(others).length > 0) {
+    throw invalid('request body must be {"set": {<consumer>: <offset>}, "delete": [<consumer>]}, or one of the two');
   }
   const source = await sourceOf(exchange);
   await exchange.patiently(changeOffsets(source, { set: set as Record<string, number>, delete: deleted as string[] }));
@@ -60,7 +51,7 @@ export async function getConsumer(exchange: Exchange): Promise<void> {
 export async function putConsumer(exchange: Exchange): Promise<void> {
   const { offset, ...others } = await objectOf(exchange);
   if (typeof offset !== 'number' || Object.keys(others).length > 0) {
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', 'request body must be {"offset": <number>}');
+    throw invalid('request body must be {"offset": <number>}');
   }
   const durable = exchange.queryChoice('durable', 'true', ['true', 'false']) === 'true';
   const reference = exchange.parameter('consumer');

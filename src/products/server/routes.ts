@@ -1,7 +1,6 @@
 /** Every operation of the HTTP interface. `openapi.json` describes them; a test holds the two against each other. */
-import { append, PUBLISHER_HEADERS } from './append.ts';
+import { append, commitBatch, PUBLISHER_HEADERS } from './append.ts';
 import { getOpenApi, getPage, getPageFile } from './assets.ts';
-import { commitBatch } from './batch.ts';
 import {
   deleteConsumer,
   getConsumer,

@@ -4,6 +4,7 @@ import { checkOptionNames } from '../../errors/option-names.ts';
 import type { Stream, StreamDescription } from '../../index.ts';
 import { namingWayOut, streamPages } from '../../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
+import { invalid } from '../../errors/argument-checks.ts';
 import { objectOf } from './body.ts';
 import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -60,14 +61,9 @@ async function firstMatches(
   return search === '' ? { rest } : { rest, matches };
 }
 
-async function detailsOf(exchange: Exchange, name: string): Promise<object | undefined> {
-  const stream = await exchange.context.store.findStream(name);
-  return (
-    stream && {
-      ...(await stream.info()),
-      consumers: await exchange.context.store.externalConsumers.listWithStored(stream),
-    }
-  );
+async function detailsOf({ context: { store } }: Exchange, name: string): Promise<object | undefined> {
+  const stream = await store.findStream(name);
+  return stream && { ...(await stream.info()), consumers: await store.externalConsumers.listWithStored(stream) };
 }
 
 export async function getStream(exchange: Exchange): Promise<void> {
@@ -145,7 +141,7 @@ export async function trimStream(exchange: Exchange): Promise<void> {
   checkOptionNames(others, TRIM_NAMES, 'the request body');
   if (typeof before !== 'number' || typeof wait !== 'boolean') {
     const message = 'request body must be {"before": <offset>}, and may have "wait": true or false';
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message);
+    throw invalid(message);
   }
   const stream = await streamOf(store, name);
   await stream.trim(before, { wait });

@@ -1,11 +1,11 @@
 /** Takes the selected records through an encoder to the output. */
 import { counted } from '../../command/text.ts';
-import type { StreamInfo } from '../../../index.ts';
+import type { RecordBatch, StreamInfo } from '../../../index.ts';
 import { hasFilter } from '../../../internal.ts';
 import { startProgress } from '../progress.ts';
-import { existingStream, type RecordRange, type StoreAccess } from '../store-access.ts';
+import { existingStream, type RecordRange, type StoreAccess, type StreamAccess } from '../store-access.ts';
+import { isMillraceError, MillraceError } from '../../../errors/millrace-error.ts';
 import type { Write } from './output-file.ts';
-import { deletedMeanwhile, remainingPages, type Source } from './remaining-pages.ts';
 import type { Encoder } from './row.ts';
 
 export interface Selection {
@@ -87,4 +87,41 @@ function within(range: RecordRange, { firstOffset, durableOffset }: StreamInfo):
   if (typeof range.from !== 'number') return range;
   if (range.from > durableOffset) return { from: 'first', to: 0 };
   return range.from <= firstOffset ? { ...range, from: 'first' } : range;
+}
+
+type Source = readonly [name: string, access: StreamAccess, range: RecordRange];
+type Pages = AsyncGenerator<RecordBatch>;
+
+/** Retention, a trim or the stream's deletion may remove records meanwhile: `warnings` gets what the pages lack. */
+async function* remainingPages(source: Source, isPrefix: boolean, warnings: string[]): Pages {
+  try {
+    yield* pastTrims(source, isPrefix, warnings);
+  } catch (cause) {
+    if (!isMillraceError(cause, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw cause;
+    const [stream] = source;
+    if (!isPrefix) throw new MillraceError(cause.code, deletedMeanwhile(stream), { details: { stream }, cause });
+    warnings.push(deletedMeanwhile(stream));
+  }
+}
+
+function deletedMeanwhile(name: string): string {
+  return `stream ${JSON.stringify(name)} was deleted before the export had read all of it`;
+}
+
+async function* pastTrims([name, access, range]: Source, isPrefix: boolean, warnings: string[]): Pages {
+  const end = Math.min((await access.info()).durableOffset, range.to ?? Infinity);
+  for (let resumed: number | undefined; resumed === undefined || resumed < end;) {
+    try {
+      yield* access.pages(resumed === undefined ? range : { ...range, from: resumed, to: end });
+      return;
+    } catch (error) {
+      if (!isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
+      const { details } = error;
+      const [from, first] = [Number(details['offset']), Number(details['firstOffset'] ?? details['bound'])];
+      if (!(from < first) || (!isPrefix && from === range.from)) throw error;
+      const removed = `offsets ${from} to ${Math.min(first, end) - 1} of ${JSON.stringify(name)}`;
+      if (from < end) warnings.push(`retention or a trim removed ${removed} before the export reached them`);
+      resumed = first;
+    }
+  }
 }
