@@ -149,9 +149,10 @@ function operationOf(method: string, path: string): Operation | undefined {
 function checkDocumented(method: string, path: string, { status, headers, text }: Answer): void {
   const operation = operationOf(method, path);
   if (operation === undefined) return;
-  const { description } = OPENAPI.components['responses']?.['CommonProblem'] as { description: string };
+  // The default response stands only for the statuses that it names.
+  const common = JSON.stringify(OPENAPI.components['responses']?.['CommonProblem']);
   const response =
-    operation.responses[status] ?? (description.includes(String(status)) ? operation.responses['default'] : undefined);
+    operation.responses[status] ?? (common.includes(String(status)) ? operation.responses['default'] : undefined);
   assert.ok(response !== undefined, `${operation.operationId} does not document ${status}: ${text}`);
   const type = headers['content-type']?.split(';')[0];
   const types = response.$ref === undefined ? Object.keys(response.content ?? {}) : ['application/problem+json'];

@@ -1,5 +1,5 @@
 /** `millrace backup`: a consistent copy of a store, incremental by segment. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { open } from '../command/engine.ts';
 import { openExisting } from '../command/open-existing.ts';
@@ -18,12 +18,11 @@ import { print, printJson, warn } from './output.ts';
 import { objectsOption } from './place.ts';
 import { withProgress } from './progress.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface BackupOptions {
+interface BackupOptions extends StoreOptions {
   readonly keep?: number;
   readonly discard?: readonly number[];
-  readonly objects?: string;
-  readonly json?: true;
 }
 
 export function backupCommand(): Command {
@@ -48,11 +47,8 @@ function parseNumbers(text: string, earlier: readonly number[] = []): number[] {
   return [...earlier, ...text.split(',').map((part) => parsePositive(part))];
 }
 
-async function backup(
-  dir: string,
-  target: string,
-  { keep, discard = [], objects, json }: BackupOptions,
-): Promise<void> {
+async function backup(dir: string, target: string, options: BackupOptions): Promise<void> {
+  const { keep, discard = [], objects, json } = options;
   silence('MILLRACE_BACKUPS_SPARED');
   const store = await openEitherWay({ dir, ...(await objectsGiven(objects)) });
   let report: BackupReport;

@@ -1,6 +1,6 @@
 /** `millrace backups`: what backups a target holds, and whether they are intact. */
 import { existsSync } from 'node:fs';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { bytes, table, time } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -43,10 +43,7 @@ async function list(target: string, json: boolean): Promise<void> {
   const { backups } = await import('../../index.ts');
   const found = await backups(await targetOf(target));
   if (found.length === 0 && !isBucket(target) && !existsSync(target)) throw noSuchDirectory(target);
-  if (json) {
-    await printJson({ target, backups: found });
-    return;
-  }
+  if (json) return printJson({ target, backups: found });
   const rows = found.map(({ backup, createdAt, streams, records, objects, bytes: size, storeId }) => [
     backup,
     time(createdAt),

@@ -1,6 +1,5 @@
 /** `millrace compact`: does now what compaction would do in time. */
-import { Command, Option } from 'commander';
-import type { PlaceOptions } from '../command/open-place.ts';
+import { type Command, Option } from 'commander';
 import { bytes, counted } from '../command/text.ts';
 import type { CompactSummary, Store } from '../../index.ts';
 import { parseStreamName } from './arguments.ts';
@@ -11,13 +10,13 @@ import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, requireOwnerOption, withPlace } from './place.ts';
 import { startProgress } from './progress.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface CompactOptions extends PlaceOptions, CompactionFlags {
+interface CompactOptions extends StoreOptions, CompactionFlags {
   readonly stream?: string;
   readonly force?: true;
   readonly pause?: true;
   readonly resume?: true;
-  readonly json?: true;
 }
 
 /** What is printed: the work, and the bytes that wait until no reader can need them. */

@@ -1,5 +1,5 @@
 /** `millrace completion`: a script with which the shell completes commands and options, made from them. */
-import { Argument, Command } from 'commander';
+import { Argument, type Command } from 'commander';
 import { assert } from '../../base/assert.ts';
 import { printRaw } from './output.ts';
 import { Subcommand } from './subcommand.ts';

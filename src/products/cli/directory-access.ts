@@ -7,9 +7,8 @@ import { asUsage } from '../command/usage.ts';
 import type { Feed, ListStreamsOptions, OpenOptions, RecordBatch, Store, Stream, StreamInfo } from '../../index.ts';
 import { changeOffsets, streamPages, unlessGone } from '../../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
-import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
+import { feedLinesOf, groupsOf, jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
-import { jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
 import { noteFailures } from './failure-notes.ts';
 import { note } from './output.ts';
 import type {

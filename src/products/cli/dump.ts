@@ -1,7 +1,7 @@
 /** `millrace dump`: what a file of a store holds, for people and for programs. */
 import { realpathSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { viewOf } from '../../base/bytes.ts';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';

@@ -5,7 +5,7 @@ import { readWhere } from '../../text/where-text.ts';
 import { type End, type Place, readBound, type Time } from '../../units/place.ts';
 import { usageError } from '../command/usage.ts';
 import { checked } from './arguments.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 export interface FilterFlags {
   readonly from?: Place;
@@ -33,9 +33,13 @@ export function withFilterOptions(command: Subcommand): Subcommand {
       '--where <field=value>',
       'only JSON objects with this value in a field, such as user.id=7; repeat it for more fields or for other ' +
         'values, or give a JSON object to tell 7 from "7"',
-      (text: string, before: Where[] = []) => [...before, checked(() => readWhere(text, before.at(-1)))],
+      addWhere,
     )
     .hook('preAction', () => checkRange(command.opts()));
+}
+
+function addWhere(text: string, before: readonly Where[] = []): Where[] {
+  return [...before, checked(() => readWhere(text, before.at(-1)))];
 }
 
 /** Equal bounds are an empty range. */

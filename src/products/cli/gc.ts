@@ -1,6 +1,5 @@
 /** `millrace gc`: deletes objects that the store does not know. */
-import { Command } from 'commander';
-import type { PlaceOptions } from '../command/open-place.ts';
+import type { Command } from 'commander';
 import { bytes, counted, time } from '../command/text.ts';
 import type { OrphanOptions, OrphanReport } from '../../index.ts';
 import { parseDuration } from './arguments.ts';
@@ -9,11 +8,11 @@ import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, requireOwnerOption, withPlace } from './place.ts';
 import { forShell } from './shell-words.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface GcOptions extends PlaceOptions {
+interface GcOptions extends StoreOptions {
   readonly dryRun?: true;
   readonly minAge?: number;
-  readonly json?: true;
 }
 
 export function gcCommand(): Command {

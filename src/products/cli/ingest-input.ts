@@ -12,7 +12,7 @@ import { openInput } from './input-source.ts';
 import { note } from './output.ts';
 import { startProgress } from './progress.ts';
 import { RejectsFile } from './rejects-file.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 export interface InputOptions extends FormatOptions {
   readonly expectedOffset?: number;

@@ -313,15 +313,8 @@ async function printSummary(
   const { firstOffset = next ?? 0, nextOffset = next ?? 0, records } = kept;
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
-    await printJson({
-      stream: name,
-      ...(csv && { columns }),
-      ...counts,
-      firstOffset,
-      nextOffset,
-      complete: failure === undefined,
-    });
-    return;
+    const complete = failure === undefined;
+    return printJson({ stream: name, ...(csv && { columns }), ...counts, firstOffset, nextOffset, complete });
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
   const place = records === 0 && next === undefined ? '' : ` in ${name}: ${offsets}`;

@@ -6,7 +6,7 @@ import { LINE_FORMATS } from '../../text/line-reader.ts';
 import { QUOTINGS } from '../../text/table-shape.ts';
 import { DATE_ORDERS } from '../../units/calendar-day.ts';
 import { parseHeader, parseLine } from './arguments.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 export function withFormatOptions(command: Subcommand): Subcommand {
   const format = new Option(

@@ -1,16 +1,15 @@
 /** `millrace objects`: the objects of a store as its metadata knows them. */
-import { Command, Option } from 'commander';
-import type { PlaceOptions } from '../command/open-place.ts';
+import { type Command, Option } from 'commander';
 import { bytes, pairs, table, time } from '../command/text.ts';
 import type { DescribedObject, ObjectDescription, ObjectState } from '../../index.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, withPlace } from './place.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface ObjectsOptions extends PlaceOptions {
+interface ObjectsOptions extends StoreOptions {
   readonly state?: ObjectState;
   readonly key?: string;
-  readonly json?: true;
 }
 
 const HEADING = ['object', 'state', 'since', 'generation', 'bytes', 'dead', 'runs'] as const;

@@ -6,7 +6,7 @@ import { openExisting } from '../command/open-existing.ts';
 import { objectsGiven, openShared, type PlaceOptions, PLACES } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
 import type { OpenOptions, Store } from '../../index.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 export const PLACE_EXAMPLE = '--coordinator postgresql://db/events --objects s3://bucket/millrace/';
 

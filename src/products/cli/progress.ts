@@ -36,14 +36,7 @@ export function startProgress(label: string, totalBytes: number | undefined): Pr
       line(label, params, totalBytes, printable(payload.text ?? '')),
   });
   bar.start(totalBytes ?? 0, 0);
-  return {
-    update: (doneBytes, text) => {
-      bar.update(doneBytes, { text });
-    },
-    end: () => {
-      bar.stop();
-    },
-  };
+  return { update: (doneBytes, text) => bar.update(doneBytes, { text }), end: () => bar.stop() };
 }
 
 /** Shows `work` that tells how far it is. */

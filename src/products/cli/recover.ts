@@ -1,5 +1,5 @@
 /** `millrace recover`: moves what a crash left in the write-ahead log into segments, where every command reads it. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { openExisting } from '../command/open-existing.ts';
 import { objectsGiven } from '../command/open-place.ts';
@@ -8,11 +8,10 @@ import type { RecoveryReport, Store } from '../../index.ts';
 import { print, printJson } from './output.ts';
 import { objectsOption } from './place.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface RecoverOptions {
+interface RecoverOptions extends StoreOptions {
   readonly salvage?: true;
-  readonly objects?: string;
-  readonly json?: true;
 }
 
 export function recoverCommand(): Command {
@@ -48,10 +47,7 @@ async function recover(dir: string, { salvage, objects, json }: RecoverOptions):
     named({ streamId, nextOffset }),
   );
   const found = { records: report?.records ?? 0, blocks: report?.blocks ?? 0, damages: report?.damages.length ?? 0 };
-  if (json === true) {
-    await printJson({ ...found, lost, lostTruncations });
-    return;
-  }
+  if (json === true) return printJson({ ...found, lost, lostTruncations });
   await print(
     found.records === 0
       ? 'nothing to recover: no record was in the log only\n'

@@ -1,5 +1,5 @@
 /** `millrace restore`: makes a store of a backup. */
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { systemClock } from '../../base/clock.ts';
 import { parseDirectory } from '../command/addresses.ts';
 import { coordinatorAt, objectsAt, objectsGiven, PLACES } from '../command/open-place.ts';
@@ -14,14 +14,12 @@ import { note, print, printJson } from './output.ts';
 import { checkPlace, coordinatorOption, PLACE_EXAMPLE, SHARED_HELP } from './place.ts';
 import { withProgress } from './progress.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface RestoreCommandOptions {
+interface RestoreCommandOptions extends StoreOptions {
   readonly backup?: number;
   readonly at?: Time;
   readonly sameStore?: true;
-  readonly coordinator?: string;
-  readonly objects?: string;
-  readonly json?: true;
 }
 
 export function restoreCommand(): Command {
@@ -81,10 +79,7 @@ async function restoreStore(target: string, dir: string | undefined, options: Re
   );
   const spared = backup === undefined ? await sparedBackupsOf(place).catch(() => []) : [];
   if (spared.length > 0) note(`${describeSpared(spared)}. Restore one of them with --backup`, json === true);
-  if (json === true) {
-    await printJson(report);
-    return;
-  }
+  if (json === true) return printJson(report);
   const { records, streams, objects, bytes: size, createdAt } = report;
   await print(
     `backup ${report.backup} of ${time(createdAt)}: ${counted(records, 'record')} of ${counted(streams, 'stream')} in ` +

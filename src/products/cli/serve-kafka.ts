@@ -12,7 +12,7 @@ import type { ServeOptions } from '../server/options.ts';
 import { parseBytes, parseLimit, parsePath, parsePort } from './arguments.ts';
 import { note, warn } from './output.ts';
 import type { StoreOptions } from './store-access.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 export interface KafkaFlags {
   readonly kafka?: number;

@@ -8,7 +8,7 @@ import { replicaSettings } from '../../internal.ts';
 import { parseDuration } from './arguments.ts';
 import { parseTarget, TARGET_HELP, targetOf } from './backup-target.ts';
 import { note } from './output.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 export interface ReplicaFlags {
   readonly replica?: string;

@@ -184,10 +184,8 @@ function serveOptionsOf(options: ServeCommandOptions): ServeOptions {
     ...(maxBody === undefined ? {} : { maxBodyBytes: maxBody }),
     ...(maxFollowers === undefined ? {} : { maxFollowers }),
     onError: (error) => {
-      note(
-        `a request failed: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
-        json === true,
-      );
+      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      note(`a request failed: ${text}`, json === true);
     },
   };
 }

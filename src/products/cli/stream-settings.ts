@@ -10,7 +10,7 @@ import { toMilliseconds } from '../../units/values.ts';
 import { checked, parseCompression, parseDuration, parseMetadata } from './arguments.ts';
 import { confirmSettings } from './confirm-settings.ts';
 import type { StreamAccess } from './store-access.ts';
-import { Subcommand } from './subcommand.ts';
+import type { Subcommand } from './subcommand.ts';
 
 /** `none` takes a limit away. */
 type Limit = number | 'none';
@@ -30,16 +30,12 @@ export interface StreamSettings {
   readonly yes?: true;
 }
 
-const TIME_FLAGS = {
-  minLag: 'minCompactionLag',
-  maxLag: 'maxCompactionLag',
-  tombstoneRetention: 'tombstoneRetention',
+/** The times of key compaction, each with its flag and its label. */
+const TIMES = {
+  minLag: { flag: 'minCompactionLag', label: 'min compaction lag' },
+  maxLag: { flag: 'maxCompactionLag', label: 'max compaction lag' },
+  tombstoneRetention: { flag: 'tombstoneRetention', label: 'tombstone retention' },
 } as const;
-const TIME_LABELS = {
-  minLag: 'min compaction lag',
-  maxLag: 'max compaction lag',
-  tombstoneRetention: 'tombstone retention',
-};
 
 export function withStreamSettings(command: Subcommand): Subcommand {
   return command
@@ -69,7 +65,7 @@ export function withStreamSettings(command: Subcommand): Subcommand {
 export function streamOptionsOf(settings: StreamSettings): StreamOptions {
   const { maxBytes, maxAge, deleteWhenEmpty, compression, cleanup, deletionDeadline, metadata } = settings;
   const retention = given({ maxBytes, maxAge, deleteWhenEmpty });
-  const keyCompaction = given(Object.fromEntries(KEY_TIMES.map((name) => [name, settings[TIME_FLAGS[name]]])));
+  const keyCompaction = given(Object.fromEntries(KEY_TIMES.map((name) => [name, settings[TIMES[name].flag]])));
   const limits = given({ retention, keyCompaction, cleanup, deletionDeadline, metadata });
   return { ...limits, ...(compression !== undefined && { compression }) };
 }
@@ -121,7 +117,7 @@ export function describeConfig(config: StreamConfig): readonly (readonly [string
     ['cleanup', config.cleanup],
     ...KEY_TIMES.flatMap((name) => {
       const time = config.keyCompaction?.[name];
-      return time === undefined ? [] : [[TIME_LABELS[name], duration(time)] as const];
+      return time === undefined ? [] : [[TIMES[name].label, duration(time)] as const];
     }),
     ['retention', limits.length === 0 ? 'unlimited' : limits.join(', ')],
     ['deletion deadline', config.deletionDeadline === undefined ? 'off' : duration(config.deletionDeadline)],

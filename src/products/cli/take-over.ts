@@ -1,14 +1,13 @@
 /** `millrace take-over`: makes a copy of a store the owner of the objects that it shares with the original. */
-import { Command } from 'commander';
-import type { PlaceOptions } from '../command/open-place.ts';
+import type { Command } from 'commander';
 import { usageError } from '../command/usage.ts';
 import { print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, withPlace } from './place.ts';
 import { Subcommand } from './subcommand.ts';
+import type { StoreOptions } from './store-access.ts';
 
-interface TakeOverOptions extends PlaceOptions {
+interface TakeOverOptions extends StoreOptions {
   readonly salvage?: true;
-  readonly json?: true;
 }
 
 export function takeOverCommand(): Command {

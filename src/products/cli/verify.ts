@@ -1,5 +1,5 @@
 /** `millrace verify`: every invariant and every byte. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { bytes, counted } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../../index.ts';

@@ -1,8 +1,9 @@
 /** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
 import { isUtf8 } from 'node:buffer';
-import type { RecordBatch } from '../../index.ts';
+import type { FeedRecord, RecordBatch } from '../../index.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { linesOf, writeLines } from '../../text/kernel-writer.ts';
+import { KIB } from '../../limits/limits.ts';
 import type { ByteCollector } from './byte-collector.ts';
 
 const NEWLINE = 10;
@@ -41,7 +42,7 @@ export function jsonRecordOf(batch: RecordBatch, index: number): string {
 }
 
 /** The last members of a record's JSON object. */
-export function jsonContentOf(key: Buffer | null, value: Buffer | null, headers: LineHeaders): string {
+function jsonContentOf(key: Buffer | null, value: Buffer | null, headers: LineHeaders): string {
   const rest = headers.length === 0 ? '' : `,"headers":${jsonHeadersOf(headers)}`;
   return `"key":${jsonOf(key)},"value":${jsonOf(value)}${rest}`;
 }
@@ -55,4 +56,39 @@ export function jsonHeadersOf(headers: LineHeaders): string {
 function jsonOf(bytes: Buffer | null): string {
   if (bytes === null) return 'null';
   return isUtf8(bytes) ? JSON.stringify(bytes.toString()) : `{"base64":"${bytes.toString('base64')}"}`;
+}
+
+const GROUP_RECORDS = 1_024;
+const GROUP_BYTES: number = 256 * KIB;
+
+/** As `jsonRecordOf`, with the position and the stream in front. */
+export function feedLineOf({ position, stream, offset, timestamp, key, value, headers }: FeedRecord): string {
+  const place = `"position":${position},"stream":${JSON.stringify(stream)},"offset":${offset},"timestamp":${timestamp}`;
+  return `{${place},${jsonContentOf(key, value, headers)}}`;
+}
+
+export function feedLinesOf(records: readonly FeedRecord[]): string {
+  return records.map((record) => `${feedLineOf(record)}\n`).join('');
+}
+
+/** Divides batches into groups that are not too large to be turned into text at once. No group is empty. */
+export async function* groupsOf(batches: AsyncIterable<Iterable<FeedRecord>>): AsyncGenerator<FeedRecord[], undefined> {
+  for await (const batch of batches) {
+    let group: FeedRecord[] = [];
+    let bytes = 0;
+    for (const record of batch) {
+      if (bytes >= GROUP_BYTES || group.length === GROUP_RECORDS) {
+        yield group;
+        [group, bytes] = [[], 0];
+      }
+      group.push(record);
+      bytes += bytesOf(record);
+    }
+    yield group;
+  }
+}
+
+function bytesOf({ key, value, headers }: FeedRecord): number {
+  const headerBytes = headers.reduce((sum, [name, content]) => sum + name.length + (content?.length ?? 0), 0);
+  return (key?.length ?? 0) + (value?.length ?? 0) + headerBytes;
 }

@@ -52,11 +52,9 @@ function record(sequence: Sequence, index: number, bytes: number): Buffer {
 
 /** An order's line: names repeat from record to record and values do not, as in most JSON. */
 function item(sequence: Sequence): string {
-  const { article, count, price } = {
-    article: sequence.below(1e8),
-    count: sequence.below(20),
-    price: sequence.below(1e5),
-  };
+  const article = sequence.below(1e8);
+  const count = sequence.below(20);
+  const price = sequence.below(1e5);
   return (
     `{"article":"A-${article}","name":"${sequence.of(GOODS)}","colour":"${sequence.of(COLOURS)}","count":${count},` +
     `"price":${price / 100},"currency":"EUR"}`

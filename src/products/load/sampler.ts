@@ -31,12 +31,7 @@ export interface Totals extends SenderCounts {
 
 export class Sampler {
   readonly samples: LoadSample[] = [];
-  readonly totals: Totals = {
-    ...newCounts(),
-    received: 0,
-    endToEnd: new TimeHistogram(),
-    peakResidentBytes: 0,
-  };
+  readonly totals: Totals = { ...newCounts(), received: 0, endToEnd: new TimeHistogram(), peakResidentBytes: 0 };
   readonly #parts: SampledParts;
   readonly #delay = monitorEventLoopDelay({ resolution: 5 });
   #at: number;

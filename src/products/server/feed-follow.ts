@@ -1,7 +1,7 @@
 /** `GET /v1/feeds/{feed}/follow`: records as server-sent events, whose ids are `<position>:<history token>`. */
 import { quote } from '../../errors/quote.ts';
 import type { Feed, FeedReadFrom, FeedReadOptions, FeedRecord } from '../../index.ts';
-import { feedLineOf, groupsOf } from '../lines/feed-lines.ts';
+import { feedLineOf, groupsOf } from '../lines/record-lines.ts';
 import { feedOf } from './context.ts';
 import { Begun, checkRoomToFollow, event, refuse, RETRY, sendEvents, serverStopping } from './events.ts';
 import { fingerprintOf } from './evidence.ts';

@@ -5,10 +5,10 @@
 import { loadChecksum } from '../../codec/checksum.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { Feed, FeedReadFrom } from '../../index.ts';
-import { feedLineOf } from '../lines/feed-lines.ts';
+import { feedLineOf } from '../lines/record-lines.ts';
 import { fingerprintOf } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
-import { copyOf, HISTORY_HEADER, NO_HISTORY, partsOfToken } from './history.ts';
+import { copyOf, HISTORY_HEADER, NO_HISTORY, partsOfToken, replaced } from './history.ts';
 
 const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<copy>[\da-f]+)(?:\.(?<last>-?\d{1,16}(?:\.[\da-f]{16})?))?$/;
 
@@ -33,7 +33,7 @@ export async function checkedFeedToken(
   await loadChecksum();
   const { store } = exchange.context;
   const [identity, copy] = [`${store.id}-${feed.target.streamId}`, copyOf(store)];
-  if (seen !== undefined && seen['identity'] !== identity) throw replaced(feed.name);
+  if (seen !== undefined && seen['identity'] !== identity) throw replaced('feed', feed.name);
   const resumes = seen !== undefined && typeof from === 'number' && from > 0;
   const last = resumes ? seen['last'] : undefined;
   if (resumes && !((await endsWith(exchange, feed, from, last)) ?? seen['copy'] === copy)) {
@@ -55,14 +55,6 @@ async function endsWith(exchange: Exchange, feed: Feed, to: number, last?: strin
     return last === String(record.timestamp) || last === fingerprintOf(record.timestamp, feedLineOf(record));
   }
   return undefined;
-}
-
-function replaced(feed: string): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_STREAM_NOT_FOUND',
-    `${feed} is not the feed that was read: it was deleted and declared again, or the server has another store now`,
-    { details: { feed } },
-  );
 }
 
 function rolledBack(feed: string, position: number): MillraceError {

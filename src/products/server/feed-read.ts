@@ -3,7 +3,7 @@ import { quote } from '../../errors/quote.ts';
 import type { Feed, FeedReadFrom } from '../../index.ts';
 import type { FilterOptions } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
-import { feedLinesOf, groupsOf } from '../lines/feed-lines.ts';
+import { feedLinesOf, groupsOf } from '../lines/record-lines.ts';
 import { feedOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedFeedToken } from './feed-history.ts';

@@ -33,32 +33,24 @@ export class History {
   readonly seen: Evidence | undefined;
   readonly #stream: Stream;
   readonly #identity: string;
-  readonly #epoch: number;
-  readonly #copy: string;
+  readonly #version: Version;
   readonly #signal: AbortSignal;
 
-  constructor(
-    stream: Stream,
-    identity: string,
-    { epoch, copy }: Version,
-    seen: Evidence | undefined,
-    signal: AbortSignal,
-  ) {
+  constructor(stream: Stream, identity: string, version: Version, seen: Evidence | undefined, signal: AbortSignal) {
     this.#signal = signal;
     this.seen = seen;
     this.#stream = stream;
     this.#identity = identity;
-    this.#epoch = epoch;
-    this.#copy = copy;
+    this.#version = version;
   }
 
   get token(): string {
-    return `${this.#identity}.${this.#epoch}-${this.#copy}`;
+    return this.tokenAt(0);
   }
 
   /** Behind a record of this epoch: a reader may have gone on past truncations that cut nothing which it had read. */
   tokenAt(epoch: number): string {
-    return `${this.#identity}.${Math.max(this.#epoch, epoch)}-${this.#copy}`;
+    return `${this.#identity}.${Math.max(this.#version.epoch, epoch)}-${this.#version.copy}`;
   }
 
   /** `undefined` where there is none, or it cannot be read now: a follower must start all the same. */
@@ -74,7 +66,7 @@ export class History {
 
   /** A reading notices truncations from its start on, so none may lie between the look and that. */
   checkStart({ epoch }: ReadStart): void {
-    if (epoch <= this.#epoch) return;
+    if (epoch <= this.#version.epoch) return;
     throw new MillraceError('ERR_MILLRACE_ABORTED', 'the stream was truncated as the read began: ask again');
   }
 }
@@ -99,7 +91,7 @@ export async function checkedHistory(
   const { store } = exchange.context;
   const identity = `${store.id}-${stream.streamId}`;
   const { epoch, nextOffset } = await rangeOf(stream);
-  if (seen !== undefined && seen['identity'] !== identity) throw replaced(stream.name);
+  if (seen !== undefined && seen['identity'] !== identity) throw replaced('stream', stream.name);
   const signal = endOf(exchange);
   const now = { epoch, copy: copyOf(store), nextOffset };
   const evidence =
@@ -160,12 +152,10 @@ async function isUnchanged(
   return isSameCopy && isCeiling(stream, offset, evidence.ceiling, signal);
 }
 
-function replaced(name: string): MillraceError {
-  return new MillraceError(
-    'ERR_MILLRACE_STREAM_NOT_FOUND',
-    `${name} is not the stream that was read: it was deleted and created again, or the server has another store now`,
-    { details: { stream: name } },
-  );
+export function replaced(kind: 'stream' | 'feed', name: string): MillraceError {
+  const again = `deleted and ${kind === 'feed' ? 'declared' : 'created'} again`;
+  const message = `${name} is not the ${kind} that was read: it was ${again}, or the server has another store now`;
+  return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { [kind]: name } });
 }
 
 function truncated(name: string, offset: number): MillraceError {

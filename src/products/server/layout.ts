@@ -37,15 +37,12 @@ export class Layout {
   async #look(): Promise<readonly Generation[]> {
     const generations = new Map<number, Generation>();
     for (const { generation, bytes, liveBytes } of await this.#store.objects()) {
-      const known = generations.getOrInsertComputed(generation, newGeneration);
+      const empty = { generation, isCompacted: isCompacted({ generation }), objects: 0, bytes: 0, liveBytes: 0 };
+      const known = generations.getOrInsert(generation, empty);
       known.objects += 1;
       known.bytes += bytes;
       known.liveBytes += liveBytes;
     }
     return [...generations.values()].sort((left, right) => left.generation - right.generation);
   }
-}
-
-function newGeneration(generation: number): Generation {
-  return { generation, isCompacted: isCompacted({ generation }), objects: 0, bytes: 0, liveBytes: 0 };
 }

@@ -20,11 +20,14 @@ export class RequestMetrics {
 
   /** `duration` in milliseconds. */
   count(operation: string, status: number, duration: number): void {
-    const key = `${operation} ${status}`;
-    const counted = this.#counted.get(key) ?? { operation, status, requests: 0, duration: 0 };
+    const counted = this.#counted.getOrInsert(`${operation} ${status}`, {
+      operation,
+      status,
+      requests: 0,
+      duration: 0,
+    });
     counted.requests += 1;
     counted.duration += duration;
-    this.#counted.set(key, counted);
   }
 
   metrics(): Metric[] {

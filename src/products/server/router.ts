@@ -21,40 +21,30 @@ export interface Route {
   readonly handle: (exchange: Exchange) => Promise<void> | void;
 }
 
-export interface Match {
+interface Match {
   readonly route: Route;
   readonly parameters: Readonly<Record<string, string>>;
 }
 
-interface Pattern {
-  readonly route: Route;
-  readonly segments: readonly string[];
-}
+/** Throws 404, 405, or 400 for a path that is no percent-encoded UTF-8. */
+export type Router = (method: string | undefined, path: string) => Match;
 
-export class Router {
-  readonly #byLength: Map<number, Pattern[]>;
-
-  constructor(routes: readonly Route[]) {
-    const patterns = routes.map((route) => ({ route, segments: route.path.split('/') }));
-    this.#byLength = Map.groupBy(patterns, ({ segments }) => segments.length);
-  }
-
-  /** Throws 404, 405, or 400 for a path that is no percent-encoded UTF-8. */
-  match(method: string | undefined, path: string): Match {
+export function routerOf(routes: readonly Route[]): Router {
+  const patterns = routes.map((route) => ({ route, pattern: route.path.split('/') }));
+  const byLength = Map.groupBy(patterns, ({ pattern }) => pattern.length);
+  return (method, path) => {
     const segments = path.split('/');
     const allowed: string[] = [];
-    for (const { route, segments: pattern } of this.#byLength.get(segments.length) ?? []) {
+    for (const { route, pattern } of byLength.get(segments.length) ?? []) {
       if (!pattern.every((part, index) => part.startsWith('{') || part === segments[index])) continue;
-      const takesHead = route.method === 'GET';
-      if (route.method === method || (method === 'HEAD' && takesHead)) {
+      if (route.method === (method === 'HEAD' ? 'GET' : method))
         return { route, parameters: parametersOf(pattern, segments) };
-      }
-      allowed.push(route.method, ...(takesHead ? ['HEAD'] : []));
+      allowed.push(route.method === 'GET' ? 'GET, HEAD' : route.method);
     }
     if (allowed.length === 0) throw badRequest(404, `no route for ${path}: see /openapi.json for the routes`);
     const allow = allowed.join(', ');
     throw badRequest(405, `method ${String(method)} is not allowed for ${path}: use ${allow}`, { allow });
-  }
+  };
 }
 
 function parametersOf(pattern: readonly string[], segments: readonly string[]): Record<string, string> {

@@ -20,12 +20,12 @@ import type { ServerContext } from './context.ts';
 import { Exchange, SAFE_HEADERS } from './exchange.ts';
 import { Layout } from './layout.ts';
 import { listen, listeningAddress } from './listen.ts';
-import { type ServeOptions, serverSettings, type ServerSettings } from './options.ts';
+import { type ServeOptions, serverSettings } from './options.ts';
 import { routePasses } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import { PublisherOrder } from './publisher-order.ts';
 import { RequestMetrics } from './request-metrics.ts';
-import { decoded, type Match, type Route, Router } from './router.ts';
+import { decoded, type Route, type Router, routerOf } from './router.ts';
 import { ROUTES } from './routes.ts';
 import { Sampler } from './sampler.ts';
 
@@ -36,6 +36,8 @@ const LINGER = 2_000;
 /** What one read of a socket gives. */
 const CHUNK_BYTES: number = 64 * KIB;
 const HEADER_BYTES_MAX: number = 16 * 1024;
+
+const findRoute: Router = routerOf(ROUTES);
 
 /** A server that listens. */
 export class StoreServer implements AsyncDisposable {
@@ -109,9 +111,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     lineMemory: lineMemory(1, CHUNK_BYTES),
     stopping: stopping.signal,
   };
-  const access = new Access({ ...settings, loopback });
-  const server = makeServer(settings, new Handler(context, access, new Router(ROUTES)));
-  server.on('connection', (socket: Socket) => context.connections.add(socket));
+  const server = makeServer(context, new Access({ ...settings, loopback }));
   const bound = await listen(server, settings.port, address).catch((error: unknown) => {
     context.connections.stop();
     throw error;
@@ -120,7 +120,8 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
   return new StoreServer(server, context, stopping, `http://${bound}`);
 }
 
-function makeServer(settings: ServerSettings, handler: Handler): Server {
+function makeServer(context: ServerContext, access: Access): Server {
+  const { settings, connections } = context;
   const server = createServer({
     connectionsCheckingInterval: CHECK_INTERVAL,
     headersTimeout: settings.headerTimeout,
@@ -131,10 +132,9 @@ function makeServer(settings: ServerSettings, handler: Handler): Server {
   });
   server.maxConnections = settings.maxConnections;
   server.setTimeout(settings.idleTimeout);
-  server.on('request', (request, response) => void handler.handle(request, response));
-  server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
-    answerGarbage(error, socket);
-  });
+  server.on('connection', (socket: Socket) => connections.add(socket));
+  server.on('request', (request, response) => void handle(context, access, request, response));
+  server.on('clientError', answerGarbage);
   return server;
 }
 
@@ -151,69 +151,55 @@ function answerGarbage(error: NodeJS.ErrnoException, socket: Socket): void {
   socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
 }
 
-/** Takes requests one by one: whether they may ask, what they ask, and how it went. */
-class Handler {
-  readonly #context: ServerContext;
-  readonly #access: Access;
-  readonly #router: Router;
-
-  constructor(context: ServerContext, access: Access, router: Router) {
-    this.#context = context;
-    this.#access = access;
-    this.#router = router;
-  }
-
-  /** Never rejects. */
-  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { metrics, stopping } = this.#context;
-    const startedAt = systemClock.monotonic();
-    let operation = 'none';
-    metrics.active += 1;
-    // A connection that is kept would keep the server from stopping.
-    if (stopping.aborted) response.setHeader('connection', 'close');
-    try {
-      const [path, query] = split(request.url ?? '');
-      checkSingleHost(request);
-      this.#access.checkHost(request.headers);
-      const match = this.#router.match(request.method, path);
-      operation = match.route.operation;
-      this.#admit(request, match);
-      const given = parametersOf(query);
-      checkQuery(given, match.route.query);
-      checkHeaders(request, match.route.headers ?? []);
-      const exchange = new Exchange(request, response, this.#context, match.parameters, given);
-      if (match.route.method === 'GET') await carryOut(exchange, match.route);
-      else await this.#context.connections.writing(request.socket, () => writeInOrder(exchange, match.route));
-    } catch (error) {
-      this.#fail(request, response, error);
-    } finally {
-      metrics.active -= 1;
-      metrics.count(operation, response.statusCode, systemClock.monotonic() - startedAt);
-      discardRest(request);
+/** Takes one request: whether it may ask, what it asks, and how it went. Never rejects. */
+async function handle(
+  context: ServerContext,
+  access: Access,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const { metrics, stopping } = context;
+  const startedAt = systemClock.monotonic();
+  let operation = 'none';
+  metrics.active += 1;
+  // A connection that is kept would keep the server from stopping.
+  if (stopping.aborted) response.setHeader('connection', 'close');
+  try {
+    const [path, query] = split(request.url ?? '');
+    checkSingleHost(request);
+    access.checkHost(request.headers);
+    const { route, parameters } = findRoute(request.method, path);
+    operation = route.operation;
+    if (route.isOpen !== true) {
+      access.checkOrigin(request.headers);
+      access.checkToken(request.headers);
     }
+    const given = parametersOf(query);
+    checkQuery(given, route.query);
+    checkHeaders(request, route.headers ?? []);
+    const exchange = new Exchange(request, response, context, parameters, given);
+    if (route.method === 'GET') await carryOut(exchange, route);
+    else await context.connections.writing(request.socket, () => writeInOrder(exchange, route));
+  } catch (error) {
+    if (!isMillraceError(error) && !(error instanceof ClientGone)) context.settings.onError(error);
+    answerFailure(request, response, error);
+  } finally {
+    metrics.active -= 1;
+    metrics.count(operation, response.statusCode, systemClock.monotonic() - startedAt);
+    discardRest(request);
   }
+}
 
-  #admit({ headers }: IncomingMessage, { route }: Match): void {
-    if (route.isOpen === true) return;
-    this.#access.checkOrigin(headers);
-    this.#access.checkToken(headers);
+function answerFailure(request: IncomingMessage, response: ServerResponse, error: unknown): void {
+  const isGone = error instanceof ClientGone || (isMillraceError(error) && request.socket.destroyed);
+  // Half an answer must not look like a whole one.
+  if (isGone || response.headersSent) {
+    response.destroy();
+    return;
   }
-
-  #fail(request: IncomingMessage, response: ServerResponse, error: unknown): void {
-    if (error instanceof ClientGone || (isMillraceError(error) && request.socket.destroyed)) {
-      response.destroy();
-      return;
-    }
-    if (!isMillraceError(error)) this.#context.settings.onError(error);
-    // Half an answer must not look like a whole one.
-    if (response.headersSent) {
-      response.destroy();
-      return;
-    }
-    const { problem, headers } = problemOf(error);
-    response.writeHead(problem.status, { ...SAFE_HEADERS, ...headers, 'content-type': PROBLEM_MEDIA_TYPE });
-    response.end(`${JSON.stringify(problem)}\n`);
-  }
+  const { problem, headers } = problemOf(error);
+  response.writeHead(problem.status, { ...SAFE_HEADERS, ...headers, 'content-type': PROBLEM_MEDIA_TYPE });
+  response.end(`${JSON.stringify(problem)}\n`);
 }
 
 /** Notes the appends of a connection, for the trims that follow them. */
@@ -237,9 +223,7 @@ function discardRest(request: IncomingMessage): void {
   request.resume();
   const timer = setTimeout(() => request.socket.destroy(), LINGER);
   timer.unref();
-  request.once('close', () => {
-    clearTimeout(timer);
-  });
+  request.once('close', () => clearTimeout(timer));
 }
 
 /** Whom a request with two is for depends on who reads it: a proxy in front may have gone by the other one. */

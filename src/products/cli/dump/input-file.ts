@@ -25,26 +25,22 @@ export function openInput(fileSystem: FileSystem, path: string, name: string): I
 }
 
 function openFile(fileSystem: FileSystem, path: string, name: string): FileHandle {
-  const kind = kindOf(fileSystem, path);
-  if (kind === undefined) throw unreadable(name, 'no such file: check the path');
-  if (kind === 'directory') throw unreadable(name, 'it is a directory: specify a file in it');
+  let kind: string | undefined;
   try {
-    const handle = fileSystem.openSync(path, { access: 'read' });
-    // Reading is what fails on a directory, and on a disk that is broken.
-    handle.readSync(new Uint8Array(1), 0, 1, 0);
-    return handle;
+    kind = fileSystem.statSync(path)?.kind;
+    if (kind !== undefined && kind !== 'directory') {
+      const handle = fileSystem.openSync(path, { access: 'read' });
+      // Reading is what fails on a disk that is broken.
+      handle.readSync(new Uint8Array(1), 0, 1, 0);
+      return handle;
+    }
   } catch (cause) {
     throw unreadable(name, messageOf(cause), cause);
   }
-}
-
-/** `undefined` when there is nothing, also below what is no directory. */
-function kindOf(fileSystem: FileSystem, path: string): string | undefined {
-  try {
-    return fileSystem.statSync(path)?.kind;
-  } catch (cause) {
-    throw unreadable(path, messageOf(cause), cause);
-  }
+  throw unreadable(
+    name,
+    kind === undefined ? 'no such file: check the path' : 'it is a directory: specify a file in it',
+  );
 }
 
 function unreadable(name: string, reason: string, cause?: unknown): MillraceError {
