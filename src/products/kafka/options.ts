@@ -1,5 +1,7 @@
 /** What `serveKafka` takes, with every default. */
-import type { TlsOptions } from 'node:tls';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createSecureContext, type TlsOptions } from 'node:tls';
+import { messageOf } from '../../base/any-error.ts';
 import { checkFunction, flag, invalid, shown, whole } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { warn } from '../../errors/warnings.ts';
@@ -7,7 +9,6 @@ import { GIB, KIB, MIB } from '../../limits/limits.ts';
 import { memoryPlan } from '../../limits/memory-budget.ts';
 import { type DurationInput, type SizeInput, toBytes, toMilliseconds } from '../../units/values.ts';
 import { checkHost, checkToken } from '../server/options.ts';
-import { checkTls } from './network/tls-check.ts';
 
 export const MESSAGE_BYTES_DEFAULT: number = MIB + 12;
 
@@ -208,4 +209,29 @@ function callback<T>(name: string, given: ((argument: T) => void) | undefined): 
       warn('MILLRACE_CALLBACK_FAILED', `option ${name} of serveKafka threw ${String(error)}`);
     }
   };
+}
+
+/** Refuses TLS options with which no handshake could succeed. */
+function checkTls(tls: TlsOptions | null): void {
+  const { key, cert, passphrase, pfx, SNICallback } = tls ?? {};
+  if (pfx !== undefined || SNICallback !== undefined) return;
+  if (key === undefined || cert === undefined) throw invalid('option tls must have a key and a cert, or a pfx');
+  if (Array.isArray(key) || Array.isArray(cert)) return;
+  const certificate = parsed('the TLS certificate must be PEM text', () => {
+    createSecureContext({ cert });
+    return new X509Certificate(cert);
+  });
+  const privateKey = parsed('the TLS key must be PEM text, and decrypted unless tls.passphrase is set', () =>
+    createPrivateKey({ key, passphrase }),
+  );
+  // OpenSSL compares them only if they are of the same algorithm.
+  if (!certificate.checkPrivateKey(privateKey)) throw invalid('the TLS key does not belong to the certificate');
+}
+
+function parsed<T>(rule: string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    throw invalid(`${rule} (${messageOf(error)})`);
+  }
 }

@@ -1,12 +1,9 @@
 /** The requests about topics, their configs and the cluster. */
 import type { Api } from '../api.ts';
-import { DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS } from './access-rules.ts';
 import { ALTER_CONFIGS, INCREMENTAL_ALTER_CONFIGS } from './alter-configs.ts';
-import { DESCRIBE_CLUSTER, LIST_PARTITION_REASSIGNMENTS } from './cluster.ts';
-import { CREATE_PARTITIONS } from './create-partitions.ts';
-import { CREATE_TOPICS } from './create-topics.ts';
-import { DELETE_RECORDS } from './delete-records.ts';
-import { DELETE_TOPICS } from './delete-topics.ts';
+import { DESCRIBE_ACLS, DESCRIBE_CLIENT_QUOTAS, DESCRIBE_CLUSTER, LIST_PARTITION_REASSIGNMENTS } from './cluster.ts';
+import { CREATE_PARTITIONS, CREATE_TOPICS } from './create-topics.ts';
+import { DELETE_RECORDS, DELETE_TOPICS } from './delete-topics.ts';
 import { DESCRIBE_CONFIGS } from './describe-configs.ts';
 import { DESCRIBE_LOG_DIRS } from './describe-log-dirs.ts';
 import { METADATA } from './metadata.ts';

@@ -1,7 +1,7 @@
-/** CreateTopics. It is answered when the topics are durable, whatever its timeout. */
+/** CreateTopics and CreatePartitions. They are answered when the partitions are durable, whatever their timeout. */
 import { type Api, defineApi } from '../api.ts';
 import { KafkaError } from '../errors.ts';
-import { array, bool, int8, int16, int32, since, string, struct, uuid, type ValueOf } from '../wire/schema.ts';
+import { array, bool, int16, int32, int8, since, string, struct, uuid, type ValueOf } from '../wire/schema.ts';
 import { checkTopicName } from './layout.ts';
 import { answerDistinct, checkReplicas, invalidRequest, PartitionBudget, type TopicParts } from './requests.ts';
 import { checkPartitionCount, topicExists } from './topics.ts';
@@ -79,3 +79,44 @@ function partitionCountOf({
   if (assignments.every((_, index) => indexes.has(index))) return assignments.length;
   throw new KafkaError('INVALID_REPLICA_ASSIGNMENT', 'assignments must name each partition once, counting from 0');
 }
+
+export const CREATE_PARTITIONS: Api<TopicParts> = defineApi({
+  key: 37,
+  name: 'CreatePartitions',
+  versions: [0, 3],
+  flexibleFrom: 2,
+  request: struct({
+    topics: array(
+      struct({ name: string, count: int32, assignments: array(struct({ brokerIds: array(int32) })).orNull }),
+    ),
+    timeoutMs: int32,
+    validateOnly: bool,
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    results: array(struct({ name: string, errorCode: int16, errorMessage: string.orNull })),
+  }),
+  async handle(request, _, { context, topics }: TopicParts) {
+    const budget = new PartitionBudget();
+    const results = await answerDistinct(
+      context,
+      request.topics,
+      ({ name }) => `topic ${name}`,
+      async ({ name, count, assignments }) => {
+        await topics.grow(name, count, request.validateOnly, (added) => {
+          if (assignments !== null && assignments.length !== added) {
+            throw new KafkaError(
+              'INVALID_REPLICA_ASSIGNMENT',
+              `each of the ${added} new partitions must have one assignment`,
+            );
+          }
+          checkReplicas(assignments ?? []);
+          budget.spend(added);
+        });
+        return { name };
+      },
+      ({ name }) => ({ name }),
+    );
+    return { results };
+  },
+});
