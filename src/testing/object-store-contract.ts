@@ -54,19 +54,14 @@ export function objectStoreContract(
   const { describe, beforeEach, afterEach } = functions;
   describe(`object store contract: ${name}`, () => {
     let opened: OpenedStore;
-    let store: ObjectStore;
     beforeEach(async () => {
       opened = await open();
-      store = opened.store;
     });
     afterEach(() => opened.dispose());
 
-    writing(() => store, functions);
-    reading(() => store, functions);
-    deleting(() => store, functions);
-    listing(() => store, functions);
-    histories(() => store, functions);
-    strangeSegments(() => store, functions);
+    for (const part of [writing, reading, deleting, listing, histories, strangeSegments]) {
+      part(() => opened.store, functions);
+    }
   });
 }
 
@@ -187,36 +182,26 @@ function reading(store: () => ObjectStore, { test }: TestFunctions): void {
 
   test('a range that passes the end is damage, never a short answer', async () => {
     await putObject(store(), 'short', patternBytes(100));
-    for (const [position, length] of [
-      [0, 101],
-      [99, 2],
-      [100, 1],
-      [5000, 10],
-      [0, 2 ** 40],
-    ] as const) {
-      await assert.rejects(store().read('short', position, length), withCode('ERR_MILLRACE_SEGMENT_CORRUPT'));
-    }
+    const refused = (position: number, length: number) =>
+      assert.rejects(store().read('short', position, length), withCode('ERR_MILLRACE_SEGMENT_CORRUPT'));
+    await refused(0, 101);
+    await refused(99, 2);
+    await refused(100, 1);
+    await refused(5000, 10);
+    await refused(0, 2 ** 40);
     assert.equal((await store().read('short', 99, 1)).length, 1);
     assert.equal((await store().read('short', 100, 0)).length, 0);
   });
 
   test('an invalid range is refused', async () => {
     await putObject(store(), 'k', patternBytes(10));
-    for (const [position, length] of [
-      [-1, 1],
-      [0, -1],
-      [0.5, 1],
-      [NaN, 1],
-      [0, NaN],
-      [2 ** 53, 1],
-    ] as const) {
+    const refused = (position: number, length: number) => {
       const range = `position ${position}, length ${length}`;
-      await assert.rejects(
-        store().read('k', position, length),
-        withCode('ERR_MILLRACE_INVALID_ARGUMENT', range),
-        range,
-      );
-    }
+      const invalid = withCode('ERR_MILLRACE_INVALID_ARGUMENT', range);
+      return assert.rejects(store().read('k', position, length), invalid, range);
+    };
+    for (const position of [-1, 0.5, NaN, 2 ** 53]) await refused(position, 1);
+    for (const length of [-1, NaN]) await refused(0, length);
   });
 
   test('a signal that has fired ends a read before it starts', async () => {
@@ -250,12 +235,8 @@ function deleting(store: () => ObjectStore, { test }: TestFunctions): void {
     await putObject(store(), 'a/1', patternBytes(10));
     await putObject(store(), 'b', patternBytes(10));
     await putObject(store(), 'keep', patternBytes(10));
-    assert.deepEqual((await store().delete(['a/1', 'b', 'never-was', 'no/folder/x'])).sort(), [
-      'a/1',
-      'b',
-      'never-was',
-      'no/folder/x',
-    ]);
+    const keys = ['a/1', 'b', 'never-was', 'no/folder/x'];
+    assert.deepEqual((await store().delete([...keys])).sort(), keys);
     assert.deepEqual(await keysOf(store()), ['keep']);
     await assert.rejects(store().read('b', 0, 1), withCode('ERR_MILLRACE_OBJECT_NOT_FOUND'));
     assert.deepEqual((await store().delete(['a/1', 'b'])).sort(), ['a/1', 'b']);
@@ -281,12 +262,8 @@ function listing(store: () => ObjectStore, { test }: TestFunctions): void {
   test('list gives every object in key order with its size', async () => {
     const keys = ['a-b', 'a.b', 'a/b', 'a/b-c/d', 'a0', 'b', 'b-/x', '0/1'];
     for (const [index, key] of keys.entries()) await putObject(store(), key, patternBytes(index + 1));
-    const entries = await Array.fromAsync(store().list());
-    assert.deepEqual(
-      entries.map((entry) => entry.key),
-      [...keys].sort(),
-    );
-    for (const entry of entries) {
+    assert.deepEqual(await keysOf(store()), keys.toSorted());
+    for await (const entry of store().list()) {
       assert.equal(entry.bytes, keys.indexOf(entry.key) + 1);
       assert.ok(Number.isFinite(entry.modifiedAt) && entry.modifiedAt >= 0);
     }

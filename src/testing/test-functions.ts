@@ -14,9 +14,4 @@ export interface TestFunctions {
 }
 
 /** The default. */
-export const nodeTest: TestFunctions = {
-  describe: (name, body) => describe(name, body),
-  test: (name, body) => test(name, body),
-  beforeEach: (body) => beforeEach(body),
-  afterEach: (body) => afterEach(body),
-};
+export const nodeTest: TestFunctions = { describe, test, beforeEach, afterEach };
