@@ -99,6 +99,7 @@ suite('usage', () => {
     ['a size beyond all', ['configure', 'x', 's', '--max-bytes', '9999TiB'], /bytes .* 10GiB/],
     ['a port that is none', ['serve', 'x', '--port', '99999'], /integer from 0 to 65535/],
     ['no setting to change', ['configure', 'x', 's'], /specify at least one setting/],
+    ['only a lock timeout to change', ['configure', 'x', 's', '--lock-timeout=1s'], /specify at least one setting/],
     ['a switch that is none', ['verify', 'x', '--objects', 's3://abc/?conditionalWrites=0'], /must be true or false/],
     ['a timeout without a unit', ['backups', 's3://abc/?requestTimeout=30'], /requestTimeout of <target> .* the unit/],
     ['a number out of range', ['backups', 's3://abc/?attempts=0'], /attempts must be an integer from 1 to 100/],

@@ -9,7 +9,8 @@ import { withCommonOptions } from './common-options.ts';
 
 const DETAILS = `
 Exit codes: 0 success, 1 failure or corruption found, 2 usage error,
-3 a stream is not at the expected offset, and nothing was stored.
+3 a stream is not at the expected offset, and nothing was stored,
+4 a load test missed a threshold.
 Errors are one line on standard error, "millrace: CODE: message", or a JSON
 object with --json.
 
