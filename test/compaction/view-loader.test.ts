@@ -65,7 +65,7 @@ suite('the view', () => {
     let asked = 0;
     const coordinator = new Proxy(faultyCoordinator(world.coordinator, new Steps()), {
       get(target, name): unknown {
-        if (name === 'runPages') asked += 1;
+        if (name === 'objectRunsFrom') asked += 1;
         return Reflect.get(target, name, target) as unknown;
       },
     });

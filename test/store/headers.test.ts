@@ -93,18 +93,22 @@ suite('headers', () => {
     local: { wal: WAL },
     diskless: { wal: false, diskless: { slots: 2, slotBytes: WAL.slotBytes, interval: 1 } },
   };
-  for (const [mode, options] of Object.entries(MODES)) {
-    test(`survive a merge of small and large chunks, a backup and a restore (${mode})`, async (t) => {
+  const merged = Object.entries(MODES).flatMap(([mode, options]) => [
+    { mode, options, compression: 'lz4' as const, versions: [2, 2, 2] },
+    { mode, options, compression: 'zstd' as const, versions: [3] },
+  ]);
+  for (const { mode, options, compression, versions } of merged) {
+    test(`survive a merge of small and large chunks, a backup and a restore (${mode}, ${compression})`, async (t) => {
       const folder = new StoreFolder(t, SINGLE_THREAD);
       const store = await folder.open(options);
-      const stream = await store.stream('s');
+      const stream = await store.stream('s', { compression });
       const groups = [mixedRecords(12), mixedRecords(12), mixedRecords(12, 5_000), mixedRecords(12)];
       for (const group of groups) {
         await stream.appendMany(group);
         await store.flush();
       }
       await store.compact({ force: true });
-      assert.deepEqual(await chunkVersions(folder, store), [2, 2, 2]);
+      assert.deepEqual(await chunkVersions(folder, store), versions);
       await checkStore(store, groups.flat());
       const [backup, dir] = [join(folder.parent, 'backup'), join(folder.parent, 'restored')];
       await store.backup(backup);

@@ -59,8 +59,8 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   {
     name: 'object deleted before its grace',
     file: 'src/coordinator/queries/object-queries.ts',
-    source: `if (keys.length >= limit || now - object.stateAt < times.deleteGrace) break;`,
-    replacement: `if (keys.length >= limit || now < object.stateAt || Number.isNaN(times.deleteGrace)) break;`,
+    source: `if (keys.length >= limit || object.stateAt > until) break;`,
+    replacement: `if (keys.length >= limit || Number.isNaN(until)) break;`,
     breaks: 'readers that found an object before it died can still read it',
     caughtBy: test(
       CONTRACT,
