@@ -52,7 +52,7 @@ export interface StreamDescription {
   readonly config: StreamConfig;
 }
 
-export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'zstd', retention: {}, cleanup: 'delete' };
+export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'zstd', cleanup: 'delete', retention: {} };
 /** The store's own streams are rewritten often, or read at random. */
 export const HIDDEN_STREAM_CONFIG: StreamConfig = { ...STREAM_CONFIG_DEFAULT, compression: 'lz4' };
 

@@ -128,17 +128,6 @@ suite('the catalogue', () => {
     );
   });
 
-  test('a shared config keeps the order of its keys', () => {
-    const state = new State();
-    const { compression, cleanup, retention } = PLAIN;
-    const given = [
-      { compression, cleanup, retention },
-      { compression, retention, cleanup },
-    ];
-    for (const [number, config] of given.entries()) create(state, `s${number}`, config);
-    assert.equal(JSON.stringify(atOnce(listStreams(state, {})).map(({ config }) => config)), JSON.stringify(given));
-  });
-
   test('questions leave a summary behind only while a stream has many runs', () => {
     const state = new State();
     create(state, 's');

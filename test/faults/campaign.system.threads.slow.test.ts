@@ -20,8 +20,8 @@ import { SEED } from '../support/seed.ts';
 const SLICE = { seed: SEED, seconds: Infinity, workloads: shortOrLong(2, 7) };
 const CALLS_FAILED = 40;
 const SHARED_SEEDS = 12;
-/** What waits for nothing but the thread itself; files, timers, workers and sockets have other kinds. */
-const IN_THE_LOOP = ['PROMISE', 'Immediate', 'TickObject', 'Microtask'];
+/** What waits for nothing but the thread itself, as zstd's synchronous calls do. Files, timers and workers differ. */
+const IN_THE_LOOP = ['PROMISE', 'Immediate', 'TickObject', 'Microtask', 'ZLIB'];
 
 const liar = ({ operation }: DiskCall): DiskFault | undefined => (operation === 'sync' ? { lie: true } : undefined);
 

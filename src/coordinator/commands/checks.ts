@@ -68,7 +68,7 @@ export function checkConfig(config: StreamConfig): StreamConfig {
   if (maxAge !== undefined) checkInteger(maxAge, 'retention.maxAge');
   if (deletionDeadline !== undefined) checkInteger(deletionDeadline, 'deletionDeadline', 1);
   const keyCompaction = checkKeyCompaction(config.keyCompaction, deletionDeadline);
-  return withLimits({ compression, retention: plainRetention(retention), cleanup }, deletionDeadline, keyCompaction);
+  return withLimits({ compression, cleanup, retention: plainRetention(retention) }, deletionDeadline, keyCompaction);
 }
 
 export interface ObjectContent {

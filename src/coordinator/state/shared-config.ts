@@ -7,14 +7,10 @@ const KNOWN_MAX = 1024;
 export class SharedConfigs {
   readonly #known: Map<string, StreamConfig> = new Map();
   #latest: StreamConfig = copyConfig(STREAM_CONFIG_DEFAULT);
-  #given: StreamConfig | undefined;
 
   /** An equal config that nobody else can change. */
   share(config: StreamConfig): StreamConfig {
-    const isAsBefore = config === this.#given;
-    this.#given = config;
-    if (haveSameSettings(config, this.#latest) && (isAsBefore || haveSameOrder(config, this.#latest)))
-      return this.#latest;
+    if (haveSameSettings(config, this.#latest)) return this.#latest;
     const key = JSON.stringify(config);
     let shared = this.#known.get(key);
     if (shared === undefined) {
@@ -30,9 +26,4 @@ export function copyConfig(config: StreamConfig): StreamConfig {
   const copy = { ...config, retention: { ...config.retention } };
   if (config.keyCompaction !== undefined) copy.keyCompaction = { ...config.keyCompaction };
   return copy;
-}
-
-/** Key order shows in JSON, so it counts: only a decoded config has `cleanup` second. */
-function haveSameOrder(left: StreamConfig, right: StreamConfig): boolean {
-  return Object.keys(left)[1] === Object.keys(right)[1];
 }

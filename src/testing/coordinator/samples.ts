@@ -11,7 +11,7 @@ import type {
 import type { Job, JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
-export const PLAIN: StreamConfig = { compression: 'zstd', retention: {}, cleanup: 'delete' };
+export const PLAIN: StreamConfig = { compression: 'zstd', cleanup: 'delete', retention: {} };
 export const EVERYTHING: FindLimits = { maxRuns: 1_000_000, maxBytes: Number.MAX_SAFE_INTEGER };
 
 /** A checksum that tells contents apart. */
