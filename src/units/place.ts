@@ -27,10 +27,10 @@ const SECONDS_BELOW = 1e11;
 const DURATION = /^\s*(p\d|pt\d|([\d.,]+\s*[a-z]+\s*)+$)/i;
 const DATE_IN_DIGITS = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])(?:([01]\d|2[0-3])([0-5]\d)([0-5]\d)?)?$/;
 
-/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. */
-export function readPlace(text: string): Place {
+/** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. `mended`: see `readDate`. */
+export function readPlace(text: string, mended: string = text): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
-  return { from: text.startsWith('@') ? readTime(text) : wholeNumber(text, HELP) };
+  return { from: text.startsWith('@') ? readTime(text, mended) : wholeNumber(text, HELP) };
 }
 
 /** An offset. */

@@ -24,7 +24,8 @@ export class StoreMemory {
   readonly #atClose: (() => void)[] = [];
   #borrowers = 0;
 
-  constructor({ spareRings }: StoreEnvironment, settings: Settings) {
+  constructor(environment: StoreEnvironment, settings: Settings) {
+    const { spareRings } = environment;
     this.#settings = settings;
     this.#spares = spareRings;
     if (spareRings !== undefined && !settings.readOnly) this.#atClose.push(spareRings.hold());
