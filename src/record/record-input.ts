@@ -101,7 +101,8 @@ export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Arra
   if (key === null || key === undefined) return null;
   if (typeof key === 'string') checkKeyText(key);
   const bytes = typeof key === 'string' ? Buffer.from(key) : key;
-  if (!isBytes(bytes)) throw invalid(`key must be a string, a Uint8Array or null, not ${describe(key)}`);
+  if (!isBytes(bytes))
+    throw invalid(`key must be a string, a Uint8Array or null, not ${Array.isArray(key) ? 'an array' : describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
   checkKeyBytes(bytes.length);
   return bytes;

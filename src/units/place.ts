@@ -58,6 +58,8 @@ export function readBound(text: string, mended: string = text): Time {
   try {
     return readTime(text, mended);
   } catch (error) {
+    if (text.startsWith('-') && DURATION.test(text.slice(1)))
+      throw invalid('write a duration without a sign, such as 1h for an hour ago');
     if (!DURATION.test(text)) throw error;
     return { timestamp: systemClock.now() - readDuration(text, 0) };
   }

@@ -48,7 +48,7 @@ export function timestampOf(timestamp: unknown, name: string = 'timestamp'): num
   const milliseconds = toTimestamp(timestamp);
   if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
   const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`${name} must be a number of milliseconds, a date or an instant, not ${given}`);
+  throw invalid(`${name} must be a number of milliseconds, a Date or a Temporal.Instant, not ${given}`);
 }
 
 /** In whole milliseconds. `name` is the option's. */

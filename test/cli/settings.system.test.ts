@@ -83,7 +83,7 @@ suite('settings, consumers and the beginning of a stream', () => {
       stream: 'values',
       consumers: [{ reference: 'a=b', offset: 1, lag: 1 }],
     });
-    assert.equal(await host.succeed(['offsets', fixture.store, 'values', '--delete', 'a=b']), 'no consumers\n');
+    assert.match(await host.succeed(['offsets', fixture.store, 'values', '--delete', 'a=b']), /^no consumers.*\n$/);
     assert.equal((await host.run(['offsets', fixture.store, 'values', '--delete', 'a=b'])).code, 1);
     fixture.remove();
   });

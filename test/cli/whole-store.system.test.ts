@@ -87,6 +87,24 @@ test('on a directory, beside its writer and after it', async (t) => {
   await checkConfigure(host, [folder.dir]);
 });
 
+test('an overtaken consumer is marked, and a caught-up one is not', async (t) => {
+  const [folder, host] = [new StoreFolder(t), hostOf(t)];
+  const store = await folder.open();
+  const server = await serve(store, { port: 0 });
+  atEnd(t, () => server.close());
+  const stream = await store.stream('s');
+  await stream.appendMany(['a', 'b', 'c'].map((value) => ({ value })));
+  await stream.storeOffset('late', 0, { durable: true });
+  await stream.storeOffset('prompt', 1, { durable: true });
+  await stream.trim(2);
+  for (const place of [folder.dir, server.url]) {
+    assert.match(await host.succeed(['offsets', place]), /late +0 +1 +removed \(overtaken\)\ns +prompt +1 +1 +\d/);
+    assert.match(await host.succeed(['offsets', place, '--json']), /"overtaken": ?true/);
+  }
+  const marks = store.lagGauge.largest().map(({ overtaken }) => overtaken);
+  assert.deepEqual(marks, [true, undefined]);
+});
+
 test('through a server, whose metrics have the age and the duplicates', async (t) => {
   const [folder, host] = [new StoreFolder(t), hostOf(t)];
   const store = await folder.open();
@@ -135,6 +153,7 @@ test('wrong uses are refused, and a prefix must match', async (t) => {
     [1, /STREAM_NOT_FOUND.*not a pattern/, 'configure', '--prefix', 's*', '--max-age', '1d'],
     [2, /require the name/, 'offsets', '--delete', 'billing'],
     [2, /require the name/, 'offsets', '--feed'],
+    [2, /pass --feed/, 'offsets', 'feed/devices'],
   ] as const) {
     const result = await host.run([command, folder.dir, ...rest]);
     assert.match(result.stderr, message);

@@ -41,6 +41,7 @@ test('pages and events hold the records of the times, also of feeds', async (t) 
     const { status, code } = await client.get(path);
     assert.deepEqual([status, code], [400, 'ERR_MILLRACE_BAD_REQUEST'], path);
   }
+  assert.match((await client.get(`${PATH}/records?since=-1h`)).text, /duration without a sign/);
 });
 
 test('read and export filter, and warn of times as places, with and without a server', async (t) => {

@@ -57,7 +57,7 @@ test('a batch finds any form of a time, and refuses what is none', async (t) => 
   for (const time of [15, new Date(15), Temporal.Instant.fromEpochMilliseconds(15)])
     assert.equal(batch.indexOfTimestamp(time), 1);
   for (const time of ['15', undefined, NaN])
-    assert.throws(() => batch.indexOfTimestamp(time as never), refused(/a date or an instant/));
+    assert.throws(() => batch.indexOfTimestamp(time as never), refused(/a Date or a Temporal\.Instant/));
 });
 
 test('producers and the wrappers of object stores take units', async (t) => {

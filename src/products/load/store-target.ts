@@ -59,7 +59,8 @@ async function refuseOthers(store: Store, dir: string): Promise<void> {
   const other = candidates.find(({ name }) => !name.startsWith(STREAM_PREFIX));
   if (other === undefined) return;
   throw invalid(
-    `${dir} holds the stream ${JSON.stringify(other.name)}, which no load test created: use another directory`,
+    `${dir} holds the stream ${JSON.stringify(other.name)}, which no load test created: use another directory, ` +
+      'or pass --prefix to write to new streams in this one',
   );
 }
 

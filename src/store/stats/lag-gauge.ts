@@ -20,8 +20,11 @@ const REST_FACTOR = 20;
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
+/** `overtaken`: its next record has been removed. Consumers of feeds never have it. */
+export type SurveyedConsumer = ConsumerOffset & { readonly overtaken?: true };
+
 /** The name of a stream, or of a feed's index, its consumers, and what finds their oldest unread records. */
-export type StreamLags = readonly [string, readonly ConsumerOffset[], UnreadTime?];
+export type StreamLags = readonly [string, readonly SurveyedConsumer[], UnreadTime?];
 
 export interface LagSource {
   /** Changes whenever a lag may have; `undefined` if that is not known. */
@@ -32,13 +35,13 @@ export interface LagSource {
   atHand(): Iterable<StreamLags>;
 }
 
-interface Lag extends ConsumerOffset {
+interface Lag extends SurveyedConsumer {
   readonly stream: string;
   readonly unreadTime: UnreadTime | undefined;
 }
 
 /** `oldestUnreadAge` is in milliseconds. It is 0 without an unread record, and absent if that was not read. */
-export type NamedLag = ConsumerOffset & { readonly oldestUnreadAge?: number } & (
+export type NamedLag = SurveyedConsumer & { readonly oldestUnreadAge?: number } & (
     | { readonly stream: string }
     | { readonly feed: string }
   );

@@ -3,6 +3,8 @@ import { Problem } from './api.js';
 
 /** As the table shows it, or in ISO 8601. The server would read other forms in its own time zone. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(Z|[+-]\d\d:\d\d))?)?$/;
+/** The server reads it as the time so long ago. */
+const DURATION = /^(\d+[smhd])+$/;
 const OFFSET = /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/;
 
 const invalid = (detail) => new Problem({ status: 400, detail, retryable: false });
@@ -30,9 +32,10 @@ function offsetOf(text) {
 
 function timeOf(label, text) {
   if (!text?.trim()) return undefined;
+  if (DURATION.test(text.trim())) return text.trim();
   const [, day, clock = '00:00', zone = 'Z'] = TIME.exec(text.trim()) ?? [];
   const time = `${day}T${clock}${zone}`;
   // `Date` takes 30 February for a day in March.
   if (!Number.isNaN(Date.parse(time)) && new Date(day).toISOString().startsWith(day)) return time;
-  throw invalid(`${label} must be a time, such as 2026-01-31 or 2026-01-31 12:00:30.`);
+  throw invalid(`${label} must be a time, such as 2026-01-31 or 2026-01-31 12:00:30, or a duration such as 1h.`);
 }
