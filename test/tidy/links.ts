@@ -2,26 +2,37 @@
 import { posix } from 'node:path';
 import type { TextFile, Violation } from './repository.ts';
 
-const LINK = /\]\(([^)\s]+)\)/g;
-const EXTERNAL = /^([a-z]+:|#)/;
+/** Relative links of Markdown. */
+const LINK = /(?<=\]\()(?![a-z]+:)[^)\s]+(?=\))/g;
+/** Pages that messages and comments name, from the repository's root. */
+const MENTION = /\bdocs\/[\w/-]+\.md(#[\w-]+)?/g;
 
-/** Relative links in Markdown that lead to no file and no folder of the repository. */
+/** Links in Markdown, and pages named in the shipped code, that lead to no file, folder or heading of the repository. */
 export function brokenLinks(files: readonly TextFile[], paths: readonly string[]): Violation[] {
-  const folders = paths.flatMap((path) => foldersAbove(path));
-  const targets = new Set([...paths, ...folders]);
-  return files
-    .filter(({ path }) => path.endsWith('.md'))
-    .flatMap((file) =>
-      [...file.text.matchAll(LINK)]
-        .map(([, link]) => link ?? '')
-        .filter((link) => !EXTERNAL.test(link) && !targets.has(resolveLink(file.path, link)))
-        .map((link) => `${file.path}: the link to ${link} leads nowhere`),
-    );
+  const pages = files.filter(({ path }) => path.endsWith('.md'));
+  const code = files.filter(({ path }) => /^(src|workers|examples)\/.*(?<!\.md)$/.test(path));
+  const targets = new Set([...paths, ...paths.flatMap(foldersAbove), ...pages.flatMap(anchorsOf)]);
+  const check = ({ path, text }: TextFile, pattern: RegExp, resolve: (link: string) => string): Violation[] =>
+    (text.match(pattern) ?? [])
+      .filter((link) => !targets.has(resolve(link)))
+      .map((link) => `${path}: the link to ${link} leads nowhere`);
+  return [
+    ...pages.flatMap((page) => check(page, LINK, (link) => resolveLink(page.path, link))),
+    ...code.flatMap((file) => check(file, MENTION, (link) => link)),
+  ];
 }
 
 function resolveLink(from: string, link: string): string {
-  const path = link.split('#')[0] ?? '';
-  return posix.join(posix.dirname(from), path).replace(/\/$/, '');
+  const [file = '', anchor] = link.split('#');
+  const path = file === '' ? from : posix.join(posix.dirname(from), file).replace(/\/$/, '');
+  return anchor !== undefined && path.endsWith('.md') ? `${path}#${anchor}` : path;
+}
+
+/** `path#anchor` for each heading, as GitHub spells it. */
+function anchorsOf({ path, text }: TextFile): string[] {
+  const headings = text.replace(/^```[^]*?^```/gm, '').match(/(?<=^#+ ).+/gm) ?? [];
+  const words = headings.map((heading) => heading.toLowerCase().replace(/[^\p{L}\d _-]/gu, ''));
+  return words.map((each) => `${path}#${each.replaceAll(' ', '-')}`);
 }
 
 function foldersAbove(path: string): string[] {

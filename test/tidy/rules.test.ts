@@ -314,10 +314,22 @@ suite('documents', () => {
   });
 
   test('a link to nothing is found, links to files, folders and elsewhere are not', () => {
-    const text = '[a](b.md) [c](../LICENSE#top) [d](formats/) [e](https://example.org/x) [f](#below) [g](gone.md)';
+    const text = '[a](b.md) [c](../LICENSE#top) [d](formats/) [e](https://example.org/x) [g](gone.md)';
     const paths = ['docs/a.md', 'docs/b.md', 'docs/formats/wal.md', 'LICENSE'];
     assert.deepEqual(brokenLinks([{ path: 'docs/a.md', text }], paths), [
       'docs/a.md: the link to gone.md leads nowhere',
+    ]);
+  });
+
+  test('a link to a missing heading is found, in a page and in a message', () => {
+    const files = [
+      { path: 'docs/a.md', text: '## `store.batch`, again\n```sh\n# code\n```\n[a](#storebatch-again) [b](a.md#code)' },
+      { path: 'src/a.ts', text: "'see docs/a.md#storebatch-again, docs/a.md#gone and docs/b.md'" },
+    ];
+    assert.deepEqual(brokenLinks(files, ['docs/a.md']), [
+      'docs/a.md: the link to a.md#code leads nowhere',
+      'src/a.ts: the link to docs/a.md#gone leads nowhere',
+      'src/a.ts: the link to docs/b.md leads nowhere',
     ]);
   });
 });
