@@ -30,7 +30,7 @@ A problem that fails no call is reported as a process warning with a stable \`co
 Receive warnings with \`process.on('warning', listener)\`, or hide one with \`node --disable-warning=CODE\`.
 
 An error that has no caller to reject can also be a warning, under its own code: a failed write of consumer offsets at
-exit, or a loss of ownership while nothing listens to \`error\` events. The other codes are:
+exit, or a loss of ownership while nothing listens to failures. The other codes are:
 
 `;
 
