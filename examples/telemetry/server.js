@@ -33,7 +33,8 @@ export function telemetryServer(telemetry) {
     if (request.method === 'POST' && what === 'readings') return ingest(request, device, parse(query));
     if (request.method !== 'GET') return [405, { error: 'the method must be GET, or POST for readings' }];
     const { since, until, ...where } = parse(query);
-    const range = { since: since ? Date.parse(since) : undefined, until: until ? Date.parse(until) : undefined };
+    const range = rangeOf(since, until);
+    if (range === undefined) return [400, { error: 'since and until must be times such as 2027-01-01T00:00Z' }];
     if (what === 'minutes') return [200, await telemetry.minutes(device, range)];
     return [200, await telemetry.readings(device, { ...range, where, limit: READINGS_MAX })];
   }
@@ -48,6 +49,16 @@ export function telemetryServer(telemetry) {
     response.setHeader('content-type', 'application/x-ndjson');
     response.end(lines.map((line) => `${typeof line === 'string' ? line : JSON.stringify(line)}\n`).join(''));
   });
+}
+
+/** `Date.parse` would guess: it reads `5` as May 2001, and a time without a zone in that of the server. */
+function rangeOf(since, until) {
+  const timeOf = (text) => (text ? Temporal.Instant.from(text).epochMilliseconds : undefined);
+  try {
+    return { since: timeOf(since), until: timeOf(until) };
+  } catch {
+    return undefined;
+  }
 }
 
 function bodyOf(request) {

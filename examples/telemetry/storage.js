@@ -7,6 +7,8 @@ const STREAM_OPTIONS = { ifNew: { retention: { maxAge: '365d' } } };
 const LINE_OPTIONS = { timestampField: 'time', timestampUnit: 'ms' };
 /** Bounds the rollup's memory, and the work that a crash repeats. */
 const READINGS_PER_COMMIT = 10_000;
+/** Bounds the memory of a lookup, whatever the size of the readings. */
+const LOOKUP_BYTES_MAX = 16 * 1024 * 1024;
 /** Lets a round of the rollup cover more readings. */
 const PAUSE = 500;
 
@@ -32,8 +34,13 @@ export async function openTelemetry(store) {
     async readings(device, filter) {
       const stream = await store.findStream(`device.${device}`);
       const lines = [];
+      let bytes = 0;
       for await (const batch of stream?.readBatches({ ...filter, reuse: true }) ?? []) {
-        for (const { value } of batch) lines.push(value.toString());
+        for (const { value } of batch) {
+          bytes += value.length;
+          if (bytes > LOOKUP_BYTES_MAX) return lines;
+          lines.push(value.toString());
+        }
       }
       return lines;
     },
@@ -43,7 +50,8 @@ export async function openTelemetry(store) {
       const stream = await store.findStream(`rollup.${device}`);
       const minutes = new Map();
       for await (const { value } of stream?.json().read({ since: startOfDay(since), until }) ?? []) {
-        for (const [minute, count, sum] of value) add(minutes, minute, count, sum);
+        // JSON stores a sum that has overflowed as null, which must not count as 0.
+        for (const [minute, count, sum] of value) add(minutes, minute, count, sum ?? NaN);
       }
       return [...minutes.values()]
         .map(([minute, count, sum]) => ({ time: minute * MINUTE, count, sum }))

@@ -153,3 +153,28 @@ test('the telemetry service refuses bad requests, and its rollup passes readings
   assert.deepEqual((await service.ask('/devices/oven/minutes')).lines, [{ time: START, count: 1, sum: 20 }]);
   assert.deepEqual(await service.ask('/devices/unknown/readings'), { status: 200, lines: [] });
 });
+
+test('the telemetry service says which times it takes, and guesses at none', async (t) => {
+  const service = await startService(t, new StoreFolder(t).dir);
+  for (const query of [`since=${START}`, 'since=5', 'until=2027-01-01T00:00', 'until=2027-02-30T00:00Z']) {
+    const { status, lines } = await service.ask(`/devices/unknown/minutes?${query}`);
+    assert.equal(status, 400, query);
+    assert.match(JSON.stringify(lines), /such as 2027-01-01T00:00Z/);
+  }
+});
+
+test('a sum of the telemetry service that overflows is null, not a wrong number', async (t) => {
+  const service = await startService(t, new StoreFolder(t).dir);
+  const lines = [20, Number.MAX_VALUE, Number.MAX_VALUE].map((celsius) => JSON.stringify({ time: START, celsius }));
+  await service.ask('/devices/oven/readings?sequence=0', lines.join('\n'));
+  await rolledUp(service);
+  assert.deepEqual((await service.ask('/devices/oven/minutes')).lines, [{ time: START, count: 3, sum: null }]);
+});
+
+test('a lookup of the telemetry service ends after 16 MiB of readings', async (t) => {
+  const service = await startService(t, new StoreFolder(t).dir);
+  const line = JSON.stringify({ time: START, image: 'x'.repeat(1_000_000) });
+  for (let sequence = 0; sequence < 20; sequence += 1)
+    await service.ask(`/devices/camera/readings?sequence=${sequence}`, line);
+  assert.equal((await service.ask('/devices/camera/readings')).lines.length, 16);
+});
