@@ -14,6 +14,7 @@ const COMMANDS = new Map<string, Entry>([
   ['footprint', ['disk, memory and start-up time', () => import('./peers/footprint/main.ts')]],
   ['ageing', ['many small streams as they grow old, beside SQLite', () => import('./ageing/main.ts')]],
   ['objects', ['merges, key compaction, coordinators and time filters', () => import('./objects/main.ts')]],
+  ['packing', ['the bytes that zstd saves, and its cost to appends and reads', () => import('./packing/main.ts')]],
   ['feeds', ['what a feed costs its writers and its readers', () => import('./feeds/main.ts')]],
   ['consume', ['jobs, beside BullMQ and plainjob', () => import('./consume/main.ts')]],
   ['replica', ['the CPU time that a replica adds', () => import('./replica/main.ts')]],
