@@ -44,7 +44,7 @@ export interface BackupDescription {
   readonly storeId: string;
   /** Streams that it holds. */
   readonly streams: number;
-  /** User records that it holds. The list of a replica's points may count some that were just removed. */
+  /** User records that a restore of it can read. */
   readonly records: number;
   /** Segments that it consists of. Backups of one target share what they have in common. */
   readonly objects: number;

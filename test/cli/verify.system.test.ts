@@ -37,6 +37,16 @@ suite('verify', () => {
     fixture.remove();
   });
 
+  test('it says that its count includes removed records', async (t) => {
+    const folder = new StoreFolder(t);
+    const store = await folder.open({ compaction: false });
+    for (const name of ['kept', 'deleted']) await (await store.stream(name)).appendMany(numbered(5));
+    await store.flush();
+    await store.deleteStream('deleted');
+    await store.close();
+    assert.match(await host.succeed(['verify', folder.dir]), /^intact: 10 records .*; this counts removed records/);
+  });
+
   test('beside a running writer it counts what is in the log only', async () => {
     const fixture = await storeWith({});
     const writer = await startWriter(fixture.store, 'values', 2, 3);

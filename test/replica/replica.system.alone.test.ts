@@ -47,6 +47,33 @@ suite('a replica', () => {
     });
   }
 
+  test('lists for each point the records that a restore of it can read', async (t) => {
+    const scene = new Scene(t);
+    const store = await scene.open('store', {}, ROOMY);
+    const check = async (readable: number): Promise<void> => {
+      await store.replicated();
+      const { records } = await restore(scene.target, scene.path(`copy-${readable}`));
+      assert.deepEqual([(await backups(scene.target)).at(-1)?.records, records], [readable, readable]);
+    };
+    const [trimmed, cut] = [await store.stream('trimmed'), await store.stream('cut')];
+    const streams = [trimmed, cut, await store.stream('deleted')];
+    for (const stream of streams) await stream.appendMany(numbered(10));
+    await store.flush();
+    for (const stream of streams) await stream.appendMany(numbered(10));
+    await check(60);
+    await store.deleteStream('deleted');
+    await check(40);
+    await trimmed.trim(4);
+    await check(36);
+    await trimmed.trim(13);
+    await check(27);
+    await cut.truncate({ after: 14 });
+    await check(22);
+    await cut.truncate({ after: 2 });
+    await cut.append('again');
+    await check(11);
+  });
+
   test('has the lanes of producers, recovered records, and offsets that were not durable yet', async (t) => {
     useThreads(t);
     const scene = new Scene(t);

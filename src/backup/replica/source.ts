@@ -19,6 +19,7 @@ import type { StorePaths } from '../../store/directory/paths.ts';
 import type { Collector } from '../../store/maintenance/collector.ts';
 import type { OwnerGuard } from '../../store/ownership/owner-guard.ts';
 import type { StoreWriter } from '../../store/writer/store-writer.ts';
+import { recordsOf } from './record-count.ts';
 import { cutLane, durableBlocks, type Filling } from './unflushed.ts';
 
 export interface ReplicaSource {
@@ -117,9 +118,8 @@ function* instantOf(source: ReplicaSource, state: State, sent: readonly Filling[
   const fillings: Filling[] = [];
   for (const [index, lane] of lanes.entries()) fillings.push(...(yield* cutLane(lane, ends[index] as number, cutting)));
   const segments = yield* segmentsOf(state);
-  let { records } = state;
-  for (const streamId of state.hidden) records -= state.stream(streamId).records;
-  for (const piece of fillings.flatMap(({ pieces }) => pieces)) records += piece.records;
+  const pieces = fillings.flatMap((filling) => filling.pieces);
+  const records = yield* recordsOf(state, pieces);
   const streams = state.userStreams;
   const totals = { streams, records, objects: segments.length, objectBytes: state.committedBytes };
   return {

@@ -8,11 +8,13 @@ import type { Sliced } from '../../base/slices.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { KIB } from '../../limits/limits.ts';
 import { FRAME_FIELD, FRAME_KIND } from '../../record/frame-format.ts';
+import { readFrameHeader } from '../../record/frame-reader.ts';
 import { BLOCK_HEADER_BYTES, blockBytes, isBlockAt, payloadBytesAt } from '../../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, slotBase } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import { followSlot } from '../../wal/block-cursor.ts';
 import { beforeNext, bytesOf, newPiece, PIECE_BYTES } from './pieces.ts';
+import { addLogged, type LoggedStreams } from './record-count.ts';
 
 /** Small blocks are compressed together. */
 const CHUNK_BYTES: number = 64 * KIB;
@@ -20,7 +22,7 @@ const CHUNK_BYTES: number = 64 * KIB;
 interface FramePiece extends Piece {
   /** Of its last block, as a position in the slot. */
   readonly end: number;
-  readonly records: number;
+  readonly logged: LoggedStreams;
 }
 
 export interface Filling extends PointFilling {
@@ -89,16 +91,16 @@ function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting):
   let end = pieces.at(-1)?.end ?? FIRST_BLOCK_POSITION;
   while (end < slot.byteLength) {
     const chunks: Chunk[] = [];
+    const logged: LoggedStreams = new Map();
     while (end < slot.byteLength && bytesOf(chunks) < PIECE_BYTES) {
-      const chunk = chunkAt(slot, end, cutting.state);
+      const chunk = chunkAt(slot, end, logged);
       chunks.push(chunk);
       yield (chunk.end - end) / 512;
       end = chunk.end;
     }
     const content = Buffer.concat(chunks.map(({ encoded }) => encoded));
     for (const { encoded } of chunks) if (encoded.length > Buffer.poolSize) releaseMemory(encoded);
-    const records = chunks.reduce((sum, chunk) => sum + chunk.records, 0);
-    const piece = { ...newPiece(content, cutting.random), end, records };
+    const piece = { ...newPiece(content, cutting.random), end, logged };
     cutting.contents.set(piece, content);
     pieces.push(piece);
     yield content.length / 1024;
@@ -106,24 +108,26 @@ function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting):
   return pieces;
 }
 
-interface Chunk extends Pick<FramePiece, 'bytes' | 'end' | 'records'> {
+interface Chunk extends Pick<FramePiece, 'bytes' | 'end'> {
   readonly encoded: Uint8Array;
 }
 
-function chunkAt(slot: DataView, position: number, { hidden }: State): Chunk {
+/** Adds its frames to `logged`. */
+function chunkAt(slot: DataView, position: number, logged: LoggedStreams): Chunk {
   const payloads: Uint8Array[] = [];
-  let [end, records] = [position, 0];
+  let end = position;
   for (let bytes = 0; end < slot.byteLength && bytes < CHUNK_BYTES;) {
     const [from, length] = [end + BLOCK_HEADER_BYTES, payloadBytesAt(slot, end)];
     for (let at = from; at < from + length; at += slot.getUint32(at + FRAME_FIELD.frameBytes, true)) {
-      const isRecords = slot.getUint8(at + FRAME_FIELD.kind) === FRAME_KIND.records;
-      if (isRecords && !hidden.has(slot.getUint32(at + FRAME_FIELD.streamId, true)))
-        records += slot.getUint32(at + FRAME_FIELD.recordCount, true);
+      const { kind, streamId, firstOffset, offsetSpan, recordCount, epoch } = readFrameHeader(slot, at);
+      if (kind === FRAME_KIND.tracking) continue;
+      const cut = kind === FRAME_KIND.truncation ? firstOffset : Infinity;
+      addLogged(logged, streamId, { records: recordCount, end: firstOffset + offsetSpan, epoch, cut });
     }
     payloads.push(new Uint8Array(slot.buffer, slot.byteOffset + from, length));
     bytes += length;
     end += blockBytes(length);
   }
   const encoded = encodeChunk(payloads.length === 1 ? (payloads[0] as Uint8Array) : Buffer.concat(payloads));
-  return { encoded, bytes: encoded.length, end, records };
+  return { encoded, bytes: encoded.length, end };
 }

@@ -78,10 +78,15 @@ export function* cutStamps(state: State): Sliced<CutStamp[]> {
   return (yield* buildIndex(state, cutKey)).stamps();
 }
 
+/** The ids of the streams with a run that a trim or a truncation has cut. */
+export function* cutStreams(state: State): Sliced<Iterable<number>> {
+  return (yield* buildIndex(state, cutKey)).below(Infinity);
+}
+
 export function* cutRuns(state: State, block?: StreamRange): Sliced<CutRun[]> {
   const streamIds =
     block === undefined
-      ? (yield* buildIndex(state, cutKey)).below(Infinity)
+      ? yield* cutStreams(state)
       : Array.from({ length: block.to - block.from }, (_, index) => block.from + index);
   const found: CutRun[] = [];
   yield* visit(streamIds, 4, (streamId) => {

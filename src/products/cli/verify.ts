@@ -56,7 +56,8 @@ export async function printVerified(
   }
   const stored = `${counted(records, 'record')} in ${counted(objects, 'segment')} (${bytes(size)})`;
   const logged = more === undefined ? '' : `, ${counted(more.unflushedRecords, 'record')} in the log only`;
-  await print(`${intact ? 'intact' : counted(problems.length, 'problem')}: ${stored}${logged}\n`);
+  const verdict = intact ? 'intact' : counted(problems.length, 'problem');
+  await print(`${verdict}: ${stored}${logged}; this counts removed records that still take space\n`);
 }
 
 function problemLine(found: VerifyProblem): string {
