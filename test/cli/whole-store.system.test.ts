@@ -105,6 +105,34 @@ test('an overtaken consumer is marked, and a caught-up one is not', async (t) =>
   assert.deepEqual(marks, [true, undefined]);
 });
 
+test('a consumer of a feed is marked if its next record was removed, but not for a truncation', async (t) => {
+  const [folder, host] = [new StoreFolder(t), hostOf(t)];
+  const store = await folder.open();
+  const server = await serve(store, { port: 0 });
+  atEnd(t, () => server.close());
+  const feed = await store.feed('f', { prefix: 's' });
+  const [old, cut, last] = [await store.stream('s-old'), await store.stream('s-cut'), await store.stream('s-last')];
+  for (const stream of [old, cut, last]) await stream.appendMany(['a', 'b', 'c']);
+  for (const [name, position] of Object.entries({ late: 0, prompt: 1, cut: 3, stranded: 6, done: 8 }))
+    await feed.storeOffset(name, position, { durable: true });
+  await old.trim(2);
+  await cut.truncate({ after: 0 });
+  await cut.append('d');
+  const marked = async (place: string): Promise<string[]> => {
+    const { consumers } = JSON.parse(await host.succeed(['offsets', place, '--json'])) as {
+      consumers: { reference: string; overtaken?: true }[];
+    };
+    return consumers.filter(({ overtaken }) => overtaken).map(({ reference }) => reference);
+  };
+  assert.deepEqual(await marked(server.url), ['late']);
+  await last.append('d');
+  await feed.storeOffset('stranded', 9, { durable: true });
+  await feed.storeOffset('done', 10, { durable: true });
+  await last.trim(4);
+  // Behind the truncated positions, this trim has taken the next record of `cut` too.
+  for (const place of [folder.dir, server.url]) assert.deepEqual(await marked(place), ['cut', 'late', 'stranded']);
+});
+
 test('through a server, whose metrics have the age and the duplicates', async (t) => {
   const [folder, host] = [new StoreFolder(t), hostOf(t)];
   const store = await folder.open();

@@ -20,7 +20,7 @@ const REST_FACTOR = 20;
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
-/** `overtaken`: its next record has been removed. Consumers of feeds never have it. */
+/** `overtaken`: its next record has been removed. */
 export type SurveyedConsumer = ConsumerOffset & { readonly overtaken?: true };
 
 /** The name of a stream, or of a feed's index, its consumers, and what finds their oldest unread records. */
