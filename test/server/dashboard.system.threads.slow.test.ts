@@ -593,6 +593,24 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await expectOffsets(page, []);
   });
 
+  test('the page says that its rows were replaced, also when paused on a link to a record', async (t) => {
+    const { page, client } = await browsing(t, ['old', 'old']);
+    await page.locator('#records a').last().click();
+    await expectOffsets(page, [1]);
+    await client.store.deleteStream('orders');
+    await page.waitForSelector('#notice:text("Stream not found.")');
+    const orders = await client.store.stream('orders');
+    await orders.appendMany(numbered(3));
+    await expectOffsets(page, [1, 2]);
+    assert.match(await textOf(page, '#records-notice'), /deleted and created again/);
+    await page.click('#oldest');
+    await expectOffsets(page, [0, 1, 2]);
+    assert.ok(await page.isHidden('#records-notice'));
+    await orders.truncate({ after: 0 });
+    await expectOffsets(page, [0]);
+    assert.match(await textOf(page, '#records-notice'), /truncated or rolled back/);
+  });
+
   test('failures are listed whatever the lag, the worst first, with a count of the others', async (t) => {
     const { store, server } = await served(t);
     const fail = async (name: string, records: number): Promise<void> => {

@@ -18,6 +18,10 @@ const DRAW_MS = 100;
 export class RecordList {
   /** Its info, with its `path` and its `history` token. */
   #stream;
+  /** The last such info since the address was opened, which outlasts a deletion. */
+  #seen;
+  /** Why the rows were replaced since then. */
+  #replaced;
   #fields = {};
   #selection;
   /** Records, and gaps with the number of offsets `skipped`. They stand for the offsets of `#range`, once loaded. */
@@ -68,6 +72,7 @@ export class RecordList {
     this.#fields = Object.fromEntries(query);
     for (const input of byId('browse').querySelectorAll('input')) input.value = this.#fields[input.name] ?? '';
     byId('tail').checked = false;
+    this.#seen = this.#replaced = undefined;
     this.update(undefined);
   }
 
@@ -81,8 +86,10 @@ export class RecordList {
   update(stream) {
     const before = this.#stream;
     this.#stream = stream;
-    // Offsets name other records after a truncation or a rollback, and in a new stream of the same name.
-    if (stream === undefined || stream.history !== before?.history || stream.durableOffset < before.durableOffset) {
+    const change = stream && this.#seen && changeBetween(this.#seen, stream);
+    this.#seen = stream ?? this.#seen;
+    if (change) this.#replaced = `The stream was ${change}. These rows replace the earlier ones.`;
+    if (stream === undefined || before === undefined || change) {
       this.stop();
       this.#rows = [];
       this.#range = undefined;
@@ -201,7 +208,8 @@ export class RecordList {
     scroll.classList.toggle('loading', this.#range === undefined && this.#failure === undefined);
     if (isAtEnd) scroll.scrollTop = scroll.scrollHeight;
     // The server names the field as its parameter.
-    setNote(byId('records-notice'), this.#failure && describe(this.#failure).replace(/^where/, 'Field'));
+    const failure = this.#failure && describe(this.#failure).replace(/^where/, 'Field');
+    setNote(byId('records-notice'), failure ?? this.#replaced);
     setNote(byId('records-note'), this.#stream && !this.#failure && this.#note());
     // A disabled button loses the focus, so a page that is loading leaves them alone.
     if (this.#range === undefined) return;
@@ -230,6 +238,13 @@ export class RecordList {
     if (this.#rows.length > 0) return undefined;
     return this.#isFiltered ? 'No records here match the filters.' : 'No records here.';
   }
+}
+
+/** What has made offsets name other records, if anything. Up to its first dot, a token identifies the stream. */
+function changeBetween(before, now) {
+  if (now.history.split('.')[0] !== before.history.split('.')[0]) return 'deleted and created again';
+  if (now.history !== before.history || now.durableOffset < before.durableOffset) return 'truncated or rolled back';
+  return undefined;
 }
 
 /** Offsets within the stream whose records key compaction has removed. */
