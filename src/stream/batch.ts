@@ -2,6 +2,7 @@
 import type { BatchAppend } from '../append/atomic-batch.ts';
 import { type AppendCondition, expectedOffsetOf } from '../append/expected-offset.ts';
 import type { StagedRecords } from '../append/staged-records.ts';
+import { unlessGone } from '../coordinator/unless-gone.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { namingFeed } from '../errors/feed-names.ts';
@@ -17,6 +18,7 @@ import { Feed } from './feed/feed.ts';
 import { JsonFeed } from './feed/json-feed.ts';
 import { jsonInputs } from './json-input.ts';
 import { JsonStream } from './json-stream.ts';
+import { judgeMove } from './store-offset.ts';
 import { Stream } from './stream.ts';
 
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['expectedOffset']);
@@ -126,9 +128,13 @@ export class Batch {
     return committed;
   }
 
-  /** The batch waits for the marks, or a crash could keep its offsets without the replay that they ask for. */
+  /**
+   * The batch waits for the marks, or a crash could keep its offsets without the replay that they ask for. In a shared
+   * store, it waits to learn whether another process runs the consumer, and a move that is refused leaves no mark.
+   */
   #noteMoves(): void {
-    const { consumers, order } = this.#context;
+    const context = this.#context;
+    const { consumers, order } = context;
     // A consumer may have started since its offset was added.
     for (const [{ streamId }, offsets] of this.#offsets) {
       for (const [reference, offset] of offsets) {
@@ -137,8 +143,12 @@ export class Batch {
     }
     for (const [source, offsets] of this.#offsets) {
       if (offsets.size === 0) this.#offsets.delete(source);
-      for (const reference of offsets.keys()) {
-        const marked = consumers.moves.note(source.streamId, reference);
+      const references = context.shared ? context.trackers?.of(source) : undefined;
+      for (const [reference, offset] of offsets) {
+        const note = (): Promise<void> | undefined => consumers.moves.note(source.streamId, reference);
+        const verdict = references && judgeMove(context, source, references, { reference, offset });
+        // The commit reports a stream that was deleted.
+        const marked = verdict === undefined ? note() : unlessGone(verdict, undefined).then(note);
         void marked?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.hold(source));
       }
     }

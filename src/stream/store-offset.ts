@@ -55,11 +55,11 @@ export async function storeOffset(
 }
 
 /** Another process may start a consumer of `millrace/consume` at any time, or run it now. */
-function judgeMove(
+export function judgeMove(
   context: StreamContext,
-  { streamId, name }: StreamState,
+  { streamId, name }: Pick<StreamState, 'streamId' | 'name'>,
   references: StreamReferences,
-  { reference, offset }: OffsetCall,
+  { reference, offset }: Omit<OffsetCall, 'durable'>,
 ): Promise<'durable' | undefined> | undefined {
   const { consumers, shared, order } = context;
   const found = references.refresh?.(reference, async () => (shared ? consumers.findAll(streamId) : undefined));

@@ -301,7 +301,8 @@ for (const mode of MODES) {
         const batch = store.batch();
         for (const name of [...series('group', 20), 'c']) batch.storeOffset(source, name, 0);
         await batch.commit();
-        assert.equal(counted(), mode === 'local' ? Math.min(1, consumers) : 3);
+        // Only the name of a consumer costs the two lookups that tell whether it runs elsewhere.
+        assert.equal(counted(), mode === 'local' ? Math.min(1, consumers) : 3 + 2 * Math.min(1, consumers));
         if (consumers > 0) assert.ok(await target.wasMoved(await target.openPart('c', 'copies')));
       },
     );

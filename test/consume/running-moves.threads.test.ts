@@ -91,6 +91,21 @@ test('a consumer that runs in another process refuses a move, until that process
   assert.equal(await machine.finish(seen.queryOffset('c')), 8);
 });
 
+test('a consumer that runs in another process refuses a batch with its offset, and nothing is stored', async (t) => {
+  const { machine, worker, operator, jobs, seen } = await twoProcesses(t);
+  const results = await machine.finish(operator.store.stream('results'));
+  const move = (name: string) => operator.store.batch().append(results, [name]).storeOffset(seen, name, 8).commit();
+  void consume(jobs, 'c', (record, attempt) => record.offset < 5 || hang(record, attempt)).catch(String);
+  await machine.finish(machine.time.sleep(500));
+  const [, other, later] = await machine.finish(
+    Promise.all([assert.rejects(move('c'), REFUSED), move('other'), results.append('later')]),
+  );
+  assert.deepEqual([other, later], [[0], 1]);
+  worker.kill();
+  assert.deepEqual(await machine.finish(move('c')), [2]);
+  assert.equal(await machine.finish(seen.queryOffset('c')), 8);
+});
+
 test('timeout and backoff take durations with units', async (t) => {
   const machine = new Machine(t, 'local', SEED);
   const stream = await machine.finish((await machine.boot()).store.stream('s'));
