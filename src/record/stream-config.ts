@@ -122,3 +122,8 @@ export function haveSameSettings(left: StreamConfig, right: StreamConfig): boole
   if (left.retention.deleteWhenEmpty !== right.retention.deleteWhenEmpty) return false;
   return left.retention.maxBytes === right.retention.maxBytes && left.deletionDeadline === right.deletionDeadline;
 }
+
+/** Whether it has the default settings, or those with LZ4, as hidden streams and those of earlier releases do. */
+export function isPlain(config: StreamConfig): boolean {
+  return haveSameSettings(config, STREAM_CONFIG_DEFAULT) || haveSameSettings(config, HIDDEN_STREAM_CONFIG);
+}

@@ -91,6 +91,22 @@ test('deleting or reconfiguring one stream reads no object, until an eighth of i
   assert.equal((await load())[0]!.keyedParts.length, 340);
 });
 
+test('a stream with LZ4 beside those with zstd costs a few runs of each object, and is not packed', async () => {
+  for (const streams of [100, 1000]) {
+    const { world, cost, load } = await wideStore(streams);
+    const unpacked = await Promise.all(
+      Array.from({ length: 70 }, (_, index) => world.stream(`lz4-${index}`, { compression: 'lz4' })),
+    );
+    await load();
+    assert.equal(cost.runs, 2 * 64);
+    await world.append(...unpacked.map((streamId) => ({ streamId, records: plain(2) })));
+    assert.deepEqual(
+      (await load()).map(({ awaitsPacking }) => awaitsPacking),
+      [true, true, false],
+    );
+  }
+});
+
 test("an object's class follows the one stream that fills it", async () => {
   const { world, ids, load, configure } = await wideStore(100);
   await world.append(...ids.map((streamId) => ({ streamId, records: plain(streamId === 7 ? 3000 : 1) })));

@@ -104,8 +104,11 @@ function changes(open: OpenCoordinator): void {
     assert.deepEqual([before.shortestDeadline, before.sharedConfig], [Infinity, PLAIN]);
     await coordinator.configureStream(streamId, (config) => ({ ...config, metadata: { a: 1 } }));
     assert.deepEqual((await coordinator.streamRules(before.stamp)).changed, new Set());
+    await makeStream(coordinator, 'unpacked', { compression: 'lz4' });
+    assert.equal((await coordinator.streamRules()).arePlain, true);
     await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: 500 }));
     const after = await coordinator.streamRules(before.stamp);
+    assert.equal(after.arePlain, false);
     assert.deepEqual([after.shortestDeadline, after.sharedConfig], [500, undefined]);
     assert.deepEqual(after.changed, new Set([streamId]));
   });

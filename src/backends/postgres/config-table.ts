@@ -2,7 +2,7 @@
 import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import { CHANGED_STREAMS_MAX } from '../../coordinator/configs.ts';
 import type { StreamRules } from '../../coordinator/coordinator.ts';
-import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import { haveSameSettings, isPlain, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 
 export const CONFIG_BLOCK_STREAMS = 2048;
 
@@ -30,17 +30,19 @@ export async function rulesOf(table: ConfigTable, before: ConfigTable | undefine
   let model: StreamConfig | undefined;
   let shortestDeadline = Infinity;
   let isShared = true;
+  let arePlain = true;
   for (const { configs } of table.values()) {
     for (const config of configs) {
       shortestDeadline = Math.min(shortestDeadline, config.deletionDeadline ?? Infinity);
       isShared &&= haveSameSettings((model ??= config), config);
+      arePlain &&= isPlain(config);
     }
     await slicer.spend(configs.length);
   }
   const sharedConfig = isShared ? (model ?? STREAM_CONFIG_DEFAULT) : undefined;
   const changed = before === undefined ? 'all' : await inSlices(changedBetween(before, table));
   const known = { get: (streamId: number) => configIn(table, streamId) };
-  return { shortestDeadline, sharedConfig, changed, known, stamp: table };
+  return { shortestDeadline, sharedConfig, arePlain, changed, known, stamp: table };
 }
 
 /** The streams of `before` that have other settings `now`, or were deleted and may have had. */

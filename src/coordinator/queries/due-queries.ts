@@ -1,6 +1,6 @@
 /** What timers ask about all streams. Each answer costs its size. */
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
-import { haveSameSettings, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import { haveSameSettings, isPlain, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
 import type { StreamRules } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
 import type { StreamRow } from '../state/rows.ts';
@@ -20,6 +20,7 @@ export function* streamRules(state: State, since?: number): Sliced<StreamRules> 
   return {
     shortestDeadline: deadlines.least(),
     sharedConfig: shared,
+    arePlain: state.streams.configs().every(isPlain),
     changed: since === undefined ? 'all' : reconfiguredSince(state, since),
     known: shared && { get: () => shared },
     stamp: state.reconfigurations,

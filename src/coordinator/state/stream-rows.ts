@@ -32,6 +32,11 @@ export class StreamRows {
     return this.#slots.size;
   }
 
+  /** Those that streams have. */
+  configs(): IteratorObject<StreamConfig> {
+    return this.#uses.keys();
+  }
+
   has(streamId: number): boolean {
     return this.#slots.get(streamId) !== undefined;
   }
