@@ -5,7 +5,7 @@ import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { DurableEnds, InfoSource } from '../read/stream-info.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
-import { readTracking } from './tracking-loader.ts';
+import { readTracking, type EntriesReader } from './tracking-loader.ts';
 
 /** A consumer that has stored an offset. */
 export interface ConsumerOffset {
@@ -91,14 +91,15 @@ export async function trackedOffsets(
   source: Source,
   streamId: number,
   references: StreamReferences | undefined,
+  read?: EntriesReader,
 ): Promise<TrackedOffsets> {
-  if (references === undefined) return storedOffsets(source, streamId);
+  if (references === undefined) return storedOffsets(source, streamId, read);
   const stored = await source.coordinator.findRuns(streamId, 0, ONE_RUN);
   return references.tracked(() => source.tail.durableNextOffset(streamId, stored));
 }
 
 /** What the segments and a followed WAL say, or else the coordinator. */
-async function storedOffsets(source: Source, streamId: number): Promise<TrackedOffsets> {
+async function storedOffsets(source: Source, streamId: number, read?: EntriesReader): Promise<TrackedOffsets> {
   const { coordinator, segments, tail } = source;
   const beyond = async (): Promise<{ nextOffset: number; unflushed: readonly TrackingEntry[] }> => {
     const nextOffset = tail.durableNextOffset(streamId, await coordinator.findRuns(streamId, 0, ONE_RUN));
@@ -106,7 +107,7 @@ async function storedOffsets(source: Source, streamId: number): Promise<TrackedO
   };
   // Both are asked in one turn: between turns a read-only coordinator may take in what another process has committed.
   const [{ state, firstOffset }, { nextOffset, unflushed }] = await withoutLosing(coordinator, () =>
-    Promise.all([readTracking(coordinator, segments, streamId, []), beyond()]),
+    Promise.all([readTracking(coordinator, segments, streamId, [], read), beyond()]),
   );
   state.apply(unflushed);
   // A store without a WAL has no tracking in its log, and one with a WAL has none with the coordinator.

@@ -1,4 +1,5 @@
 /** A stream's tracking state out of its segments: one snapshot and the deltas behind it, however long the stream is. */
+import { lru } from '../base/lru.ts';
 import type { Coordinator, FoundRun } from '../coordinator/coordinator.ts';
 import { decodeTracking, type TrackingEntry } from '../record/tracking-format.ts';
 import { TrackingState } from '../record/tracking-state.ts';
@@ -10,6 +11,7 @@ import type { SegmentAccess } from '../read/segment-access.ts';
 
 /** Runs read at once: objects may be far away. */
 const RUNS_AT_ONCE = 32;
+const REMEMBERED_ENTRIES_MAX = 100_000;
 
 /** Tracking behind the newest snapshot: what opening had to read besides it. */
 export interface TrackingDebt {
@@ -43,13 +45,14 @@ export async function readTracking(
   segments: SegmentAccess,
   streamId: number,
   unflushed: readonly TrackingEntry[],
+  read: EntriesReader = entriesOf,
 ): Promise<LoadedTracking> {
   const state = new TrackingState();
   const debt = { bytes: 0, runs: 0 };
   const runs = await coordinator.findTrackingRuns(streamId);
   for (let from = 0; from < runs.length; from += RUNS_AT_ONCE) {
     const group = runs.slice(from, from + RUNS_AT_ONCE);
-    for (const entries of await Promise.all(group.map((run) => entriesOf(segments, run)))) {
+    for (const entries of await Promise.all(group.map((run) => read(segments, run)))) {
       if (entries.isSnapshot) {
         state.replace(entries.entries);
         continue;
@@ -87,4 +90,17 @@ export async function entriesOf(segments: SegmentAccess, run: FoundRun): Promise
     throw segmentCorrupt(chunk.objectKey, chunk.position, `expected ${expected}`);
   }
   return { entries, bytes: tracking.length, isSnapshot };
+}
+
+export type EntriesReader = typeof entriesOf;
+
+/** As `entriesOf`, for those who ask again and again. A run never changes, so it is read once. */
+export function rememberingReader(): EntriesReader {
+  const known = lru<string, RunEntries>(REMEMBERED_ENTRIES_MAX, { weigh: ({ entries }) => entries.length });
+  return async (segments, run) => {
+    const key = `${run.objectKey} ${run.byteOffset}`;
+    const found = known.get(key) ?? (await entriesOf(segments, run));
+    known.set(key, found);
+    return found;
+  };
 }

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store } from '../../../src/index.ts';
+import { SegmentAccess } from '../../../src/read/segment-access.ts';
 import { RecordBatch } from '../../../src/record/record-batch.ts';
+import { until } from '../../support/child-processes.ts';
 import { numbered, openStore, StoreFolder } from '../../support/test-store.ts';
 import { leaveWaiting } from '../../support/waiting-records.ts';
 
@@ -67,6 +69,32 @@ test('a survey reads a record only for the consumer that has moved, also beside 
     const { mock } = t.mock.method(RecordBatch.prototype, 'timestamp');
     await store.lagGauge.list();
     assert.equal(mock.callCount(), 1);
+    mock.restore();
+  }
+});
+
+test('a survey reads the offsets of an unopened stream again only if they have changed', async (t) => {
+  for (const streams of [10, 100]) {
+    const folder = new StoreFolder(t);
+    const writer = await folder.open({ compaction: false });
+    await Promise.all(
+      numbered(streams, 's').map(async (name) => {
+        const stream = await writer.stream(name);
+        await stream.appendMany(aged(3, 2, 1));
+        await stream.storeOffset('c', 0, { durable: true });
+      }),
+    );
+    await writer.flush();
+    const reader = await folder.open({ readOnly: true });
+    await reader.lagGauge.list();
+    const [moved, logged] = [await writer.stream('s0'), await writer.stream('s1')];
+    await moved.storeOffset('c', 1, { durable: true });
+    await writer.flush();
+    await logged.storeOffset('new', 2, { durable: true });
+    const firstOffsets = async () => (await reader.lagGauge.list()).slice(0, 3).map(({ offset }) => offset);
+    const { mock } = t.mock.method(SegmentAccess.prototype, 'trackingChunk');
+    await until('the reader has both offsets', async () => String(await firstOffsets()) === '1,0,2');
+    assert.ok(mock.callCount() <= 2, `${mock.callCount()} reads for ${streams} streams`);
     mock.restore();
   }
 });
