@@ -244,7 +244,8 @@ function placeOf({ module, options }: ObjectStoreDescriptor): unknown {
 function unsupported(): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_UNSUPPORTED',
-    'the metadata of this store is in a database: back up the database, then the objects; see docs/guides/backup.md',
+    'the metadata of this store is in a database: back up the database, then the objects; ' +
+      'see docs/guides/shared-store.md#backing-up-a-shared-store',
   );
 }
 
