@@ -654,6 +654,15 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await page.waitForSelector('#records-notice:text("Since must not be later than Until.")');
   });
 
+  test('a duration in any unit that the server takes is the time so long ago', async (t) => {
+    const records = [200, 3, 2, 1].map((hours) => ({ value: 'v', timestamp: Date.now() - hours * 3_600_000 }));
+    const { page } = await browsing(t, records);
+    await search(page, { since: '1w', until: ' 1h30m ' });
+    await expectOffsets(page, [1, 2]);
+    await search(page, { since: '2.5h', until: '500ms' });
+    await expectOffsets(page, [2, 3]);
+  });
+
   test('a search goes on where the server has ended a page early', async (t) => {
     const { page } = await browsing(t, numbered(40));
     await expectOffsets(page, range(15, 40));

@@ -4,7 +4,7 @@ import { Problem } from './api.js';
 /** As the table shows it, or in ISO 8601. The server would read other forms in its own time zone. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(Z|[+-]\d\d:\d\d))?)?$/;
 /** The server reads it as the time so long ago. */
-const DURATION = /^(\d+[smhd])+$/;
+const DURATION = /^(\d+(\.\d+)?(ms|[smhdw]))+$/;
 const OFFSET = /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/;
 
 const invalid = (detail) => new Problem({ status: 400, detail, retryable: false });
