@@ -15,9 +15,9 @@ const INTRODUCTION = `# Errors
 
 <!-- Written by \`npm run docs\` from ${SOURCE} and ${WARNINGS_SOURCE}: change the comments there. -->
 
-To handle a failed call, test the \`code\` of its \`MillraceError\`, as in \`isMillraceError(error, 'ERR_MILLRACE_LOCKED')\`.
-Codes are stable, while messages may change. \`kind\` is one of the headings below,
-and \`retryable\` says whether the same call may succeed later without any repair.
+To handle a failed call, test the \`code\` of its \`MillraceError\`, as in
+\`isMillraceError(error, 'ERR_MILLRACE_LOCKED')\`. Codes are stable, while messages may change. \`kind\` is one of the
+headings below, and \`retryable\` says whether the same call may succeed later without any repair.
 \`details\` holds context such as file, position and offsets, and \`cause\` any underlying system or service error.
 
 \`isMillraceError\` also recognises errors of another copy of the package, and errors from worker threads.

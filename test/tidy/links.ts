@@ -7,7 +7,7 @@ const LINK = /(?<=\]\()(?![a-z]+:)[^)\s]+(?=\))/g;
 /** Pages that messages and comments name, from the repository's root. */
 const MENTION = /\bdocs\/[\w/-]+\.md(#[\w-]+)?/g;
 
-/** Links in Markdown, and pages named in the shipped code, that lead to no file, folder or heading of the repository. */
+/** Links in Markdown, and pages named in the shipped code, that lead to no file, folder or heading. */
 export function brokenLinks(files: readonly TextFile[], paths: readonly string[]): Violation[] {
   const pages = files.filter(({ path }) => path.endsWith('.md'));
   const code = files.filter(({ path }) => /^(src|workers|examples)\/.*(?<!\.md)$/.test(path));
