@@ -21,9 +21,9 @@ const SCANS = [
 ];
 
 export const command: Command = benchmark({
-  about: `Compares packed records with those of release 0.8.0: their bytes after a forced compaction, and an ingest at full
-speed whose merges are due after seconds. Reads are compared with those of a stream that keeps LZ4. Exits with 1 if a
-target is missed.`,
+  about: `Compares packed records with those of release 0.8.0: their bytes after a forced compaction, and an ingest at
+full speed whose merges are due after seconds. Reads are compared with those of a stream that keeps LZ4. Exits with 1 if
+a target is missed.`,
   flags: {
     only: someOf(['bytes', 'ingest', 'reads'], 'the parts to run'),
     seconds: count('length of each ingest', 120, 1),
