@@ -15,11 +15,8 @@ function resolved(reference: string): unknown {
   return names.reduce((value: unknown, name) => (value as Record<string, unknown> | undefined)?.[name], OPENAPI);
 }
 
-const described = Object.entries(OPENAPI.paths).flatMap(([path, { parameters = [], ...operations }]) =>
-  Object.entries(operations).map(([method, own]) => {
-    const operation = { ...own, parameters: [...parameters, ...(own.parameters ?? [])] };
-    return { method: method.toUpperCase(), path, operation };
-  }),
+const described = Object.entries(OPENAPI.paths).flatMap(([path, operations]) =>
+  Object.entries(operations).map(([method, operation]) => ({ method: method.toUpperCase(), path, operation })),
 );
 const routes = ROUTES.filter(({ operation }) => !operation.startsWith('getPage'));
 

@@ -17,8 +17,7 @@ export interface Operation {
 }
 
 export interface OpenApi {
-  /** By path: its operations by method, and as `parameters` those that they share. */
-  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>> & Pick<Operation, 'parameters'>>>;
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   readonly components: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
