@@ -8,7 +8,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { LOOK_INTERVAL } from '../../src/base/stall-watch.ts';
 import { noteFailures, taskNotes } from '../../src/products/cli/failure-notes.ts';
 import { problemLine } from '../../src/products/cli/verify.ts';
-import { checkPostgresOptions } from '../../src/backends/postgres/options.ts';
 import { SCHEMA_VERSION } from '../../src/backends/postgres/schema-version.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender } from '../../src/products/lines/bounded-appender.ts';

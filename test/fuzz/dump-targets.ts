@@ -21,9 +21,8 @@ async function dump(bytes: Uint8Array): Promise<void> {
     ({ magic: { position, value } }) => position + 4 <= bytes.length && view.getUint32(position, true) === value,
   );
   if (dumper === undefined) return;
-  const input = openInput(files, PATH, PATH);
+  using input = openInput(files, PATH, PATH);
   await decodedAsync(() => dumper.dump(input, { frames: true }));
-  input.close();
 }
 
 /** The same inputs as those of the decoders of whole files. */

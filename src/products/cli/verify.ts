@@ -60,7 +60,7 @@ export async function printVerified(
   await print(`${verdict}: ${stored}${logged}; this counts removed records that still take space\n`);
 }
 
-function problemLine(found: VerifyProblem): string {
+export function problemLine(found: VerifyProblem): string {
   return `${found.unchecked ? 'unchecked' : 'damaged'}: ${found.where}: ${forShell(found.problem)}${held(found)}\n`;
 }
 
