@@ -15,6 +15,8 @@ for (const power of ['ext4', 'xfs'] satisfies FileSystemName[]) {
   });
 
   test(`a power cut on ${power} during compaction in small steps loses nothing`, { skip }, async () => {
-    assert.ok((await runCampaign({ ...AFTER_EACH_STEP, seed: SEED, power })).records > 0);
+    const { records, packed } = await runCampaign({ ...AFTER_EACH_STEP, seed: SEED, power });
+    assert.ok(records > 0);
+    assert.ok(packed > 0, 'power cuts left packed chunks');
   });
 }

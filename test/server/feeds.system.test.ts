@@ -186,7 +186,8 @@ for (const diskless of [false, true]) {
     const consumer = { reference: 'c', offset: 0, lag: 1 };
     assert.deepEqual((await client.get(path)).json(), { consumers: [consumer] });
     const { consumers } = (await client.get('/v1/consumers')).json<{ consumers: { oldestUnreadAge: number }[] }>();
-    assert.deepEqual(consumers, [{ feed: 'orders', ...consumer, oldestUnreadAge: consumers[0]!.oldestUnreadAge }]);
+    const { oldestUnreadAge } = consumers[0]!;
+    assert.deepEqual(consumers, [{ feed: 'orders', ...consumer, overtaken: true, oldestUnreadAge }]);
     const [lag, age, ...others] = (await client.get('/metrics')).text.match(/^.*consumer=.*$/gm)!;
     assert.deepEqual([lag, others], ['millrace_feed_consumer_lag_positions{feed="orders",consumer="c"} 1', []]);
     assert.match(age!, /^millrace_consumer_oldest_unread_age_seconds\{feed="orders",consumer="c"\} [\d.]+$/);
