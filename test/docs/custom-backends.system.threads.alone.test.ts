@@ -1,19 +1,18 @@
 /** The files of the guide to custom backends, as they stand: its contract tests, and stores on its backends. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import ts from 'typescript';
 import type { CoordinatorComponent } from '../../src/coordinator/component.ts';
 import { open, type Store, verifyBackup } from '../../src/index.ts';
 import type { ObjectStoreComponent } from '../../src/objects.ts';
 import { openMemoryCoordinator } from '../../src/testing/index.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { collect } from '../support/test-store.ts';
-import { fileNameOf, pageAt } from './snippets.ts';
+import { fileNameOf, pageAt, ROOT } from './snippets.ts';
 
 /** Below the package: modules find it by its own name. */
 const folder = mkdtempSync(join(import.meta.dirname, 'backends-'));
@@ -21,9 +20,9 @@ after(() => rmSync(folder, { recursive: true }));
 for (const { code } of pageAt('docs/reference/custom-backends.md').snippets) {
   const name = fileNameOf(code);
   assert.ok(name, 'every snippet is a file');
-  const compiled = ts.transpile(code, { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ES2022 });
-  writeFileSync(join(folder, name.replace(/ts$/, 'js')), compiled);
+  writeFileSync(join(folder, name), code);
 }
+cpSync(join(ROOT, 'examples/file-store.js'), join(folder, 'file-store.js'));
 
 const load = (name: string): Promise<unknown> => import(pathToFileURL(join(folder, name)).href);
 const { files } = (await load('file-store.js')) as { files: (root: string) => ObjectStoreComponent };
