@@ -8,7 +8,7 @@ import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { systemEnvironment } from '../config/environment.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { isBlank, isProbed, refuseForeignSegments } from '../ownership/foreign-segments.ts';
+import { isBlank, refuseForeignSegments } from '../ownership/foreign-segments.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';
 import { InlineReads } from './inline-reads.ts';
 import { refuseMisplaced, refuseMisplacedShared, refuseOutdated } from './misplaced-objects.ts';
@@ -94,7 +94,7 @@ export async function admitWriter(parts: GuardParts, opened: OpenedObjects): Pro
   if (paths !== undefined) await refuseMisplaced(environment.fileSystem, paths, settings, coordinator, objects);
   else if (guard?.doubt !== undefined) await refuseMisplacedShared(settings, coordinator, objects);
   // A custom coordinator without an identity has no guard.
-  else if (guard === undefined && isProbed(descriptor) && (await isBlank(coordinator, true)))
+  else if (guard === undefined && (await isBlank(coordinator, true)))
     await refuseForeignSegments(objects, descriptor, coordinator, settings.signal);
   await guard?.establish();
   // What a crash left of objects in the making; only a lone writer may judge that.

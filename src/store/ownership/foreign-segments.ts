@@ -8,18 +8,13 @@ import { hasStreamsOrFeeds } from '../../coordinator/select-streams.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectEntry, ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
-import { DIRECTORY_MODULE, S3_MODULE } from '../../object/own-modules.ts';
+import { S3_MODULE } from '../../object/own-modules.ts';
 import { SEGMENT_HEADER_BYTES } from '../../segment/format.ts';
 import { parseSegmentHeader } from '../../segment/header.ts';
 import { mayBeRefusal } from './ownership.ts';
 
 interface Listable {
   list(prefix: string, signal: AbortSignal | undefined): AsyncIterable<ObjectEntry>;
-}
-
-/** A custom object store can rely on getting no call from a new store before its first flush. */
-export function isProbed({ module }: ObjectStoreDescriptor): boolean {
-  return module === S3_MODULE || module === DIRECTORY_MODULE;
 }
 
 /** An outage rejects too, but a writer that may not list is let through. */
@@ -38,7 +33,8 @@ export async function refuseForeignSegments(
   const classes = keys.length === 0 ? [] : await coordinator.classifyKeys(keys);
   const objectKey = keys[classes.indexOf('unknown')];
   if (objectKey === undefined) return;
-  const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : String(root);
+  const folder = typeof root === 'string' ? root : 'its object store';
+  const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : folder;
   throw new MillraceError(
     'ERR_MILLRACE_NOT_OWNER',
     `the store is new, but ${place} holds another store's segments, such as ${objectKey}: open the directory or ` +

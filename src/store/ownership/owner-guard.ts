@@ -24,7 +24,7 @@ import { locationOf } from './claim-rules.ts';
 import { hasIdentity, readIdentity, STORE_FILE } from '../directory/identity.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { hasSegmentsOf, isBlank, isProbed, refuseForeignSegments } from './foreign-segments.ts';
+import { hasSegmentsOf, isBlank, refuseForeignSegments } from './foreign-segments.ts';
 import type { DeletionRights } from './guarded-objects.ts';
 import { hasMovedSegments } from './moved-segments.ts';
 import { OwnObjects } from './own-objects.ts';
@@ -202,7 +202,7 @@ export class OwnerGuard implements DeletionRights {
     if (this.#deferral !== undefined) return;
     await this.#checkAtOpen(descriptor);
     await this.#refuseInDoubt();
-    if (isProbed(descriptor) && (await this.#beginsEmpty()))
+    if (await this.#beginsEmpty())
       await refuseForeignSegments(this.#objects, descriptor, this.#coordinator, this.#signal);
   }
 

@@ -8,19 +8,20 @@ import { open } from '../../../src/index.ts';
 import { s3 } from '../../../src/s3.ts';
 import { openGateway } from '../../object/s3/gateway-fixture.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
+import { steered } from '../../support/steered-object-store.ts';
 import { coded } from '../../support/test-store.ts';
 import { assertWhole, fill, filled, Site } from './ownership-site.ts';
 
 const OCCUPIED = coded('ERR_MILLRACE_NOT_OWNER', "another store's segments, such as segments/", 'location of its own');
 
-for (const kind of ['bucket', 'directory', 'diskless store']) {
+for (const kind of ['bucket', 'directory', 'custom object store', 'diskless store']) {
   test(`a lost directory does not start empty beside the segments of its ${kind}`, async (t) => {
-    const objects = kind === 'bucket' ? { objects: s3((await openGateway(t)).options) } : {};
+    const site = new Site(t);
     const options = {
-      ...objects,
+      ...(kind === 'bucket' && { objects: s3((await openGateway(t)).options) }),
+      ...(kind === 'custom object store' && { objects: steered(site.objects) }),
       ...(kind === 'diskless store' && { wal: false as const, diskless: { interval: 1 } }),
     };
-    const site = new Site(t);
     await fill(site.open(options));
     renameSync(site.dir, site.beside('unmounted'));
     await assert.rejects(site.open(options), OCCUPIED);
