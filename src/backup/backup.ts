@@ -44,7 +44,7 @@ export interface BackupDescription {
   readonly storeId: string;
   /** Streams that it holds. */
   readonly streams: number;
-  /** User records that a restore of it can read. */
+  /** User records that a restore of it can read. An upper bound if a key-compacted stream was trimmed or truncated. */
   readonly records: number;
   /** Segments that it consists of. Backups of one target share what they have in common. */
   readonly objects: number;
