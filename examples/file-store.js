@@ -113,7 +113,7 @@ async function readRange(path, position, length) {
     const tooShort = () => new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', `${path} ends inside the range`);
     if (position + length > (await file.stat()).size) throw tooShort();
     const bytes = new Uint8Array(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const { bytesRead } = await file.read(bytes, done, length - done, position + done);
       if (bytesRead === 0) throw tooShort();
       done += bytesRead;
