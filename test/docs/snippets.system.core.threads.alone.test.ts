@@ -86,7 +86,9 @@ suite('documentation', { concurrency: true }, () => {
 
   before(async () => {
     workplace = temporaryDirectory();
-    folder = mkdtempSync(join(import.meta.dirname, 'snippets-'));
+    // Inside the package, so that its name resolves, but where no check of the sources looks.
+    mkdirSync(join(ROOT, '.data'), { recursive: true });
+    folder = mkdtempSync(join(ROOT, '.data/snippets-'));
     template = join(workplace.path, 'template');
     await (await open({ dir: template, wal: { slots: 3, slotBytes: 1024 * 1024 } })).close();
   });
