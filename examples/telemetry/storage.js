@@ -11,6 +11,12 @@ const READINGS_PER_COMMIT = 10_000;
 const LOOKUP_BYTES_MAX = 16 * 1024 * 1024;
 /** Lets a round of the rollup cover more readings. */
 const PAUSE = 500;
+const JSON_LITERAL = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false|null)$/;
+
+/** A query has no types, so `180` matches both the string and the number. */
+function valuesOf(texts) {
+  return [texts].flat().flatMap((text) => (JSON_LITERAL.test(text) ? [text, JSON.parse(text)] : [text]));
+}
 
 export async function openTelemetry(store) {
   // The devices whose readings the rollup has yet to see. After a start, that may be any.
@@ -30,12 +36,13 @@ export async function openTelemetry(store) {
       return { records, duplicates };
     },
 
-    /** Takes `since`, `until`, `where` and `limit`. Returns the lines as they were sent. */
-    async readings(device, filter) {
+    /** Takes `since`, `until`, `limit`, and a `where` of text. Returns the lines as they were sent. */
+    async readings(device, { where: fields, ...filter }) {
+      const where = Object.fromEntries(Object.entries(fields).map(([path, texts]) => [path, valuesOf(texts)]));
       const stream = await store.findStream(`device.${device}`);
       const lines = [];
       let bytes = 0;
-      for await (const batch of stream?.readBatches({ ...filter, reuse: true }) ?? []) {
+      for await (const batch of stream?.readBatches({ ...filter, where, reuse: true }) ?? []) {
         for (const { value } of batch) {
           bytes += value.length;
           if (bytes > LOOKUP_BYTES_MAX) return lines;

@@ -77,6 +77,8 @@ async function assertExact(service: Service, devices: ReadonlyMap<string, Readin
     const opened = readings.filter(({ door }) => door === 'open');
     assert.deepEqual(await get('readings'), readings);
     assert.deepEqual(await get(`readings?door=open&${range}`), opened.filter(isInRange));
+    const matching = readings.filter(({ celsius }) => celsius === readings[0]?.celsius);
+    assert.deepEqual(await get(`readings?celsius=${readings[0]?.celsius}`), matching);
     assert.deepEqual(await get('minutes'), minutesOf(readings));
     assert.deepEqual(await get(`minutes?${range}`), minutesOf(readings).filter(isInRange));
   }
