@@ -86,8 +86,8 @@ export const ERROR_CODES = {
   ERR_MILLRACE_LOCKED: { kind: 'conflict', retryable: true },
   /**
    * The store cannot prove that it owns its object location, for example because it is a copy. It deletes only objects
-   * that it wrote itself until it is opened with `takeOver`. From a replica: another copy has its target, or the WAL
-   * has lost records that the replica holds.
+   * that it wrote itself until it is opened with `takeOver`. From a new store: its location holds another store's
+   * segments. From a replica: another copy has its target, or the WAL has lost records that the replica holds.
    */
   ERR_MILLRACE_NOT_OWNER: { kind: 'conflict', retryable: false },
   /** A change conflicts with a concurrent one. Over HTTP, also: a running consumer owns the offset. */
