@@ -88,11 +88,12 @@ test('a rewrite is fenced, and preceded by a new claim, when it is the first job
 
 test('a claim that an outage has failed is made again by the next attempt to flush', async (t) => {
   const site = new Site(t);
-  let isDown = true;
+  let isDown = false;
   const objects = steered(site.objects, () => {
     if (isDown) throw OUTAGE;
   });
   const store = await site.open({ objects, compaction: false });
+  isDown = true;
   await (await store.stream('s')).append('record 0');
   const failed = new Promise((resolve) => store.on('flushFailed', resolve));
   const flushed = store.flush();

@@ -305,11 +305,11 @@ suite('claiming', () => {
     await assertWhole(site.open());
   });
 
-  test('a new store asks nothing of the location, and its copy owns nothing before any claim is there', async (t) => {
+  test('a new store only lists the location, and its copy owns nothing before any claim is there', async (t) => {
     const site = new Site(t);
     const calls: string[] = [];
     const store = await site.open({ objects: steered(site.objects, (call) => void calls.push(call)) });
-    assert.deepEqual(calls, []);
+    assert.deepEqual(calls, ['list']);
     await store.close();
     const dir = site.copy();
     await assertNotOwner(site.open({ dir, objects: steered(site.objects) }));

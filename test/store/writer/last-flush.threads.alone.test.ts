@@ -53,9 +53,9 @@ test('what an opening flushes after a crash is little in all, or takes a worker'
   const folder = new StoreFolder(t);
   const outage = join(folder.parent, 'outage');
   const objects = behindOutages({ root: join(folder.parent, 'objects'), outage });
-  writeFileSync(outage, '');
   const wal = { slots: 4, slotBytes: MIB / 2, flushInterval: 3_600_000 };
   const store = await folder.open({ wal, objects });
+  writeFileSync(outage, '');
   const values = numbered(14, 'x'.repeat(MIB / 10));
   await (await store.stream('a')).appendMany(values);
   // As a kill would leave it, with fillings of which each by itself is little.
