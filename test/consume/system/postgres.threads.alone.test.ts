@@ -315,9 +315,9 @@ async function looksUp(t: TestContext, locale: string): Promise<void> {
       ['/of-\\d+/$', 2],
       ['copies$', 1],
     ] as const) {
-      const found = lists.calls.find((call) => call.arguments[1].some((value) => new RegExp(end).test(String(value))));
+      const found = lists.calls.find((call) => call.arguments[1]?.some((value) => new RegExp(end).test(String(value))));
       const [text, values] = found!.arguments;
-      const plan = JSON.stringify((await admin.query(`EXPLAIN ANALYZE ${text}`, [...values])).rows);
+      const plan = JSON.stringify((await admin.query(`EXPLAIN ANALYZE ${text}`, [...values!])).rows);
       assert.match(plan, new RegExp(`Index Scan[^"]*actual[^"]*rows=${rows}\\b`));
       assert.doesNotMatch(plan, /Rows Removed/);
     }
