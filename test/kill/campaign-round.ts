@@ -192,7 +192,8 @@ export async function checkStore(
   dir: string,
   expectation: Expectation | undefined,
 ): Promise<Map<string, Content>> {
-  const store = await open(openOptions(workloadNamed(workload), { dir, wal: {} }));
+  // A background job would have unfinished files, and drop older records of a key, while the check looks.
+  const store = await open(openOptions(workloadNamed(workload), { dir, wal: {}, compaction: false }));
   try {
     const found = await (expectation?.check(store) ?? contentsOf(store));
     await store.flush();
