@@ -184,7 +184,7 @@ class Soak {
 
   /** Nothing is left of all who were killed. */
   async #checkLeftovers(): Promise<void> {
-    const store = await open({ dir: this.#dir });
+    const store = await open({ dir: this.#dir, compaction: false });
     try {
       const { orphans, young, unfinished } = await store.removeOrphans({ dryRun: true });
       assert.deepEqual([orphans, young, unfinished], [0, 0, 0], 'no object is left that nobody knows');
