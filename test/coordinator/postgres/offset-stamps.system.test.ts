@@ -1,6 +1,8 @@
 /** The processes of a shared store keep a consumer's offsets in the order of their calls. */
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Session } from '../../../src/backends/postgres/session.ts';
 import { systemClock } from '../../../src/base/clock.ts';
 import { SeededRandom } from '../../../src/base/random.ts';
 import { postgres as coordinatorOf } from '../../../src/postgres.ts';
@@ -127,6 +129,23 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     atEnd(t, () => coordinator.close());
     await coordinator.storeOffsets(one.stream.streamId, new Map(references.map((name) => [name, undefined])));
     assert.deepEqual(await one.stream.offsets(), []);
+  });
+
+  test('a slow query of the stamps does not make a later call count as the earlier one', async (t) => {
+    const { one, other } = await twoProcesses(t);
+    await one.stream.storeOffset('c', 4);
+    await one.store.flush();
+    await sleep(1_000);
+    const rows = Reflect.get(Session.prototype, 'rows');
+    t.mock.method(Session.prototype, 'rows', async function (this: Session, ...query: Parameters<Session['rows']>) {
+      const found = await rows.apply(this, query);
+      const hasStamp = found.some((row) => Reflect.get(row, 'reference') === 'c' && 'called_at' in row);
+      if (hasStamp) await sleep(2_000);
+      return found;
+    });
+    await other.stream.storeOffset('c', 5);
+    await other.store.flush();
+    assert.equal(await one.stream.queryOffset('c'), 5);
   });
 
   test('a call that overlaps a write of its own process follows it', async (t) => {
