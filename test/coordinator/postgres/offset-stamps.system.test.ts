@@ -131,22 +131,27 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
     assert.deepEqual(await one.stream.offsets(), []);
   });
 
-  test('a slow query of the stamps does not make a later call count as the earlier one', async (t) => {
-    const { one, other } = await twoProcesses(t);
-    await one.stream.storeOffset('c', 4);
-    await one.store.flush();
-    await sleep(1_000);
-    const rows = Reflect.get(Session.prototype, 'rows');
-    t.mock.method(Session.prototype, 'rows', async function (this: Session, ...query: Parameters<Session['rows']>) {
-      const found = await rows.apply(this, query);
-      const hasStamp = found.some((row) => Reflect.get(row, 'reference') === 'c' && 'called_at' in row);
-      if (hasStamp) await sleep(2_000);
-      return found;
+  for (const first of ['earlier', 'later']) {
+    test(`a slow query of the stamps does not reorder two calls, if the ${first} one is written first`, async (t) => {
+      const { one, other } = await twoProcesses(t);
+      await one.stream.storeOffset('c', 4);
+      if (first === 'earlier') await one.store.flush();
+      await sleep(1_000);
+      const rows = Reflect.get(Session.prototype, 'rows');
+      async function slowRows(this: Session, ...query: Parameters<Session['rows']>) {
+        const found = await rows.apply(this, query);
+        if (query[0].includes('called_at') && query[1]?.flat().includes('c')) await sleep(2_000);
+        return found;
+      }
+      const { mock } = t.mock.method(Session.prototype, 'rows', slowRows);
+      await other.stream.storeOffset('c', 5);
+      await other.store.flush();
+      assert.ok(mock.callCount() > 0);
+      mock.restore();
+      await one.store.flush();
+      assert.equal(await one.stream.queryOffset('c'), 5);
     });
-    await other.stream.storeOffset('c', 5);
-    await other.store.flush();
-    assert.equal(await one.stream.queryOffset('c'), 5);
-  });
+  }
 
   test('a call that overlaps a write of its own process follows it', async (t) => {
     const { one, other } = await twoProcesses(t);
