@@ -3,8 +3,9 @@ import type { Command } from 'commander';
 import { bytes, counted } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../../index.ts';
+import { missingObjectOf } from '../../internal.ts';
 import { interruptible } from './interruption.ts';
-import { print, printJson } from './output.ts';
+import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, withPlace } from './place.ts';
 import { withProgress } from './progress.ts';
 import { forShell } from './shell-words.ts';
@@ -38,6 +39,10 @@ async function verify(dir: string | undefined, options: StoreOptions): Promise<v
   const log = await store.inspectLog();
   const more = { unflushedRecords: unflushedTotal(log.unflushed), overdueBytes: report.overdueBytes ?? 0 };
   await printVerified({ ...report, problems: [...report.problems, ...log.problems] }, options.json === true, more);
+  const isAllDamaged = report.chunks === 0 && report.problems.every(({ unchecked }) => !unchecked);
+  if (!options.json && isAllDamaged && (await missingObjectOf(store)) !== undefined) {
+    note('no segment was found: if they are stored elsewhere, set --objects to their location', false);
+  }
 }
 
 /** Sets the exit code too. A backup has no `more`. */
