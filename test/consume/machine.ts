@@ -73,7 +73,7 @@ export class Machine {
     this.random = new SeededRandom(seed);
   }
 
-  async boot(interval = 5): Promise<SimulatedProcess> {
+  async boot(interval = 5, ring = RING): Promise<SimulatedProcess> {
     const { time, random } = this;
     const isLocal = this.#mode === 'local';
     const fileSystem = isLocal ? this.disk : new SimulatedDisk();
@@ -84,11 +84,11 @@ export class Machine {
     const service = new UnreliableService(random, {});
     const shared: OpenOptions = {
       wal: false,
-      diskless: { ...RING, interval },
+      diskless: { ...ring, interval },
       objects: { descriptor: { module: 'simulated:objects', options: {} }, open: openObjects },
       coordinator: { open: async () => coordinatorBehind(await this.#openCoordinator(), service) },
     };
-    const store = await this.finish(openIn(environment, isLocal ? { dir: '/store', wal: RING } : shared));
+    const store = await this.finish(openIn(environment, isLocal ? { dir: '/store', wal: ring } : shared));
     const kill = (losesPower = false): void => {
       if (booted.isDead) return;
       booted.isDead = true;

@@ -48,15 +48,18 @@ for (const kind of ['stream', 'feed'] as const) {
 }
 
 test('a key that recovers alone reads few of the copies of other keys', async (t) => {
-  const stream = await (await openStore(t, { wal: {} })).stream('s');
-  await stream.appendMany(numbered(8_000).map((value, index) => ({ key: String(index % 100), value })));
-  await leaveWaiting(t, stream, 8_000);
-  const reads = t.mock.method(await new ConsumerSource(stream).openPart('c', 'copies'), 'readBatches');
+  // Each save writes a group of copies. In real time, a slow machine saves more often, and so has more ranges to read.
+  const machine = new Machine(t, 'local', 1);
+  const { store } = await machine.boot(5, { slots: 2, slotBytes: 4 * 1024 * 1024 });
+  const stream = await machine.finish(store.stream('s'));
+  await machine.finish(stream.appendMany(numbered(8_000).map((value, at) => ({ key: String(at % 100), value }))));
+  await machine.finish(leaveWaiting(t, stream, 8_000));
+  const reads = t.mock.method(await machine.finish(new ConsumerSource(stream).openPart('c', 'copies')), 'readBatches');
   const consumer = start(t, stream, ({ key }) => String(key) === '7' || fail(), {
     attempts: Infinity,
     backoff: () => HOUR,
   });
-  await consumer.shows(stream, { waiting: 7_920 });
+  await machine.finish(consumer.shows(stream, { waiting: 7_920 }).then(consumer.stop));
   const read = reads.mock.calls.reduce(
     (sum, { arguments: [range] }) => sum + Number(range?.to) - Number(range?.from),
     0,
