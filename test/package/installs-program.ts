@@ -107,6 +107,7 @@ const PROGRAMS: Record<string, () => Promise<void>> = {
     await (await store.stream('first')).append('a');
     renameSync('node_modules', 'away');
     const filled = fillInOutage(store, outage('install', /node_modules/));
+    await new Promise((resolve) => void store.once('flushFailed', resolve));
     await sleep(500);
     renameSync('away', 'node_modules');
     await filled;
