@@ -270,6 +270,9 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.deepEqual(await nextLines(follower, 1), ['b']);
     assert.match(await succeed(['batch', '--inline', ...place], BATCH), /first offsets: 2/);
     assert.equal((await database.query('SELECT FROM everyday.inline_objects')).length, 1);
+    const astray = await host.run(['verify', ...place.with(-1, join(objects.path, 'mistyped'))]);
+    assert.match(astray.stdout, /: 1 record in /, 'the inline object is read from the database');
+    assert.match(astray.stderr, /set --objects to their location/);
     assert.deepEqual(await nextLines(follower, 1), ['c']);
     for (const streams of ['s', '--prefix=s']) {
       assert.match(await host.succeed(['export', streams, '--from=2', ...place]), /^\{"stream":"s".*"value_text":"c"/);

@@ -39,9 +39,9 @@ async function verify(dir: string | undefined, options: StoreOptions): Promise<v
   const log = await store.inspectLog();
   const more = { unflushedRecords: unflushedTotal(log.unflushed), overdueBytes: report.overdueBytes ?? 0 };
   await printVerified({ ...report, problems: [...report.problems, ...log.problems] }, options.json === true, more);
-  const isAllDamaged = report.chunks === 0 && report.problems.every(({ unchecked }) => !unchecked);
-  if (!options.json && isAllDamaged && (await missingObjectOf(store)) !== undefined) {
-    note('no segment was found: if they are stored elsewhere, set --objects to their location', false);
+  const isDamaged = report.problems.length > 0 && report.problems.every(({ unchecked }) => !unchecked);
+  if (!options.json && isDamaged && (await missingObjectOf(store)) !== undefined) {
+    note('the oldest segments are missing: if they are stored elsewhere, set --objects to their location', false);
   }
 }
 
