@@ -138,15 +138,16 @@ describe('offsets that two processes store for one consumer', { skip }, () => {
       if (first === 'earlier') await one.store.flush();
       await sleep(1_000);
       const rows = Reflect.get(Session.prototype, 'rows');
+      const delay = t.mock.fn(() => sleep(2_000));
       async function slowRows(this: Session, ...query: Parameters<Session['rows']>) {
         const found = await rows.apply(this, query);
-        if (query[0].includes('called_at') && query[1]?.flat().includes('c')) await sleep(2_000);
+        if (query[0].includes('called_at') && query[1]?.flat().includes('c')) await delay();
         return found;
       }
       const { mock } = t.mock.method(Session.prototype, 'rows', slowRows);
       await other.stream.storeOffset('c', 5);
       await other.store.flush();
-      assert.ok(mock.callCount() > 0);
+      assert.ok(delay.mock.callCount() > 0);
       mock.restore();
       await one.store.flush();
       assert.equal(await one.stream.queryOffset('c'), 5);
