@@ -11,6 +11,7 @@ import { checkGeometry, type RingGeometry, ringBytes } from '../ring/geometry.ts
 import type { JobPool, StoreEnvironment } from '../store/config/environment.ts';
 import type { StoreLock } from '../store/directory/lock.ts';
 import type { WalRunner } from '../store/threads/wal-runner.ts';
+import { SimulatedDisk } from './disk/simulated-disk.ts';
 import { InProcessPool, type OpenObjects } from './in-process-pool.ts';
 import { InProcessWal, type Schedule } from './in-process-wal.ts';
 import { type ProcessTimers, SimulatedTime } from './simulated-time.ts';
@@ -74,6 +75,7 @@ export class SimulatedEnvironment implements StoreEnvironment {
   constructor(options: SimulatedEnvironmentOptions) {
     this.fileSystem = options.fileSystem;
     this.time = options.time ?? new SimulatedTime();
+    if (this.fileSystem instanceof SimulatedDisk) this.fileSystem.clock = this.time;
     this.timers = this.time.process();
     this.random = new SeededRandom(options.seed ?? 1);
     this.#schedule = options.schedule ?? setImmediate;

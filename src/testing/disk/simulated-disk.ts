@@ -7,6 +7,7 @@
  * are written whole or not at all. Renames across directories are refused (EXDEV): millrace has none.
  */
 import { PAGE_BYTES } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
 import type { FileHandle, FileStat, FileSystem, OpenMode } from '../../base/file-system.ts';
 import { type DiskCall, type DiskFault, systemError } from './calls.ts';
 import { digestOf } from './digest.ts';
@@ -22,7 +23,7 @@ export interface SimulatedDiskOptions {
   readonly direct?: boolean;
   /** Directories that are there, durable, with their parents. */
   readonly directories?: readonly string[];
-  /** Milliseconds since the epoch, for the times of files. Default always 0. */
+  /** Milliseconds since the epoch, for the times of files. Default the time of its environment, or 0 without one. */
   readonly now?: () => number;
 }
 
@@ -44,6 +45,8 @@ export class SimulatedDisk implements FileSystem {
   onCall: ((call: DiskCall) => DiskFault | undefined) | undefined;
   /** @internal Told what is looked at. */
   reads: DiskReads | undefined;
+  /** @internal Of its environment. A store sweeps a file in the making that looks old by this clock. */
+  clock: Clock | undefined;
   /** Calls so far. */
   calls = 0;
   /** Files that are open: what a store leaves open when it is closed is a leak. */
@@ -298,7 +301,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   #now(): number {
-    return this.#options.now?.() ?? 0;
+    return this.#options.now?.() ?? this.clock?.now() ?? 0;
   }
 
   #add(node: DiskNode): number {
