@@ -43,6 +43,8 @@ if (step === 'fill') {
   ]);
   const flushed = held.length;
   held.length = 4_000;
+  // The released handles leave half-empty pages, which V8 counts against its limit and may not compact in time.
+  gc!({ type: 'major', flavor: 'last-resort' });
   // One frame each, which stay in the WAL.
   const unflushed = 400_000;
   await each(unflushed, (index) => held[index % held.length]!.append('x'));
