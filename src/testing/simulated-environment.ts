@@ -75,7 +75,7 @@ export class SimulatedEnvironment implements StoreEnvironment {
   constructor(options: SimulatedEnvironmentOptions) {
     this.fileSystem = options.fileSystem;
     this.time = options.time ?? new SimulatedTime();
-    if (this.fileSystem instanceof SimulatedDisk) this.fileSystem.clock = this.time;
+    if (this.fileSystem instanceof SimulatedDisk) this.fileSystem.clocks.add(this.time);
     this.timers = this.time.process();
     this.random = new SeededRandom(options.seed ?? 1);
     this.#schedule = options.schedule ?? setImmediate;

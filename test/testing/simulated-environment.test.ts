@@ -25,3 +25,12 @@ test('a disk with a clock of its own keeps it in an environment', () => {
   fileSystem.openSync('/f', { access: 'create' }).closeSync();
   assert.equal(fileSystem.statSync('/f')?.modifiedAt, 7);
 });
+
+test('a second environment whose time is behind does not make new files look old', () => {
+  const disk = new SimulatedDisk();
+  const { time } = new SimulatedEnvironment({ fileSystem: disk });
+  time.passAtOnce(3 * HOUR);
+  const { fileSystem } = new SimulatedEnvironment({ fileSystem: disk });
+  fileSystem.openSync('/f', { access: 'create' }).closeSync();
+  assert.equal(disk.statSync('/f')?.modifiedAt, time.now());
+});

@@ -23,7 +23,10 @@ export interface SimulatedDiskOptions {
   readonly direct?: boolean;
   /** Directories that are there, durable, with their parents. */
   readonly directories?: readonly string[];
-  /** Milliseconds since the epoch, for the times of files. Default the time of its environment, or 0 without one. */
+  /**
+   * Milliseconds since the epoch, for the times of files. Default the latest time of the environments that were given
+   * this disk, or 0. Set it if an environment gets a wrapper instead, because a store sweeps old unfinished files.
+   */
   readonly now?: () => number;
 }
 
@@ -45,8 +48,8 @@ export class SimulatedDisk implements FileSystem {
   onCall: ((call: DiskCall) => DiskFault | undefined) | undefined;
   /** @internal Told what is looked at. */
   reads: DiskReads | undefined;
-  /** @internal Of its environment. A store sweeps a file in the making that looks old by this clock. */
-  clock: Clock | undefined;
+  /** @internal Of its environments. */
+  readonly clocks: Set<Clock> = new Set();
   /** Calls so far. */
   calls = 0;
   /** Files that are open: what a store leaves open when it is closed is a leak. */
@@ -301,7 +304,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   #now(): number {
-    return this.#options.now?.() ?? this.clock?.now() ?? 0;
+    return this.#options.now?.() ?? this.clocks.values().reduce((latest, clock) => Math.max(latest, clock.now()), 0);
   }
 
   #add(node: DiskNode): number {
