@@ -86,7 +86,7 @@ function appendToRing(arena?: StagingArena): () => void {
   if (arena !== undefined) {
     const group = groupOf(pool.slice(0, RECORDS), undefined);
     return () => {
-      if (group.held(arena, 0).place(appender, stream, 0, 0, Infinity) < RECORDS) throw new Error('the ring is full');
+      if (group.held(arena, 0).place(appender, stream, 0, 0) < RECORDS) throw new Error('the ring is full');
       release();
     };
   }

@@ -92,7 +92,7 @@ export class AtomicBatch {
     const block = producer.blockSequence;
     for (const { stream, group } of this.appends) {
       this.#firstOffsets.push(stream.nextOffset);
-      assert(group.place(appender, stream, 0, now, Infinity) === group.length, 'a batch has room for its records');
+      assert(group.place(appender, stream, 0, now) === group.length, 'a batch has room for its records');
       appender.finish();
     }
     this.#judge.placed(this.#firstOffsets, (stream, content) => {

@@ -60,13 +60,13 @@ export class LineGroup implements RecordGroup {
     return { bytes, isAtomic: isWithin({ bytes, userBytes: this.#userBytes }, blockBytes, 1) };
   }
 
-  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
-    for (let left = slice; index < this.length && left > 0;) {
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number {
+    while (index < this.length) {
       const lines = firstLines(this.#rest);
-      const count = groupOf(lines, undefined).place(appender, stream, 0, now, left);
+      const count = groupOf(lines, undefined).place(appender, stream, 0, now);
       if (count > 0) this.#rest = behind(this.#rest, lines, count);
       index += count;
-      left = count < lines.length ? 0 : left - lines.bytes.length - count * recordBytes(0, 0);
+      if (count < lines.length) break;
     }
     return index;
   }

@@ -22,7 +22,6 @@ import {
   measureStaged,
   stagedBatchBytes,
 } from './group-size.ts';
-import { RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 import { StagedRecords } from './staged-records.ts';
 import { seek, type StagingArena, type StagingCursor } from './staging-arena.ts';
 
@@ -53,11 +52,8 @@ export interface PublishedBatch extends Publishing {
 
 export interface PlaceableGroup {
   readonly length: number;
-  /**
-   * Writes records from `index` on, until the ring is full or more than `slice` bytes are written. Returns the index of
-   * the first that was not.
-   */
-  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number;
+  /** Writes records from `index` on, until the ring is full. Returns the index of the first that was not written. */
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number;
 }
 
 export interface RecordGroup extends PlaceableGroup {
@@ -96,16 +92,13 @@ class ListGroup implements RecordGroup {
     return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1), oldest: size.oldest };
   }
 
-  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number {
     const records = this.#records;
     const published = this.#published;
     const roomOf = this.#roomOf;
     const tag = published?.tag;
-    let left = slice;
     for (; index < records.length; index += 1) {
-      if (left <= 0) return index;
       const record = records[index] as RecordInput;
-      const before = stream.userBytes;
       if (published !== undefined) published.tag.publishingId = published.publishingIds[index] as number;
       const fits = isBareValue(record)
         ? appender.append(stream, null, record, roomOf(record), now, tag)
@@ -118,9 +111,7 @@ class ListGroup implements RecordGroup {
             tag,
           );
       if (!fits) return index;
-      const more = published === undefined && isBareValue(record) ? appender.extend(records, index + 1, now) : 0;
-      index += more;
-      left -= stream.userBytes - before + (1 + more) * RECORD_HEADER_BYTES;
+      if (published === undefined && isBareValue(record)) index += appender.extend(records, index + 1, now);
       published?.placed(published.publishingIds[index] as number, stream.nextOffset - 1);
     }
     return index;
@@ -160,11 +151,11 @@ class StagedGroup implements RecordGroup {
     return { bytes: size.bytes, isAtomic: isWithin(size, blockBytes, 1), oldest: size.oldest };
   }
 
-  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number {
     const { length } = this;
     const published = this.#published;
     const cursor = this.#cursor;
-    for (let left = slice; index < length && left > 0;) {
+    while (index < length) {
       let most = length - index;
       if (published !== undefined) {
         const first = (published.tag.publishingId = published.publishingIds[index] as number);
@@ -172,12 +163,10 @@ class StagedGroup implements RecordGroup {
         if (published.publishingIds[length - 1] !== first + most - 1) most = 1;
       }
       seek(cursor, this.#heldFrom !== undefined);
-      const from = cursor.at;
       const row = index - (this.#heldFrom ?? 0);
       const count = appender.appendStaged(stream, cursor, most, now, published?.tag, this.#records.times, row);
       if (count === 0) break;
       published?.placed(published.tag.publishingId, stream.nextOffset - 1, count);
-      left -= cursor.at - from;
       index += count;
     }
     return index;
@@ -205,14 +194,11 @@ class PackedGroup implements RecordGroup {
     return { bytes, isAtomic: bytes <= Math.min(BLOCK_BYTES_TARGET, blockBytes) };
   }
 
-  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number, slice: number): number {
+  place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number {
     const values = this.#values;
-    let left = slice;
-    while (index < values.length && left > 0) {
-      const before = stream.userBytes;
+    while (index < values.length) {
       const count = appender.appendPacked(stream, values, index, now);
       if (count === 0) return index;
-      left -= stream.userBytes - before + count * RECORD_HEADER_BYTES;
       index += count;
     }
     return index;

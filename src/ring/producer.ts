@@ -92,6 +92,8 @@ export class RingProducer {
   #calls = 0;
   /** While it is shut, the WAL worker hears of no block. */
   #gate: ChangeGate | undefined;
+  /** The log position from which no block is opened. See `within`. */
+  #pauseAt = Infinity;
 
   constructor(
     ring: SharedArrayBuffer,
@@ -146,6 +148,11 @@ export class RingProducer {
     return this.#slotSequence - this.#released - (this.#slotOpen ? 0 : 1);
   }
 
+  /** Whether every slot is sealed, so that nothing can be written until one is released. */
+  get isFull(): boolean {
+    return this.#slotSequence - this.geometry.slots > this.#released;
+  }
+
   /** Bytes that fit the open block right where it ends. */
   get room(): number {
     return this.#blockLimit - this.#position;
@@ -162,6 +169,7 @@ export class RingProducer {
    */
   reserve(bytes: number): number {
     if (this.fits(bytes) || (this.#resume() && this.fits(bytes))) return this.#position;
+    if (this.logEnd >= this.#pauseAt) return -1;
     this.closeBlock();
     const needed = BLOCK_HEADER_BYTES + bytes;
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
@@ -175,6 +183,16 @@ export class RingProducer {
     this.#blockLimit = Math.min(this.#blockStart + Math.max(BLOCK_BYTES_TARGET, needed), this.#slotLimit);
     this.words.touch(slotIndexOf(this.geometry, this.#slotSequence), this.#blockLimit - this.#base);
     return this.#position;
+  }
+
+  /**
+   * Runs `write`, to which the ring looks full once the log has grown by `bytes`. The open block can still be filled,
+   * so this never divides records that must share a block.
+   */
+  within(bytes: number, write: () => void): void {
+    this.#pauseAt = this.logEnd + bytes;
+    write();
+    this.#pauseAt = Infinity;
   }
 
   /** Takes the space up to `end`, which lies in what `reserve` or `fits` granted. */
@@ -351,7 +369,7 @@ export class RingProducer {
   }
 
   #openSlot(): boolean {
-    if (this.#slotSequence - this.geometry.slots > this.#released) return false;
+    if (this.isFull) return false;
     this.#base = slotBase(this.geometry, this.#slotSequence);
     const slotIndex = slotIndexOf(this.geometry, this.#slotSequence);
     this.#slotLimit = this.#base + this.words.slotLimit(slotIndex, this.geometry.slotBytes);
