@@ -3,7 +3,7 @@
  * no index entry; a record of another stream, a distant timestamp or a full frame starts the next one.
  */
 import { assert } from '../base/assert.ts';
-import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
+import { FRAME_BYTES_TARGET, KEY_BYTES_MAX } from '../limits/limits.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { RingProducer } from '../ring/producer.ts';
 import { alignUp } from '../base/bytes.ts';
@@ -15,10 +15,10 @@ import {
   type FrameKind,
   recordBytes,
 } from '../record/frame-format.ts';
-import { type FrameFacts, FrameMemory, finishFrame, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
+import { type FrameFacts, FrameMemory, finishFrame, writeAsciiKeyed, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
 import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
-import { exactValueRoom, type RecordInput, type RecordValue } from '../record/record-input.ts';
+import { exactValueRoom, isPlainBytes, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import type { TextKey } from '../record/text-key.ts';
 import { textRoom, TextRun } from '../record/text-run.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
@@ -60,6 +60,7 @@ const FRAME_PADDING = 4;
 const ESTIMATED_KEY_BYTES_MAX = 32 * 1024;
 /** After text that was not ASCII, and so was written twice, so many frames are written record by record. */
 const UNJOINED_FRAMES = 32;
+assert(FRAME_BYTES_TARGET <= KEY_BYTES_MAX, 'a key that fits an open frame is not too long');
 const DELTA_MAX = 2 ** 31 - 1;
 const NO_STREAM: WritableStreamState = { streamId: 0, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
 
@@ -167,6 +168,25 @@ export class FrameAppender {
     }
     if (run.isFull) this.writeJoined();
     return true;
+  }
+
+  /**
+   * As `append`, for an unchecked key and value, without a copy of the key. Returns false, with nothing appended, unless
+   * the key is ASCII, the value is bytes, and the record is sure to be valid and extends the open frame.
+   */
+  extendKeyed(
+    stream: WritableStreamState,
+    key: string,
+    value: RecordValue,
+    maxRecordBytes: number,
+    timestamp: number,
+  ): boolean {
+    if (!isPlainBytes(value) || value.length === 0 || key.length + value.length > maxRecordBytes) return false;
+    const needed = recordBytes(key.length, value.length) + FRAME_PADDING;
+    if (this.#run.room > 0 || !this.#extends(stream, needed, timestamp, undefined)) return false;
+    const end = writeAsciiKeyed(this.#memory, this.#end, key, value, timestamp - this.#timestamp);
+    if (end >= 0) this.#wrote(stream, end, 1, key.length + value.length);
+    return end >= 0;
   }
 
   /** Returns whether there were any such records. Until they are written, the producer takes their room for free. */

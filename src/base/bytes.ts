@@ -57,18 +57,25 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
   return true;
 }
 
-/** From here on a call into native code costs less than what `set` loses. */
-const FILL_FROM_BYTES = 192;
+/** Where a short source is copied first, so that it can be read in words. */
+const SCRATCH: Uint8Array = new Uint8Array(256);
+const SCRATCH_VIEW: DataView = new DataView(SCRATCH.buffer);
+const SET_BYTES_MAX = 24;
 
 /**
- * Copies `source` to `at` in `target`, which covers shared memory from its start. There, `set` moves words only if
- * both ends lie alike to 8 bytes, and single bytes otherwise: 340 ns instead of 63 ns for 1 KiB, 4.7 us instead of 1.0
- * us for 16 KiB. `fill` with a pattern of exactly that length is one `memcpy`: 130 ns and 1.2 us.
+ * Copies `source` to `at` in shared memory, which `target` and `view` cover from its start. There, `set` moves single
+ * bytes unless both ends lie alike to 8 bytes. `Buffer.copy` is one `memcpy`, but its call costs as much as 100 of them.
  */
-export function copyInto(target: Buffer, at: number, source: Uint8Array): void {
+export function copyInto(target: Buffer, view: DataView, at: number, source: Uint8Array): void {
   const { length } = source;
-  if (length < FILL_FROM_BYTES || ((at - source.byteOffset) & 7) === 0) target.set(source, at);
-  else target.fill(source, at, at + length);
+  if (length <= SET_BYTES_MAX || (length <= SCRATCH.length && ((at - source.byteOffset) & 7) === 0)) {
+    target.set(source, at);
+  } else if (length <= SCRATCH.length) {
+    SCRATCH.set(source);
+    copyShort(SCRATCH_VIEW, 0, length, view, at);
+  } else {
+    Buffer.prototype.copy.call(source, target, at);
+  }
 }
 
 /** Copies `bytes` to `at` in `target`. For a few hundred, this is cheaper than making an array to copy from. */

@@ -4,7 +4,7 @@
  */
 import { isSharedArrayBuffer } from 'node:util/types';
 import { alignUp, copyInto, copyShort, writeInt64, writeUint64 } from '../base/bytes.ts';
-import { writeText } from '../base/write-text.ts';
+import { writeAscii, writeText } from '../base/write-text.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import type { FrameKind } from './frame-format.ts';
 import type { KeyField } from './header-format.ts';
@@ -28,7 +28,7 @@ export class FrameMemory {
 
   /** Copies `source` to `at` in the way that is fastest for this kind of memory. */
   set(source: Uint8Array, at: number): void {
-    if (this.#isShared) copyInto(this.bytes, at, source);
+    if (this.#isShared) copyInto(this.bytes, this.view, at, source);
     else this.bytes.set(source, at);
   }
 
@@ -116,6 +116,17 @@ export function writeRecord(
     end += value.length;
   }
   return padRecord(bytes, at, end);
+}
+
+/** As `writeRecord`, with a key of text. Returns -1 unless the key is ASCII, and the record then means nothing. */
+export function writeAsciiKeyed(memory: FrameMemory, at: number, key: string, value: Uint8Array, delta: number): number {
+  if (!writeAscii(memory.view, at + 12, key)) return -1;
+  const { words } = memory;
+  words[at >>> 2] = value.length;
+  words[(at >>> 2) + 1] = key.length;
+  words[(at >>> 2) + 2] = delta;
+  memory.set(value, at + 12 + key.length);
+  return padRecord(memory.bytes, at, at + 12 + key.length + value.length);
 }
 
 /** Writes the key field of the record at `at`, and its word. Returns the field's end. */

@@ -46,7 +46,7 @@ export function checkRecordLimits({ value, key, headers }: NewRecord, maxRecordB
 
 /** The field was copied, and is not used again. */
 export function releaseKey(key: KeyField): void {
-  if (key instanceof EncodedKey) idleEncoder?.release(key);
+  if (key !== null && !ArrayBuffer.isView(key)) idleEncoder?.release(key);
 }
 
 function encode(given: RecordOptions['key'], headers: unknown): KeyField {

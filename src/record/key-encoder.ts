@@ -3,7 +3,7 @@
  * last of its fields.
  */
 import { Buffer } from 'node:buffer';
-import { textBytes, writeText } from '../base/write-text.ts';
+import { textBytes, writeAscii, writeText } from '../base/write-text.ts';
 import { KIB } from '../limits/limits.ts';
 import { EncodedKey } from './header-format.ts';
 import { TEXT_BYTES_PER_UNIT } from './record-input.ts';
@@ -39,21 +39,7 @@ export class KeyEncoder {
     const { length } = text;
     if (length > SHORT_TEXT_LENGTH_MAX) return false;
     const at = this.add(length);
-    const view = this.#view;
-    let units = 0;
-    let index = 0;
-    for (; index + 4 <= length; index += 4) {
-      const even = text.charCodeAt(index) | (text.charCodeAt(index + 2) << 16);
-      const odd = text.charCodeAt(index + 1) | (text.charCodeAt(index + 3) << 16);
-      units |= even | odd;
-      view.setInt32(at + index, even | (odd << 8), true);
-    }
-    for (; index < length; index += 1) {
-      const unit = text.charCodeAt(index);
-      units |= unit;
-      view.setUint8(at + index, unit);
-    }
-    if ((units & 0xff80_ff80) === 0) return true;
+    if (writeAscii(this.#view, at, text)) return true;
     this.end = at;
     return false;
   }
@@ -94,7 +80,7 @@ export class KeyEncoder {
     const bytes = isText ? textBytes(content) : content.length;
     if (bytes > limit) return bytes;
     const at = this.add(bytes);
-    if (isText) this.bytes.write(content, at);
+    if (isText) writeText(this.bytes, at, content);
     else this.bytes.set(content, at);
     return bytes;
   }

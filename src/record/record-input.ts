@@ -1,5 +1,5 @@
 /** Records as callers hand them in. */
-import { textBytes } from '../base/write-text.ts';
+import { flat, textBytes } from '../base/write-text.ts';
 import { Buffer } from 'node:buffer';
 import { isUint8Array } from 'node:util/types';
 import { ADVICE } from '../errors/advice.ts';
@@ -100,7 +100,7 @@ export function exactValueRoom(value: RecordValue): number {
 export function keyBytes(key: string | Uint8Array | null | undefined): Uint8Array | null {
   if (key === null || key === undefined) return null;
   if (typeof key === 'string') checkKeyText(key);
-  const bytes = typeof key === 'string' ? Buffer.from(key) : key;
+  const bytes = typeof key === 'string' ? Buffer.from(flat(key)) : key;
   if (!isBytes(bytes))
     throw invalid(`key must be a string, a Uint8Array or null, not ${Array.isArray(key) ? 'an array' : describe(key)}`);
   if (bytes.length === 0) checkAttached(bytes);
@@ -227,7 +227,7 @@ export function isBytes(value: unknown): value is Uint8Array {
 }
 
 /** Bytes of this realm and of no subclass. Runs for each record: `getPrototypeOf` would be a call into the runtime. */
-export function isPlainBytes(value: unknown): boolean {
+export function isPlainBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value.constructor === Buffer || value.constructor === Uint8Array);
 }
 

@@ -65,6 +65,7 @@ export function appendKey(
 ): AppendKey {
   if (options === undefined) return null;
   const { key, headers } = options;
+  if (typeof key === 'string' && headers === undefined && typeof value !== 'string') return key;
   const isText = stream.joinsText === true && isShortText(value);
   return isText && (typeof key === 'string' || key === undefined || key === null)
     ? textKey(key, headers)

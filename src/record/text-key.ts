@@ -17,8 +17,8 @@ export interface TextKey {
   readonly count: number;
 }
 
-/** The key field of a single append. */
-export type AppendKey = KeyField | TextKey;
+/** The key field of a single append. A string is a key without headers, which is checked when it is encoded. */
+export type AppendKey = KeyField | TextKey | string;
 
 /** By header number: its last name, and by the length of a value what comes before it. Names repeat. */
 const NAMES: { readonly name: string; readonly heads: (string | undefined)[] }[] = [];
@@ -50,10 +50,11 @@ function withHeaders(key: string | null, keyLength: number, headers: unknown[]):
 }
 
 export function isTextKey(key: AppendKey): key is TextKey {
-  return key !== null && !ArrayBuffer.isView(key) && 'text' in key;
+  return typeof key === 'object' && key !== null && !ArrayBuffer.isView(key) && 'text' in key;
 }
 
 export function encodedKey(key: AppendKey): KeyField {
+  if (typeof key === 'string') return keyField(key, undefined);
   if (!isTextKey(key)) return key;
   const { text, keyLength } = key;
   return keyField(keyLength < 0 ? null : text.slice(0, keyLength), headersIn(text, Math.max(0, keyLength)));

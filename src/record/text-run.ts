@@ -3,6 +3,7 @@
  * encoded by one call. The layout takes each character for one byte; if that was wrong, the records are written again
  * one by one. See `docs/internals/decisions/append.md`.
  */
+import { flat } from '../base/write-text.ts';
 import { paddedRecord, RECORD_HEADER_BYTES, recordBytes } from './frame-format.ts';
 import { type FrameMemory, writeTextRecord } from './frame-writer.ts';
 import { headerCount, KEY_FIELD_MASK, KEY_PREFIX_BYTES, keyWord, prefixBytes } from './header-format.ts';
@@ -67,7 +68,7 @@ export class TextRun {
   write(memory: FrameMemory, at: number): boolean {
     const text = this.#text + (ZEROS[this.#padding] as string);
     // The room is 8 bytes or more above the length, so that text which is cut off cannot pass for ASCII.
-    if (memory.bytes.write(text, at, this.room) !== text.length) {
+    if (memory.bytes.write(flat(text), at, this.room) !== text.length) {
       this.#writeEach(memory, at, text);
       return false;
     }
