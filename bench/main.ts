@@ -11,6 +11,7 @@ const COMMANDS = new Map<string, Entry>([
   ['engine', ['appends, scans and recovery, beside a copy and a synced write', () => import('./engine/main.ts')]],
   ['peers', ['the same work in millrace and in other storage engines', () => import('./peers/main.ts')]],
   ['sweep', ['every way to append, by the size of records and calls', () => import('./sweep/main.ts')]],
+  ['upkeep', ['bulk appends while merges and packing run, beside lmdb', () => import('./upkeep/main.ts')]],
   ['report', ['a page of the last run of peers', () => import('./report/main.ts')]],
   ['footprint', ['disk, memory and start-up time', () => import('./peers/footprint/main.ts')]],
   ['ageing', ['many small streams as they grow old, beside SQLite', () => import('./ageing/main.ts')]],
