@@ -10,6 +10,9 @@ import { isWorthReleasing, releaseMemory } from '../base/release-memory.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { lru } from '../base/lru.ts';
 
+/** A full cache takes one in so many chunks that come back, because keeping one costs as much as several reads. */
+const ADMITTED_EVERY = 16;
+
 interface CachedBatch {
   readonly batch: RecordBatch;
   readonly bytes: number;
@@ -29,6 +32,8 @@ export class BatchCache<Name extends string | number> {
   readonly #reading = new Set<Name>();
   readonly #grown: ((bytes: number) => void) | undefined;
   #maxBytes: number;
+  /** Chunks that came back while the cache was full. */
+  #returns = 0;
 
   /** `grown` is called with each change of the bytes held, negative when they shrink. */
   constructor(maxBytes: number, grown?: (bytes: number) => void) {
@@ -52,9 +57,14 @@ export class BatchCache<Name extends string | number> {
     return this.#batches.get(name)?.batch;
   }
 
-  /** Whether a chunk that is not here was asked for lately. If not, it is now: `passed` or `failed` follows. */
-  wasAskedFor(name: Name): boolean {
-    if (this.#reading.delete(name) || this.#passed.delete(name)) return true;
+  /** Whether a chunk that is not here is to be kept. If not, it is noted as asked for: `passed` or `failed` follows. */
+  admits(name: Name): boolean {
+    if (this.#reading.delete(name)) return true;
+    const bytes = this.#passed.peek(name);
+    if (bytes !== undefined && (this.bytes + bytes <= this.#maxBytes || (this.#returns += 1) % ADMITTED_EVERY === 0)) {
+      this.#passed.delete(name);
+      return true;
+    }
     this.#reading.add(name);
     return false;
   }

@@ -79,7 +79,7 @@ export class SegmentAccess extends Fetcher {
     const name = this.#firstNameOf(reader) + index;
     const cached = this.#cache.get(name) ?? this.#loading.get(name);
     if (cached !== undefined) return copyRecord(await cached, offset);
-    if (this.#cache.wasAskedFor(name)) {
+    if (this.#cache.admits(name)) {
       const loading = this.#load(name, reader, index, run);
       this.#loading.set(name, loading);
       return copyRecord(await loading, offset);

@@ -13,7 +13,7 @@ function batch(): RecordBatch {
 /** As a point read does. Returns whether the chunk was there. */
 function ask(cache: BatchCache<string>, name: string, bytes: number): boolean {
   if (cache.get(name) !== undefined) return true;
-  if (cache.wasAskedFor(name)) cache.keep(name, batch(), bytes);
+  if (cache.admits(name)) cache.keep(name, batch(), bytes);
   else cache.passed(name, bytes);
   return false;
 }
@@ -35,18 +35,18 @@ test('what was asked for longer ago than the cache reaches back is forgotten', (
   ask(cache, 'a', 50);
   ask(cache, 'b', 50);
   ask(cache, 'c', 50);
-  assert.equal(cache.wasAskedFor('a'), false);
-  assert.equal(cache.wasAskedFor('c'), true);
+  assert.equal(cache.admits('a'), false);
+  assert.equal(cache.admits('c'), true);
 });
 
 test('a chunk that could not be read, or that somebody keeps meanwhile, is not remembered as read', () => {
   const cache = new BatchCache<string>(MAX_BYTES);
-  assert.equal(cache.wasAskedFor('a'), false);
+  assert.equal(cache.admits('a'), false);
   cache.failed('a');
-  assert.equal(cache.wasAskedFor('a'), false);
-  assert.equal(cache.wasAskedFor('a'), true);
+  assert.equal(cache.admits('a'), false);
+  assert.equal(cache.admits('a'), true);
   cache.passed('a', 10);
-  assert.equal(cache.wasAskedFor('a'), false);
+  assert.equal(cache.admits('a'), false);
 });
 
 test('a chunk larger than the cache is never kept', () => {
@@ -69,7 +69,7 @@ test('the cache holds no more bytes than it may, and of those it may hold the la
         if (wasKept) kept = [...kept.filter((other) => other !== name), name];
         assert.equal(cache.get(name) !== undefined, wasKept);
         if (wasKept) continue;
-        if (!cache.wasAskedFor(name)) {
+        if (!cache.admits(name)) {
           cache.passed(name, bytes);
           continue;
         }
@@ -86,10 +86,18 @@ test('a chunk that two have read at once counts once', () => {
   const cache = new BatchCache<string>(MAX_BYTES);
   for (let round = 0; round < 10; round += 1) {
     const name = `read twice ${round}`;
-    cache.wasAskedFor(name);
+    cache.admits(name);
     for (const _ of [1, 2]) cache.passed(name, 50);
   }
-  cache.wasAskedFor('a');
+  cache.admits('a');
   cache.passed('a', 50);
-  assert.equal(cache.wasAskedFor('a'), true);
+  assert.equal(cache.admits('a'), true);
+});
+
+test('a full cache takes one in sixteen chunks that come back, and so still learns what is read often', () => {
+  const cache = new BatchCache<string>(MAX_BYTES);
+  for (const name of ['a', 'a', 'b', 'b']) ask(cache, name, 50);
+  const found = Array.from({ length: 20 }, () => ask(cache, 'c', 50));
+  assert.equal(found.indexOf(true), 17);
+  assert.deepEqual([cache.get('a') !== undefined, cache.get('b') !== undefined], [false, true]);
 });
