@@ -105,13 +105,13 @@ test('under any load and budget, an outage finds one short slot at most, and not
   assert.deepEqual([...reasons].sort(), ['age', 'budget', 'deadline', 'full', 'offsets', 'retention', 'size']);
 });
 
-test('a local store seals a second slot for its size behind one flush, but no third, and none under a budget', () => {
+test('a local store seals every slot for its size behind a flush, but none under a budget', () => {
   const seals = (policy: SealPolicy, budget = 0): string[] => {
     const rig = new Rig(policy, budget);
     while (rig.tick(10) === 10);
     return rig.seals.map(({ reason }) => reason);
   };
-  assert.deepEqual(seals(LOCAL), ['size', 'size', 'full', 'full']);
+  assert.deepEqual(seals(LOCAL), ['size', 'size', 'size', 'size']);
   for (const others of [seals(AUTO), seals(LOCAL, 16 * MIB)])
     assert.deepEqual(others, ['size', 'full', 'full', 'full']);
   assert.deepEqual(seals({ ...LOCAL, isSizeAuto: false }), ['full', 'full', 'full', 'full']);

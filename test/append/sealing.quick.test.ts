@@ -154,14 +154,14 @@ test('a slot that reached its size behind a flush is flushed in large writes', a
   assert.equal(gentle[1], false);
 });
 
-test('bulk ingest has two short flushes pending, unless an outage or a small ring needs the room', async (t) => {
+test('bulk ingest keeps to short slots behind pending flushes, unless an outage or a small ring needs the room', async (t) => {
   const pending = async (isRemote = false, createdWith?: WalOptions): Promise<number | undefined> => {
     const { store } = await stalled(t, Infinity, createdWith, isRemote);
     const stream = await store.stream('a');
     for (let count = 0; count < 3; count += 1) await stream.append(Buffer.alloc(8 * MIB));
     return store.stats().flush?.waiting;
   };
-  assert.deepEqual([await pending(), await pending(true), await pending(false, { slots: 3 })], [2, 1, 1]);
+  assert.deepEqual([await pending(), await pending(true), await pending(false, { slots: 3 })], [3, 1, 1]);
 });
 
 /** 3,000 streams under a budget that gives a slot 1 MiB. Each `round` appends 1.6 MiB. */
