@@ -92,7 +92,11 @@ export class AtomicBatch {
     const block = producer.blockSequence;
     for (const { stream, group } of this.appends) {
       this.#firstOffsets.push(stream.nextOffset);
+      // The limit of a batch counts full frames, and must not change with the compression of a stream.
+      const { hasSmallFrames = false } = stream;
+      stream.hasSmallFrames = false;
       assert(group.place(appender, stream, 0, now) === group.length, 'a batch has room for its records');
+      stream.hasSmallFrames = hasSmallFrames;
       appender.finish();
     }
     this.#judge.placed(this.#firstOffsets, (stream, content) => {

@@ -3,7 +3,7 @@
  * no index entry; a record of another stream, a distant timestamp or a full frame starts the next one.
  */
 import { assert } from '../base/assert.ts';
-import { FRAME_BYTES_TARGET, KEY_BYTES_MAX } from '../limits/limits.ts';
+import { FRAME_BYTES_TARGET, KEY_BYTES_MAX, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
 import type { Memtable } from '../memtable/memtable.ts';
 import type { RingProducer } from '../ring/producer.ts';
 import { alignUp } from '../base/bytes.ts';
@@ -15,7 +15,14 @@ import {
   type FrameKind,
   recordBytes,
 } from '../record/frame-format.ts';
-import { type FrameFacts, FrameMemory, finishFrame, writeAsciiKeyed, writeRecord, writeTextRecord } from '../record/frame-writer.ts';
+import {
+  type FrameFacts,
+  FrameMemory,
+  finishFrame,
+  writeAsciiKeyed,
+  writeRecord,
+  writeTextRecord,
+} from '../record/frame-writer.ts';
 import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from '../record/header-format.ts';
 import type { PackedValues } from '../record/packed-values.ts';
 import { exactValueRoom, isPlainBytes, type RecordInput, type RecordValue } from '../record/record-input.ts';
@@ -32,6 +39,8 @@ export interface WritableStreamState extends RefusalOwner {
   readonly name?: string;
   /** Its `retention.maxAge`, which timestamps are checked against. */
   maxAge?: number | undefined;
+  /** Whether it has `compression: 'lz4'`. A chunk holds whole frames, so small chunks need small frames. */
+  hasSmallFrames?: boolean;
   /** Offset of the next record. */
   nextOffset: number;
   /** Without a WAL: records that `nextOffset` counts although their batch was refused, or still may be. */
@@ -100,6 +109,8 @@ export class FrameAppender {
   #stream: WritableStreamState = NO_STREAM;
   #start = 0;
   #end = 0;
+  /** The open frame takes no more records once it has reached this index. */
+  #fullAt = 0;
   #firstOffset = 0;
   #timestamp = 0;
   #count = 0;
@@ -210,7 +221,7 @@ export class FrameAppender {
   extend(records: readonly RecordInput[], index: number, timestamp: number): number {
     const memory = this.#memory;
     const delta = timestamp - this.#timestamp;
-    const limit = Math.min(this.#start + FRAME_BYTES_TARGET, this.#end + this.#producer.room) - FRAME_PADDING;
+    const limit = Math.min(this.#fullAt, this.#end + this.#producer.room) - FRAME_PADDING;
     let end = this.#end;
     let userBytes = 0;
     let next = index;
@@ -234,7 +245,7 @@ export class FrameAppender {
     const needed = recordBytes(0, length) + FRAME_PADDING;
     if (!this.#enter(stream, needed, timestamp, undefined)) return 0;
     const at = this.#end;
-    const room = Math.min(this.#start + FRAME_BYTES_TARGET - at, this.#producer.room);
+    const room = Math.min(this.#fullAt - at, this.#producer.room);
     // A record may be larger than a frame should be.
     const packed =
       needed > room
@@ -268,7 +279,7 @@ export class FrameAppender {
     const { words } = chunk.memory;
     const needed = recordBytes(0, contentBytes(words, from)) + FRAME_PADDING;
     if (!this.#enter(stream, needed, timestamp, publisher)) return 0;
-    const room = Math.max(needed, Math.min(this.#start + FRAME_BYTES_TARGET - this.#end, this.#producer.room));
+    const room = Math.max(needed, Math.min(this.#fullAt - this.#end, this.#producer.room));
     let to = from;
     let count = 0;
     let userBytes = 0;
@@ -431,7 +442,8 @@ export class FrameAppender {
     if (this.#stream !== stream || this.#publisher !== publisher) return false;
     const delta = timestamp - this.#timestamp;
     if (delta > DELTA_MAX || delta < -DELTA_MAX) return false;
-    if (this.#end - this.#start + needed > FRAME_BYTES_TARGET) return false;
+    if (this.#end - this.#start + needed > FRAME_BYTES_TARGET || this.#end + this.#run.bytes >= this.#fullAt)
+      return false;
     return this.#producer.fits(needed);
   }
 
@@ -449,6 +461,7 @@ export class FrameAppender {
     this.#stream = stream;
     this.#start = start;
     this.#end = start + FRAME_HEADER_BYTES + extensionBytes;
+    this.#fullAt = stream.hasSmallFrames === true ? this.#end + SMALL_CHUNK_BYTES : start + FRAME_BYTES_TARGET;
     this.#publisher = publisher;
     stream.trackingBytes += extensionBytes;
     this.#firstOffset = stream.nextOffset;

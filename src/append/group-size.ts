@@ -146,7 +146,7 @@ export function stagedBatchBytes(records: StagedRecords, context: GroupContext):
 
 /** `extraFrames`: those that do not begin because one before is full. */
 export function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
-  // Any two neighbouring frames fill more than one target, so this is twice what full frames would need, and more.
+  // Any two neighbouring frames fill more than one target, and a small frame is full at a quarter of it.
   const frames = 2 + Math.ceil((4 * bytes) / FRAME_BYTES_TARGET) + extraFrames;
   return bytes + frames * frameOverhead(context);
 }

@@ -28,3 +28,14 @@ export function yieldToForeground(): void {
     // A sandbox may hide /proc or forbid it: the priority is a courtesy, not a need.
   }
 }
+
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
+const SHORTEST_SLEEP = 0.02;
+
+/**
+ * Blocks the calling worker for a moment. Linux lets a busy thread keep its core for milliseconds, even if the WAL
+ * worker has been woken on that core. Other systems cannot sleep so briefly.
+ */
+export function shareCore(): void {
+  if (process.platform === 'linux') Atomics.wait(NEVER_NOTIFIED, 0, 0, SHORTEST_SLEEP);
+}

@@ -9,7 +9,7 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.
 import type { RingGeometry } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { SegmentRun } from '../record/run.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import { GENTLE_WRITE_BYTES } from '../segment/paged-output.ts';
 import { SegmentWriter } from '../segment/writer.ts';
 import { type Frames, keptFrames, type KeptRuns } from './kept-frames.ts';
@@ -38,7 +38,7 @@ export interface FlushJob {
   readonly objectKey: string;
   readonly createdAt: number;
   /** Streams that are flushed without LZ4. */
-  readonly compression: ReadonlyMap<number, Compression>;
+  readonly compression: ReadonlyMap<number, ChunkForm>;
   /** As of the end of the filling, by stream; also of streams that have no frame in it. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
   /** Of its streams that still exist, by id: what is dead need not be written. Default: everything is. */
@@ -79,8 +79,8 @@ export interface FlushedSegment {
   readonly truncations: readonly (StreamTruncation & { readonly streamId: number })[];
 }
 
-/** Writes the segment. Nothing is left in the object store when it rejects. */
-export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<FlushedSegment> {
+/** Writes the segment, and calls `pause` between the chunks of a run. Nothing is left in the object store when it rejects. */
+export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: () => void): Promise<FlushedSegment> {
   const { bytes, groups } = framesOf(job);
   const view = viewOf(bytes);
   const logged = new LoggedPieces(job.ring, job.geometry, job.slots);
@@ -89,7 +89,7 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore): Promise<
   const sink = await objects.create(objectKey);
   const copying = job.maxCopyBytes === undefined ? undefined : new CopyingWriter(sink, job.maxCopyBytes);
   const writer = new SegmentWriter(copying ?? sink, facts, job.gentle ? GENTLE_WRITE_BYTES : undefined);
-  const runWriter = new RunWriter(writer, bytes, view, job.relative, logged);
+  const runWriter = new RunWriter(writer, bytes, view, job.relative, logged, pause);
   const runs: FlushedRun[] = [];
   const truncations: FlushedSegment['truncations'][number][] = [];
   let pages = 0;

@@ -2,7 +2,7 @@
 import { inSlices, type Sliced, Slicer } from '../base/slices.ts';
 import { type Coordinator, ONE_RUN } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { FlushJob } from './flush-job.ts';
 import { visitFrames } from './slot-frames.ts';
@@ -26,10 +26,10 @@ function* visitStreams(
 export function* codecsIn(
   lane: Ring,
   slots: readonly SealedSlot[],
-  codecs: ReadonlyMap<number, Compression>,
-): Sliced<ReadonlyMap<number, Compression>> {
+  codecs: ReadonlyMap<number, ChunkForm>,
+): Sliced<ReadonlyMap<number, ChunkForm>> {
   if (codecs.size <= CODECS_SENT_WHOLE) return codecs;
-  const needed = new Map<number, Compression>();
+  const needed = new Map<number, ChunkForm>();
   yield* visitStreams(lane, slots, (streamId) => {
     const codec = codecs.get(streamId);
     if (codec !== undefined) needed.set(streamId, codec);

@@ -35,12 +35,12 @@ export class LoggedPieces {
 
   /**
    * The piece that holds exactly the frames from `index` to some later one. There is none where it also held tracking,
-   * another stream, or records that were truncated since.
+   * another stream, or records that were truncated since, or where its frames together exceed `rawBytesMax`.
    */
-  at({ frames, cutAt }: SettledFrames, index: number): LoggedPiece | undefined {
+  at({ frames, cutAt }: SettledFrames, index: number, rawBytesMax: number = Infinity): LoggedPiece | undefined {
     const first = frames[index] as number;
     const piece = this.#pieces.size === 0 ? undefined : this.#pieces.get(first);
-    if (piece === undefined) return undefined;
+    if (piece === undefined || (piece.rawBytes > rawBytesMax && piece.lastFrame > piece.firstFrame)) return undefined;
     const last = first + piece.lastFrame - piece.firstFrame;
     let bytes = 0;
     for (let end = index; end < frames.length && bytes < piece.rawBytes; end += 1) {

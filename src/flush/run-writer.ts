@@ -3,10 +3,10 @@ import { cutFrame } from '../record/frame-cut.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
 import type { SegmentRun } from '../record/run.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import { encodeTracking } from '../record/tracking-format.ts';
 import { viewOf } from '../base/bytes.ts';
-import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
+import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
 import { CHUNK_TYPE, type ChunkType } from '../segment/chunk-format.ts';
 import { FrameChunker } from '../segment/frame-chunker.ts';
 import type { SegmentWriter } from '../segment/writer.ts';
@@ -22,9 +22,18 @@ export class RunWriter {
   readonly #view: DataView;
   readonly #relative: boolean;
   readonly #logged: LoggedPieces;
+  readonly #pause: (() => void) | undefined;
 
   /** `relative`: the coordinator assigns offsets, so every run counts from 0. */
-  constructor(writer: SegmentWriter, ring: Uint8Array, view: DataView, relative: boolean, logged: LoggedPieces) {
+  constructor(
+    writer: SegmentWriter,
+    ring: Uint8Array,
+    view: DataView,
+    relative: boolean,
+    logged: LoggedPieces,
+    pause?: () => void,
+  ) {
+    this.#pause = pause;
     this.#logged = logged;
     this.#relative = relative;
     this.#writer = writer;
@@ -37,16 +46,17 @@ export class RunWriter {
    * Writes a run that is one chunk of records, without a promise: a filling of many streams has little else. Returns
    * `undefined`, with nothing done, for any other run, and while the output has to be waited for.
    */
-  writeNow(streamId: number, settled: SettledFrames, compression: Compression): SegmentRun | undefined {
+  writeNow(streamId: number, settled: SettledFrames, compression: ChunkForm): SegmentRun | undefined {
     const { frames, tracking, nextOffset, epoch } = settled;
     if (frames.length === 0 || settled.cutAt !== undefined) return undefined;
     if (tracking.length > 0 && !this.#relative) return undefined;
     const view = this.#view;
+    const bytesMax = compression === 'small' ? SMALL_CHUNK_BYTES : CHUNK_RAW_BYTES_TARGET;
     let bytes = 0;
-    for (let index = 0; index < frames.length && bytes <= CHUNK_RAW_BYTES_TARGET; index += 1) {
+    for (let index = 0; index < frames.length && bytes <= bytesMax; index += 1) {
       bytes += view.getUint32((frames[index] as number) + FRAME_FIELD.frameBytes, true);
     }
-    const oneChunk = bytes <= CHUNK_RAW_BYTES_TARGET && nextOffset - settled.firstOffset <= CHUNK_OFFSETS_MAX;
+    const oneChunk = bytes <= bytesMax && nextOffset - settled.firstOffset <= CHUNK_OFFSETS_MAX;
     if (!oneChunk || !this.#writer.takesNow(bytes)) return undefined;
     const firstOffset = this.#relative ? 0 : settled.firstOffset;
     this.#writer.beginRun(streamId, firstOffset, { relative: this.#relative });
@@ -60,7 +70,7 @@ export class RunWriter {
   async write(
     streamId: number,
     settled: SettledFrames,
-    compression: Compression,
+    compression: ChunkForm,
     snapshot: Uint8Array | undefined,
     isTrimmed = false,
   ): Promise<SegmentRun | undefined> {
@@ -86,21 +96,23 @@ export class RunWriter {
     return this.#writer.endRun();
   }
 
-  async #addFrames(settled: SettledFrames, compression: Compression): Promise<void> {
+  async #addFrames(settled: SettledFrames, compression: ChunkForm): Promise<void> {
     const { frames } = settled;
     let index = this.#fillChunk(settled, 0, compression);
     while (index < frames.length) {
       await this.#chunker.writeBefore(readFrameHeader(this.#view, frames[index] as number));
+      this.#pause?.();
       index = this.#fillChunk(settled, index, compression);
     }
   }
 
   /** Adds frames from `index` on to the open chunk. Returns the index of the first that needs another. */
-  #fillChunk(settled: SettledFrames, index: number, compression: Compression): number {
+  #fillChunk(settled: SettledFrames, index: number, compression: ChunkForm): number {
     const { frames, cutAt } = settled;
+    const pieceBytesMax = compression === 'small' ? 2 * SMALL_CHUNK_BYTES : Infinity;
     while (index < frames.length) {
       const at = frames[index] as number;
-      const piece = compression === 'none' ? undefined : this.#logged.at(settled, index);
+      const piece = compression === 'none' ? undefined : this.#logged.at(settled, index, pieceBytesMax);
       if (piece === undefined ? !this.#addFrame(at, cutAt?.get(at)) : this.#chunker.pending) break;
       if (piece !== undefined) this.#chunker.addCompressed(this.#view, piece.frames, piece.stored);
       index += piece?.frames.length ?? 1;
@@ -123,7 +135,7 @@ export class RunWriter {
   #addTracking(
     type: ChunkType,
     body: Uint8Array,
-    start: { readonly firstOffset: number; readonly epoch: number; readonly compression: Compression },
+    start: { readonly firstOffset: number; readonly epoch: number; readonly compression: ChunkForm },
   ): Promise<void> {
     return this.#writer.addChunk({
       type,

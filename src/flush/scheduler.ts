@@ -17,7 +17,7 @@ import { type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
 import { LaneWords } from '../ring/lane-words.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import type { SegmentRun } from '../record/run.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { InlineFlushes } from './inline-flushes.ts';
 import { codecsIn, logStartsOf } from './job-streams.ts';
@@ -66,8 +66,8 @@ export interface FlushOptions {
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
   readonly clock: Clock;
-  /** Streams that are flushed without LZ4. */
-  readonly compression: () => ReadonlyMap<number, Compression>;
+  /** Streams whose compression is not the default. */
+  readonly compression: () => ReadonlyMap<number, ChunkForm>;
   /** The coordinator assigns offsets: there is no WAL whose slots a commit would release. */
   readonly relative: boolean;
   /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */

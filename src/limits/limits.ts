@@ -58,6 +58,8 @@ export const WRITE_BYTES_MAX: number = 8 * MIB;
  * (docs/internals/decisions/reads.md).
  */
 export const CHUNK_RAW_BYTES_TARGET: number = 64 * KIB;
+/** In a stream with `compression: 'lz4'`, a frame or chunk takes no more records once it holds this much. */
+export const SMALL_CHUNK_BYTES: number = 16 * KIB;
 /** A compressed form that is larger than this share of its input is not worth decompressing at every read. */
 export const COMPRESSED_SHARE_MAX: number = 7 / 8;
 /** A smaller piece of a compressed block makes a poor chunk: the flush compresses it again, with its neighbours. */
@@ -110,6 +112,7 @@ assert(CHUNK_RAW_BYTES_TARGET < 2 ** 32 && CHUNK_RAW_BYTES_MAX < 2 ** 32, 'chunk
 /** A frame is closed when it holds this much, so that a point read decodes little and chunks fill evenly. */
 export const FRAME_BYTES_TARGET: number = 64 * KIB;
 assert(FRAME_BYTES_TARGET <= CHUNK_RAW_BYTES_TARGET, 'a chunk takes at least one usual frame');
+assert(4 * SMALL_CHUNK_BYTES >= FRAME_BYTES_TARGET, 'the size of a call allows for four frames in each target');
 
 /** Consumer references of a stream: one more is refused. */
 export const REFERENCES_MAX = 65_536;

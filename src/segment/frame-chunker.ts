@@ -4,10 +4,10 @@
  */
 import { assert } from '../base/assert.ts';
 import { decompressForNow } from '../codec/compression.ts';
-import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
+import { CHUNK_OFFSETS_MAX, CHUNK_RAW_BYTES_TARGET, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
 import { FRAME_FLAG } from '../record/frame-format.ts';
 import { type FrameHeader, frameTimestamps, readFrameHeader } from '../record/frame-reader.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import { CHUNK_FLAG, CHUNK_TYPE } from './chunk-format.ts';
 import { restored, type StoredChunk } from './chunk-reader.ts';
 import type { ChunkFacts, SegmentWriter } from './writer.ts';
@@ -24,7 +24,7 @@ const UNJOINED_BYTES_MAX: number = 2 * CHUNK_RAW_BYTES_TARGET;
 
 export class FrameChunker {
   readonly #writer: SegmentWriter;
-  #compression: Compression = 'lz4';
+  #compression: ChunkForm = 'lz4';
   #frameBase = 0;
   #firstOffset = 0;
   #nextOffset = 0;
@@ -43,7 +43,7 @@ export class FrameChunker {
    * Starts the next run. `firstOffset` may lie below its first frame: the offsets between hold no record. `frameBase`
    * is added to the offsets inside the frames: a run whose offsets the coordinator assigns counts from 0.
    */
-  begin(firstOffset: number, compression: Compression, frameBase = 0): void {
+  begin(firstOffset: number, compression: ChunkForm, frameBase = 0): void {
     this.#compression = compression;
     this.#frameBase = frameBase;
     this.#nextOffset = firstOffset;
@@ -56,6 +56,7 @@ export class FrameChunker {
     if (end - this.#firstOffset > CHUNK_OFFSETS_MAX) return false;
     const { gathered, isOpen } = this.#writer.memory;
     if (gathered === 0) return true;
+    if (this.#compression === 'small' && gathered >= SMALL_CHUNK_BYTES) return false;
     if (this.#compression !== 'zstd') return isOpen && gathered + frameBytes <= CHUNK_RAW_BYTES_TARGET;
     const joined = this.#userBytes + userBytes + (this.#records + recordCount) * JOINED_RECORD_BYTES;
     return joined <= CHUNK_RAW_BYTES_TARGET && gathered + frameBytes <= UNJOINED_BYTES_MAX;

@@ -13,7 +13,7 @@ import type { SegmentSink } from './sink.ts';
 export const OUTPUT_BUFFER_BYTES: number = MIB;
 
 /** Who writes to the same disk meanwhile waits for less. */
-export const GENTLE_WRITE_BYTES: number = 256 * KIB;
+export const GENTLE_WRITE_BYTES: number = 128 * KIB;
 
 /** Where the sink copies them again. */
 const COPIED_BUFFER_BYTES: number = 128 * 1024;

@@ -11,7 +11,7 @@ import { type ChunkMemory, giveBackChunkMemory, takeChunkMemory } from '../codec
 import { CODEC } from '../codec/compression.ts';
 import { packFrames } from '../codec/packed-frames.ts';
 import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import {
   CHUNK_ALIGNMENT,
   CHUNK_CHECKED_FROM,
@@ -48,7 +48,7 @@ import type { SegmentSink } from './sink.ts';
 export interface ChunkFacts {
   readonly type: ChunkType;
   /** What is wanted; a body that compression makes hardly smaller is stored as it is. */
-  readonly compression: Compression;
+  readonly compression: ChunkForm;
   /** Where the run goes on; in a relative run counted from the run's start. */
   readonly firstOffset: number;
   readonly offsetSpan: number;

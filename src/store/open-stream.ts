@@ -22,6 +22,7 @@ export class OpenStream implements StreamState {
   userBytes = 0;
   trackingBytes = 0;
   joinsText = false;
+  hasSmallFrames = false;
   committedEnd = 0;
   maxAge: number | undefined;
   tracker: StreamState['tracker'];

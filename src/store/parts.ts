@@ -12,7 +12,7 @@ import type { CallTimer } from '../coordinator/timed-coordinator.ts';
 import type { CacheCounters } from '../object/caching-object-store.ts';
 import type { ObjectStore } from '../object/object-store.ts';
 import type { RequestCounts } from '../object/request-tally.ts';
-import type { Compression } from '../record/stream-config.ts';
+import type { ChunkForm } from '../record/chunk-form.ts';
 import type { RecoveryReport } from '../wal/recovery.ts';
 import type { Followers } from '../read/followers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
@@ -57,7 +57,7 @@ export interface CommonParts {
   /** Streams with frames in the WAL at open; emptied once those are flushed. */
   readonly recovered: Map<number, RecoveredStream>;
   /** Streams whose codec is not the default: the flush reads it. */
-  readonly compression: Map<number, Compression>;
+  readonly compression: Map<number, ChunkForm>;
 }
 
 /** What every store that writes has. */

@@ -1,4 +1,5 @@
 /** What the streams of a store see of it. */
+import { unpackedForm } from '../record/chunk-form.ts';
 import { LoopShare } from '../base/loop-share.ts';
 import { freeBytes } from '../base/node-file-system.ts';
 import { Outages } from '../read/outages.ts';
@@ -79,9 +80,8 @@ export function streamContext(
     configured: ({ streamId, config }) => {
       parts.wal?.erasure.noteDeadline(config.deletionDeadline);
       parts.wal?.producers.configured(streamId, config.retention.maxAge);
-      // Flushes write LZ4 for `zstd`, too.
-      if (config.compression !== 'none') compression.delete(streamId);
-      else compression.set(streamId, config.compression);
+      if (config.compression === 'zstd') compression.delete(streamId);
+      else compression.set(streamId, unpackedForm(config.compression));
     },
   };
 }

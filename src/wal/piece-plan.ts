@@ -1,5 +1,5 @@
 /** Cuts the frames of a block into the pieces that are compressed. Pure. */
-import { CHUNK_RAW_BYTES_TARGET, REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
+import { CHUNK_RAW_BYTES_TARGET, REUSED_PIECE_BYTES_MIN, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 
 /** Frames, by where they lie, and their bytes. */
@@ -24,9 +24,13 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
     const isPure = bytes >= REUSED_PIECE_BYTES_MIN;
     const pieces = isPure ? pure : mixed;
     let piece = isPure ? undefined : mixed.at(-1);
+    let largeEnd = -1;
     for (const at of positions) {
       const frameBytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
-      if (piece === undefined || piece.bytes + frameBytes > CHUNK_RAW_BYTES_TARGET) {
+      // The lane has divided such neighbours so that each can be a small chunk.
+      const isDivided = at === largeEnd && frameBytes >= SMALL_CHUNK_BYTES;
+      if (frameBytes >= SMALL_CHUNK_BYTES) largeEnd = at + frameBytes;
+      if (piece === undefined || isDivided || piece.bytes + frameBytes > CHUNK_RAW_BYTES_TARGET) {
         piece = { positions: [], bytes: 0, isPure };
         pieces.push(piece);
       }

@@ -164,3 +164,32 @@ test('key fields stay whole when they outgrow a page', async (t) => {
   await stream.publisher('p').appendMany(records.map((record, publishingId) => ({ ...record, publishingId })));
   await assertHolds(stream, records);
 });
+
+test('bytes with a key of text are stored as given, whatever their sizes, alignment and neighbours', async (t) => {
+  const stream = await (await openStore(t)).stream('s');
+  const memory = Buffer.alloc(2_000).map((_, index) => (index % 64 < 32 ? 0xff : index));
+  const keys = ['', 'k', 'device-1', 'é', 'abc\u0100', 'x'.repeat(300)];
+  const records = Array.from({ length: 3_000 }, (_, index): Given => ({
+    value:
+      index % 50 === 0 ? 'text' : index % 51 === 0 ? null : memory.subarray(index % 9, (index % 9) + (index % 301)),
+    key: keys[index % keys.length]!,
+  }));
+  await appendEach(stream, records);
+  await assertHolds(stream, records);
+});
+
+test('bad bytes or a bad key of text are refused alone, also where they would extend a frame', async (t) => {
+  const stream = await (await openStore(t, { maxRecordBytes: 1_024 })).stream('s');
+  const good = { value: Buffer.from('v'), key: 'k' };
+  const detached = new Uint8Array(100);
+  detached.buffer.transfer();
+  await Promise.all([
+    appendEach(stream, [good, good]),
+    assert.rejects(stream.append(Buffer.alloc(1_024), { key: 'k' }), coded('ERR_MILLRACE_RECORD_TOO_LARGE')),
+    assert.rejects(stream.append(good.value, { key: '\ud800' }), coded('ERR_MILLRACE_INVALID_ARGUMENT')),
+    assert.rejects(stream.append(detached, { key: 'k' }), coded('ERR_MILLRACE_INVALID_ARGUMENT')),
+    assert.rejects(stream.append(7 as never, { key: 'k' }), coded('ERR_MILLRACE_INVALID_ARGUMENT')),
+    appendEach(stream, [good]),
+  ]);
+  await assertHolds(stream, [good, good, good]);
+});

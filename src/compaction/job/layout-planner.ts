@@ -4,6 +4,7 @@ import { atOnce, type Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
 import { type Job, type JobStream, PACKED_MARK, plainGeneration } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
+import { unpackedForm } from '../../record/chunk-form.ts';
 import { isHiddenName } from '../../record/feed-definition.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
@@ -160,8 +161,10 @@ function classify(
   }
   // Keeping packed data packed costs next to nothing.
   const packs = needsOf(job).packs === true || parents.every(isPacked);
-  const compression = config.compression === 'zstd' && !packs ? 'lz4' : config.compression;
-  return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
+  const isHidden = isHiddenName(name);
+  const isAsSet = isHidden || (packs && config.compression === 'zstd');
+  const compression = isAsSet ? config.compression : unpackedForm(config.compression);
+  return { streamId, compression, isHidden, firstOffset, parents };
 }
 
 function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mutable<PlacedParent>[] {

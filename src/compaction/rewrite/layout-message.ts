@@ -6,7 +6,7 @@ import { assert, required } from '../../base/assert.ts';
 import type { JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { RunReference } from '../../coordinator/coordinator.ts';
 import { type Mutable, numberAt, RUN_COLUMNS, unpackRun } from '../../record/run-columns.ts';
-import { type Compression, COMPRESSIONS } from '../../record/stream-config.ts';
+import { type ChunkForm, CHUNK_FORMS } from '../../record/chunk-form.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun, PackedLayout, PackedOutput } from './layout.ts';
 import type { WrittenOutput } from './rewrite-job.ts';
 import { withTombstones } from '../common/generation.ts';
@@ -51,7 +51,7 @@ function packLayoutRun(numbers: Float64Array, at: number, run: LayoutRun, firstP
   numbers[at + 1] = run.firstOffset;
   numbers[at + 2] = run.nextOffset;
   numbers[at + 3] = run.visibleFrom;
-  numbers[at + 4] = COMPRESSIONS.indexOf(run.compression);
+  numbers[at + 4] = CHUNK_FORMS.indexOf(run.compression);
   numbers[at + 5] = run.snapshot ? 1 : 0;
   numbers[at + 6] = KEYS.indexOf(run.keys);
   numbers[at + 7] = firstParent;
@@ -84,7 +84,7 @@ class PackedRun implements LayoutRun {
   readonly firstOffset: number;
   readonly nextOffset: number;
   readonly visibleFrom: number;
-  readonly compression: Compression;
+  readonly compression: ChunkForm;
   readonly snapshot: boolean;
   readonly keys: LayoutRun['keys'];
   readonly #packed: PackedLayout;
@@ -97,7 +97,7 @@ class PackedRun implements LayoutRun {
     this.firstOffset = numberAt(runs, at + 1);
     this.nextOffset = numberAt(runs, at + 2);
     this.visibleFrom = numberAt(runs, at + 3);
-    this.compression = required(COMPRESSIONS[numberAt(runs, at + 4)], 'a compression that was packed');
+    this.compression = required(CHUNK_FORMS[numberAt(runs, at + 4)], 'a compression that was packed');
     this.snapshot = numberAt(runs, at + 5) === 1;
     this.keys = required(KEYS[numberAt(runs, at + 6)], 'a treatment of keys that was packed');
     this.#packed = packed;

@@ -3,7 +3,7 @@
  * `layout-planner.ts`, followed to the letter by the executor, which gets it by `layout-message.ts`.
  */
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
-import type { Compression } from '../../record/stream-config.ts';
+import type { ChunkForm } from '../../record/chunk-form.ts';
 
 /** An input run as the executor reads it: what the coordinator says of it, or a part of that. */
 export interface LayoutParent extends RunReference {
@@ -25,7 +25,7 @@ export interface LayoutRun {
   /** Records below are gone, also where the run has to cover them. */
   readonly visibleFrom: number;
   /** `zstd` only if the run is to be packed now. */
-  readonly compression: Compression;
+  readonly compression: ChunkForm;
   /** The tracking of its parents is all that the stream has up to here: it becomes a snapshot. */
   readonly snapshot: boolean;
   /**
@@ -92,7 +92,7 @@ export interface PlacedParent {
 /** One stream's input runs. */
 export interface StreamParents {
   readonly streamId: number;
-  readonly compression: Compression;
+  readonly compression: ChunkForm;
   /** The store's own, whose compression never changes. Default false. */
   readonly isHidden?: boolean;
   /** Log start. */

@@ -6,7 +6,7 @@
 import { viewOf } from '../../base/bytes.ts';
 import { CODEC } from '../../codec/compression.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
-import { CHUNK_RAW_BYTES_TARGET, PACKED_RAW_BYTES_MAX } from '../../limits/limits.ts';
+import { CHUNK_RAW_BYTES_TARGET, PACKED_RAW_BYTES_MAX, SMALL_CHUNK_BYTES } from '../../limits/limits.ts';
 import { FrameFilter } from '../../record/frame-filter.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
@@ -24,8 +24,6 @@ import type { ParentReader } from './parent-reader.ts';
 import type { RewriteCounters, RewriteJob } from './rewrite-job.ts';
 import { runName } from '../common/tracking-runs.ts';
 
-/** Smaller chunks are joined with their neighbours. */
-const PASSED_CHUNK_BYTES_MIN: number = CHUNK_RAW_BYTES_TARGET / 2;
 /** A frame at a time is added; chunks of one record may be larger than the memory for bodies. */
 const BODY_BYTES = CHUNK_RAW_BYTES_TARGET;
 
@@ -63,6 +61,8 @@ interface ChunkShare {
   readonly ordinal: number;
   /** Whether the output is to be packed, and the chunk's object is not. */
   readonly awaitsPacking: boolean;
+  /** Smaller chunks are joined with their neighbours. */
+  readonly passedBytesMin: number;
   /** Whether its run is joined with no other. */
   readonly isAlone: boolean;
 }
@@ -143,8 +143,9 @@ export class RunRewriter {
     let ordinal = selection?.ordinalOf(parent) ?? 0;
     const awaitsPacking = run.compression === 'zstd' && this.#packedKeys?.has(parent.objectKey) !== true;
     const isAlone = from === run.visibleFrom && to === run.nextOffset;
+    const passedBytesMin = (run.compression === 'small' ? SMALL_CHUNK_BYTES : CHUNK_RAW_BYTES_TARGET) / 2;
     const copy = (chunk: StoredChunk): Promise<void> | undefined => {
-      const share = { from, to, base: parent.firstOffset, ordinal, awaitsPacking, isAlone };
+      const share = { from, to, base: parent.firstOffset, ordinal, awaitsPacking, passedBytesMin, isAlone };
       ordinal += chunk.header.recordCount;
       return this.#copyChunk(output, chunk, share, selection);
     };
@@ -154,7 +155,7 @@ export class RunRewriter {
   #copyChunk(
     output: OpenOutput,
     chunk: StoredChunk,
-    { from, to, base, ordinal, awaitsPacking, isAlone }: ChunkShare,
+    { from, to, base, ordinal, awaitsPacking, passedBytesMin, isAlone }: ChunkShare,
     selection: Selection | undefined,
   ): Promise<void> | undefined {
     const { type, codec, firstOffset, offsetSpan, frameBase, recordCount, rawBytes, trailerBytes } = chunk.header;
@@ -168,7 +169,7 @@ export class RunRewriter {
     const isUnchanged =
       selection === undefined || (selection.kept.areKept(ordinal, recordCount) && !selection.datedChunks.has(ordinal));
     const whole = firstOffset >= from && end <= to && isUnchanged;
-    const isLarge = rawBytes >= PASSED_CHUNK_BYTES_MIN;
+    const isLarge = rawBytes >= passedBytesMin;
     const isFinal =
       codec === CODEC.packed ? isLarge || isAlone : isLarge && (!awaitsPacking || rawBytes > PACKED_RAW_BYTES_MAX);
     if (whole && isFinal && trailerBytes === 0) return this.#passOn(output, chunk, base);

@@ -105,6 +105,7 @@ export interface GrantedStream {
   readonly nextOffset: number;
   readonly epoch: number;
   readonly maxAge?: number | undefined;
+  readonly hasSmallFrames?: boolean;
 }
 
 /** What the store's thread knows of a publisher. */

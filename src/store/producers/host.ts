@@ -251,8 +251,8 @@ export class ProducerHost {
           throw new MillraceError('ERR_MILLRACE_CLOSED', 'the producer was closed');
         }
         this.#held.set(state.streamId, state);
-        const { streamId, nextOffset, epoch, maxAge } = state;
-        return { streamId, name: request.name, nextOffset, epoch, maxAge };
+        const { streamId, nextOffset, epoch, maxAge, hasSmallFrames = false } = state;
+        return { streamId, name: request.name, nextOffset, epoch, maxAge, hasSmallFrames };
       }
       case 'publisher':
         // What this producer has published before is known when all that is durable was seen.

@@ -15,6 +15,7 @@ import type { RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite
 import { asAccessDenied } from '../../errors/access-denied.ts';
 import { packError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
+import { shareCore } from '../../base/thread-priority.ts';
 import { type FlushJob, runFlushJob } from '../../flush/flush-job.ts';
 import type { JobAnswer } from '../../flush/job-runner.ts';
 import { packSegment, type PackedSegment } from '../../flush/segment-message.ts';
@@ -73,7 +74,7 @@ async function runJob(job: PoolJob): Promise<PoolResult> {
     return runCopyJob(job, await storeOf(job.from), await storeOf(job.to));
   }
   const objects = await storeOf(job.objects, job.owner);
-  if (job.type === 'flush') return packSegment(await runFlushJob(job, objects));
+  if (job.type === 'flush') return packSegment(await runFlushJob(job, objects, job.gentle ? shareCore : undefined));
   if (job.type === 'call') return (await import('./directory-job.ts')).runDirectoryJob(job, objects);
   const { runRewriteJob } = await import('../../compaction/rewrite/rewrite.ts');
   return runRewriteJob(job, objects, environment);
