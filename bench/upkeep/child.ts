@@ -39,7 +39,7 @@ const OLD_AGE = 3_660_000;
 /** What lies between the ends of two rounds of compaction at most, unless they follow each other without a pause. */
 const ROUND_SECONDS_MAX = 40;
 /** An object is packed if a record takes less than this share of what it took when it was flushed. */
-const PACKED_SHARE = 0.85;
+const PACKED_SHARE = 0.78;
 
 const job = jobOf<Job>();
 const { dir, quick } = job;

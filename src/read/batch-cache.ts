@@ -1,7 +1,7 @@
 /**
- * Decoded chunks in memory, bounded by bytes, for point reads. A chunk is kept from the second time on that it is asked
- * for: reads here and there in a large store would push out what others come back to, and pay for memory that nobody
- * looks at again.
+ * Decoded chunks in memory, bounded by bytes, for point reads. A chunk is kept no sooner than the second time that it
+ * is asked for: reads here and there in a large store would push out what others come back to, and pay for memory that
+ * nobody looks at again.
  */
 import type { LRUCache } from 'lru-cache';
 import { assert } from '../base/assert.ts';

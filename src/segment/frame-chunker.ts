@@ -1,6 +1,6 @@
 /**
- * Gathers the frames of one run into chunks of about `CHUNK_RAW_BYTES_TARGET`, in the memory where the segment's writer
- * compresses them. Flush and compaction feed it.
+ * Gathers the frames of one run into chunks of the size that its `ChunkForm` asks for, in the memory where the
+ * segment's writer compresses them. Flush and compaction feed it.
  */
 import { assert } from '../base/assert.ts';
 import { decompressForNow } from '../codec/compression.ts';

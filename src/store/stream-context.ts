@@ -77,11 +77,12 @@ export function streamContext(
     },
     whileUntrimmed: (work) => guards.trimming().exclusively(work),
     offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
-    configured: ({ streamId, config }) => {
+    configured: ({ streamId, name, config }) => {
       parts.wal?.erasure.noteDeadline(config.deletionDeadline);
       parts.wal?.producers.configured(streamId, config.retention.maxAge);
-      if (config.compression === 'zstd') compression.delete(streamId);
-      else compression.set(streamId, unpackedForm(config.compression));
+      const form = unpackedForm({ name, config });
+      if (form === 'lz4') compression.delete(streamId);
+      else compression.set(streamId, form);
     },
   };
 }

@@ -27,7 +27,7 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
     let largeEnd = -1;
     for (const at of positions) {
       const frameBytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
-      // The lane has divided such neighbours so that each can be a small chunk.
+      // A stream with small chunks has such neighbours. Other streams seldom do, and lose a little compression by it.
       const isDivided = at === largeEnd && frameBytes >= SMALL_CHUNK_BYTES;
       if (frameBytes >= SMALL_CHUNK_BYTES) largeEnd = at + frameBytes;
       if (piece === undefined || isDivided || piece.bytes + frameBytes > CHUNK_RAW_BYTES_TARGET) {

@@ -70,12 +70,31 @@ test('merges keep chunks small, and packing makes them large', async (t) => {
   assert.deepEqual(await texts(stream.read()), VALUES);
 });
 
-test('small frames neither divide an atomic call nor shrink the limit of a batch', async (t) => {
-  const store = await new StoreFolder(t).open({ wal: { slots: 2, slotBytes: MIB } });
+test('the largest batch of a stream with full frames fits one with small frames too', async (t) => {
+  const largest = async (compression: 'lz4' | 'zstd'): Promise<number> => {
+    const store = await new StoreFolder(t).open({ wal: { slots: 2, slotBytes: MIB } });
+    const stream = await store.stream('s', { compression });
+    for (let count = 4_100; ; count -= 1) {
+      const lines = `{"k":"a","v":"${'v'.repeat(227)}"}\n`.repeat(count);
+      const stored = stream.appendLines(lines, { keyField: 'k', expectedOffset: 0 });
+      if ((await stored.catch(({ code }) => assert.equal(code, 'ERR_MILLRACE_BATCH_TOO_LARGE'))) === 0) return count;
+    }
+  };
+  const count = await largest('zstd');
+  assert.ok(count < 4_100);
+  assert.equal(await largest('lz4'), count);
+});
+
+test('small frames do not divide an atomic call between two slots', async (t) => {
+  const store = await new StoreFolder(t).open({ wal: { slots: 2, slotBytes: MIB }, compaction: false });
   const stream = await store.stream('s', { compression: 'lz4' });
-  const records = new Array(4_050).fill({ value: Buffer.alloc(244) });
-  assert.deepEqual(await store.batch().append(stream, records).commit(), [0]);
-  assert.equal(await stream.appendMany(records), 4_050);
+  const records = new Array(4_060).fill(Buffer.alloc(244));
+  await stream.append('first');
+  await stream.appendMany(records);
   await store.flush();
-  assert.equal((await store.objects()).length, 2);
+  const described = await Promise.all((await store.objects()).map(({ key }) => store.describeObject(key)));
+  assert.deepEqual(
+    described.map(({ runs }) => runs[0]!.records),
+    [1, 4_060],
+  );
 });

@@ -161,10 +161,8 @@ function classify(
   }
   // Keeping packed data packed costs next to nothing.
   const packs = needsOf(job).packs === true || parents.every(isPacked);
-  const isHidden = isHiddenName(name);
-  const isAsSet = isHidden || (packs && config.compression === 'zstd');
-  const compression = isAsSet ? config.compression : unpackedForm(config.compression);
-  return { streamId, compression, isHidden, firstOffset, parents };
+  const compression = packs && config.compression === 'zstd' ? 'zstd' : unpackedForm({ name, config });
+  return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
 }
 
 function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mutable<PlacedParent>[] {
