@@ -33,7 +33,6 @@ export { checkedRecord } from './record/record-snapshot.ts';
 export { NO_HEADERS } from './record/header-format.ts';
 export { offsetConflict } from './append/expected-offset.ts';
 export { configOf } from './stream/stream-options.ts';
-export { lossOf } from './stream/opening-rule.ts';
 export { metadataText } from './record/stream-metadata.ts';
 export { KEY_TIMES } from './record/key-compaction.ts';
 export { replicaSettings } from './store/config/replica-options.ts';

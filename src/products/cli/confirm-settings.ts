@@ -1,9 +1,9 @@
-/** A command removes records with a new limit only if it has `--yes`. */
+/** `millrace configure` removes records with a new limit only if it has `--yes`. */
 import { hash } from 'node:crypto';
 import { count, counted, duration, size } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import type { Cleanup, ReadFrom, StreamConfig, StreamInfo, StreamRecord } from '../../index.ts';
-import { lossOf, type FilterOptions } from '../../internal.ts';
+import type { Cleanup, ReadFrom, StreamInfo, StreamRecord } from '../../index.ts';
+import type { FilterOptions } from '../../internal.ts';
 import { COMPACTION_OPTIONS } from '../../limits/compaction-options.ts';
 import { MIB } from '../../limits/limits.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
@@ -36,49 +36,28 @@ interface Loss {
   readonly precision: '' | 'about ' | 'up to ';
 }
 
-/** By the option of a stream. */
-const FLAGS: Readonly<Record<string, string>> = {
-  cleanup: '--cleanup',
-  deletionDeadline: '--deletion-deadline',
-  'retention.maxAge': '--max-age',
-  'retention.maxBytes': '--max-bytes',
-  'retention.deleteWhenEmpty': '--delete-when-empty',
-  'keyCompaction.minLag': '--min-compaction-lag',
-  'keyCompaction.maxLag': '--max-compaction-lag',
-  'keyCompaction.tombstoneRetention': '--tombstone-retention',
-};
-
 /** How much is read to find out what a setting removes. */
 const SEARCH_RECORDS_MAX = 100_000;
 const SEARCH_BYTES_MAX: number = 64 * MIB;
 
 /**
  * Call before the settings are applied. Reads nothing with `--yes`, or if no limit is lower than before.
- * `storeTombstones` is the store's `tombstoneRetention`. `opening` is what `ingest` would make of the stream: as in
- * `store.stream()`, it must not keep less, even if no record would go at once.
+ * `storeTombstones` is the store's `tombstoneRetention`.
  */
 export async function confirmSettings(
   settings: Limits,
   info: StreamInfo,
   read: ReadRecords,
   storeTombstones: number = COMPACTION_OPTIONS.tombstoneRetention.default,
-  opening?: StreamConfig,
 ): Promise<void> {
   if (settings.yes === true) return;
-  const [option] = (opening && lossOf(info.config, opening, storeTombstones)) ?? [];
   const losses = info.records === 0 ? [] : await lossesOf(settings, info, read, storeTombstones);
-  if (option === undefined && losses.length === 0) return;
+  if (losses.length === 0) return;
   const removals = losses.map((loss) => `${loss.setting} would remove ${loss.precision}${count(loss.records)}`);
   // Retention by size removes whole runs, and never the newest.
   const when = losses.some(({ precision }) => precision === 'about ') ? ', now or as more are appended' : '';
-  const problem =
-    option !== undefined && losses.length === 0
-      ? `${FLAGS[option]} would make ${info.name} keep less than it does now`
-      : `${removals.join(' and ')} of the ${counted(info.records, 'record')} in ${info.name}${when}`;
-  const advice =
-    opening === undefined
-      ? 'add --yes to remove them for good'
-      : 'drop the flag, or make the change with "millrace configure", or add --yes';
+  const problem = `${removals.join(' and ')} of the ${counted(info.records, 'record')} in ${info.name}${when}`;
+  const advice = 'add --yes to remove them for good';
   throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `${problem}: nothing was changed; ${advice}`, {
     details: { stream: info.name, records: Math.max(0, ...losses.map(({ records }) => records)) },
   });

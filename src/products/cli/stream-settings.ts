@@ -1,5 +1,4 @@
 /** The settings of a stream as options of a command, and as lines for people. */
-import { isDeepStrictEqual } from 'node:util';
 import { InvalidArgumentError } from 'commander';
 import { type Cell, duration, size } from '../command/text.ts';
 import { asUsage, usageError } from '../command/usage.ts';
@@ -57,8 +56,7 @@ export function withStreamSettings(command: Subcommand): Subcommand {
       'deadline for erasing the bytes of removed records, such as 24h, or none',
       parseAge,
     )
-    .option('--metadata <json>', 'a JSON object of at most 16 KiB that replaces the metadata, or none', parseMetadata)
-    .option('-y, --yes', 'apply the settings even if they remove records, now or later');
+    .option('--metadata <json>', 'a JSON object of at most 16 KiB that replaces the metadata, or none', parseMetadata);
 }
 
 /** What the settings change in a stream: a limit or time that is not named stays. */
@@ -77,26 +75,15 @@ function given(fields: Readonly<Record<string, unknown>>): object | undefined {
   return Object.fromEntries(entries.map(([name, value]) => [name, value === 'none' ? null : value]));
 }
 
-/**
- * Throws for settings that contradict each other or those of `known`, or that would remove its records. Returns whether
- * they change it.
- */
-export async function checkSettings(
-  settings: StreamSettings,
-  known: StreamAccess | undefined,
-  command: 'configure' | 'ingest',
-): Promise<boolean> {
+/** Throws for settings that contradict each other or those of `known`, or that would remove its records. */
+export async function checkSettings(settings: StreamSettings, known?: StreamAccess): Promise<void> {
   if (settings.deleteWhenEmpty === true && typeof (settings.maxAge ?? known?.config.retention.maxAge) !== 'number') {
     throw usageError('--delete-when-empty needs a stream with a --max-age');
   }
   await asUsage(() => configOf(streamOptionsOf(settings), known?.config));
-  if (known === undefined) return true;
-  const info = await known.info();
-  const wanted = configOf(streamOptionsOf(settings), info.config);
+  if (known === undefined) return;
   const tombstones = toMilliseconds('tombstoneRetention', known.compaction?.tombstoneRetention);
-  const opening = command === 'ingest' ? wanted : undefined;
-  await confirmSettings(settings, info, (range) => known.read(range), tombstones, opening);
-  return !isDeepStrictEqual(wanted, info.config);
+  await confirmSettings(settings, await known.info(), (range) => known.read(range), tombstones);
 }
 
 /** Changes the stream by the settings that are given. Call `checkSettings` first. */

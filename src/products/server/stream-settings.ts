@@ -18,7 +18,7 @@ const GROUPS: Readonly<Record<string, Readers>> = {
 
 /** Only the units are checked here: the stream checks the rest. */
 export function settingsOf(body: Readonly<Record<string, unknown>>): StreamOptions {
-  if ('ifNew' in body) throw invalid('stream has no option ifNew here: send PUT with If-None-Match: *');
+  if ('ifNew' in body) throw invalid('stream has no option ifNew here: the limits of a PUT apply only to a new stream');
   const options = withNumbers(body, LIMITS, '');
   for (const [name, readers] of Object.entries(GROUPS)) {
     const group = body[name];

@@ -1,7 +1,7 @@
 /** Streams over HTTP: list, tell, make, configure, delete, trim. */
-import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import type { Stream, StreamDescription } from '../../index.ts';
+import type { Stream, StreamDescription, StreamOptions } from '../../index.ts';
 import { namingWayOut, streamPages } from '../../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { invalid } from '../../errors/argument-checks.ts';
@@ -78,12 +78,13 @@ export async function getStream(exchange: Exchange): Promise<void> {
   });
 }
 
-/** As `store.stream`: makes a stream, or changes one there is in ways that remove no record. */
+/** As `store.stream`, with every setting that can remove records under `ifNew`. */
 export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
   const body = await objectOf(exchange);
-  const options = settingsOf(body);
+  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(body);
+  const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
   if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
     throw new MillraceError(
       'ERR_MILLRACE_READ_ONLY',
@@ -93,18 +94,8 @@ export async function putStream(exchange: Exchange): Promise<void> {
   const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
   await conditionally(exchange, exists, async () => {
     const status = (await exists()) ? 200 : 201;
-    answerConfig(exchange, await store.stream(name, options).catch(refuseRemoval), status);
+    answerConfig(exchange, await store.stream(name, { ...others, ifNew }), status);
   });
-}
-
-/** Words the refusal of `store.stream` for a client. */
-function refuseRemoval(error: unknown): never {
-  if (!isMillraceError(error, 'ERR_MILLRACE_INVALID_ARGUMENT') || error.details['option'] === undefined) throw error;
-  const { code, details } = error;
-  const message =
-    `PUT never removes records, but option ${String(details['option'])} could remove some of this existing stream: ` +
-    'send PATCH to change it, or PUT with If-None-Match: * for a default';
-  throw new MillraceError(code, message, { details, cause: error });
 }
 
 export async function patchStream(exchange: Exchange): Promise<void> {

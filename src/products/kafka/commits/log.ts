@@ -110,9 +110,13 @@ export class CommitLog {
   async #rewrite(): Promise<void> {
     const { store, settings } = this.#context;
     this.#checkpoint = undefined;
-    const options = { cleanup: 'delete', retention: null } as const;
-    const checkpoints = await store.stream(CHECKPOINT_STREAM, options);
-    const stream = (this.#stream = await store.stream(LOG_STREAM, options));
+    const checkpoints = await store.stream(CHECKPOINT_STREAM);
+    const stream = (this.#stream = await store.stream(LOG_STREAM));
+    for (const each of [checkpoints, stream]) {
+      const { cleanup, retention } = each.config;
+      if (cleanup !== 'delete' || Object.keys(retention).length > 0)
+        await each.configure({ cleanup: 'delete', retention: null });
+    }
     const { durableOffset: from, epoch } = await rangeOf(stream);
     this.#bytes = 0;
     await this.write(this.table.snapshot());
