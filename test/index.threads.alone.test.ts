@@ -65,7 +65,9 @@ test('the tour of the first page works as written', async (t) => {
     directory.remove();
   });
   await using store = await millrace.open({ dir: join(directory.path, 'data'), wal: SMALL_WAL });
-  const orders = await store.stream('orders', { compression: 'lz4', retention: { maxBytes: 1e9, maxAge: 1e9 } });
+  const orders = await store.stream('orders', {
+    ifNew: { compression: 'lz4', retention: { maxBytes: 1e9, maxAge: 1e9 } },
+  });
   const offset = await orders.append('hello', { key: 'k', timestamp: 1_700_000_000_000 });
   const first = await orders.appendMany(['a', { value: 'b', key: 'kb' }, null]);
   assert.deepEqual([offset, first], [0, 1]);

@@ -83,7 +83,9 @@ async function ingest({ dir, seconds }: JobOf<'ingest'>): Promise<Samples['inges
   const compaction = { minFirstGenerationAge: 1_000, maxFirstGenerationAge: 2_000, interval: 1_000 };
   await using store = await open({ dir, compaction });
   const options = { retention: { maxBytes: KEPT_BYTES / STREAMS } };
-  const streams = await Promise.all(Array.from({ length: STREAMS }, (_, at) => store.stream(`stream-${at}`, options)));
+  const streams = await Promise.all(
+    Array.from({ length: STREAMS }, (_, at) => store.stream(`stream-${at}`, { ifNew: options })),
+  );
   const latencies: number[] = [];
   const begun = performance.now();
   let appended = 0;

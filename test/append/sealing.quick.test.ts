@@ -94,7 +94,7 @@ for (const [reason, count, config] of [
 ] as const) {
   test(`in an outage at light load, ${reason} seals one slot, and the next when the outage ends`, async (t) => {
     const { host, store, reasons, resume } = await stalled(t);
-    const streams = await Promise.all(numbered(count).map((name) => store.stream(name, config)));
+    const streams = await Promise.all(numbered(count).map((name) => store.stream(name, { ifNew: config })));
     for (let round = 0; round < 8; round += 1) {
       await Promise.all(streams.map((stream) => stream.append('x')));
       await host.pass(15_000, 3);
@@ -108,7 +108,7 @@ for (const [reason, count, config] of [
 for (const call of ['backup', 'compact'] as const) {
   test(`in an outage, ${call} waits for the pending flush, and uses up no slot`, async (t) => {
     const { host, store, reasons, resume } = await stalled(t);
-    const stream = await store.stream('a', { deletionDeadline: 86_400_000 });
+    const stream = await store.stream('a', { ifNew: { deletionDeadline: 86_400_000 } });
     const [calls, ending] = [[] as Promise<unknown>[], new AbortController()];
     for (let round = 0; round < 6; round += 1) {
       await stream.append('x');

@@ -36,7 +36,9 @@ suite('backup', () => {
   test('a restored store holds what was acknowledged, and goes on from there', async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
-    const orders = await store.stream('orders', { compression: 'none', retention: { maxBytes: 10_000_000 } });
+    const orders = await store.stream('orders', {
+      ifNew: { compression: 'none', retention: { maxBytes: 10_000_000 } },
+    });
     await orders.appendMany(numbered(1_000));
     await orders.storeOffset('billing', 41);
     await orders.publisher('till').append(7, 'published');

@@ -105,7 +105,7 @@ suite('a setting that would remove records', () => {
       const { store, server } = where === 'a server' ? await served(t) : { store: undefined, server: undefined };
       const folder = new StoreFolder(t);
       const writer = store ?? (await folder.open());
-      await (await writer.stream('s', { retention: { maxBytes: 1e9 } })).appendMany(aged(9, 8, 1));
+      await (await writer.stream('s', { ifNew: { retention: { maxBytes: 1e9 } } })).appendMany(aged(9, 8, 1));
       if (store === undefined) await writer.close();
       const place = server?.url ?? folder.dir;
       for (const [command = '', ...flags] of [['configure'], ['ingest'], ['ingest', '--expected-offset', '3']]) {
@@ -139,7 +139,7 @@ suite('a setting that would remove records', () => {
 
   test('is not set again by an ingest that waited for its first record', async (t) => {
     const { store, server } = await served(t);
-    const stream = await store.stream('s', { retention: { maxAge: '7d' } });
+    const stream = await store.stream('s', { ifNew: { retention: { maxAge: '7d' } } });
     const flags = ['--max-age', '7d', '--key-field', 'id', '--rejects', `${new StoreFolder(t).parent}/rejects`];
     const child = spawn(process.execPath, [MAIN, 'ingest', server.url, 's', ...flags]);
     const result = finished(child);

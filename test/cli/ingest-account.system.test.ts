@@ -100,7 +100,7 @@ test('CSV that is read as JSON names the flag that is missing', async (t) => {
 test('a live input goes on in a new stream when its own was deleted as empty', async (t) => {
   const { store, server } = await served(t);
   const retention = { maxAge: 3_600_000, deleteWhenEmpty: true };
-  const first = await store.stream('s', { retention, compression: 'none', metadata: { a: 1 } });
+  const first = await store.stream('s', { ifNew: { retention, compression: 'none', metadata: { a: 1 } } });
   const child = startCli('ingest', server.url, 's', '--json');
   atEnd(t, () => void child.kill());
   child.stdin.write('early\n');

@@ -69,7 +69,7 @@ for (const kind of ['stream', 'feed'] as const) {
     const store = await openStore(t);
     const source = await sourceOf(store, kind);
     await (await store.stream('s')).append('x');
-    await store.stream(`dead.${source.name}.configured`, { retention: { maxAge: HOUR } });
+    await store.stream(`dead.${source.name}.configured`, { ifNew: { retention: { maxAge: HOUR } } });
     for (const name of ['unused', 'configured', 'opened', 'found']) await consume(source, name, String, ONCE);
     await store.stream(`dead.${source.name}.opened`);
     await store.findStream(`dead.${source.name}.found`);
@@ -164,7 +164,10 @@ test('a handler cannot move the offset, even after its timeout and the stop', as
 
 test('dead letters that a feed of the same name has begun get the deadline of the stream', async (t) => {
   const store = await openStore(t);
-  for (const source of [await store.feed('s', { prefix: 'x' }), await store.stream('s', { deletionDeadline: HOUR })])
+  for (const source of [
+    await store.feed('s', { prefix: 'x' }),
+    await store.stream('s', { ifNew: { deletionDeadline: HOUR } }),
+  ])
     await consume(source, 'c', fail, ONCE);
   await store.deleteFeed('s');
   assert.equal((await store.findStream('dead.s.c'))?.config.deletionDeadline, HOUR);

@@ -21,7 +21,7 @@ for (const kind of ['stream', 'feed'] as const) {
   for (const options of [{}, { deletionDeadline: HOUR }]) {
     test(`${kind}: waiting records are read in ranges: ${JSON.stringify(options)}`, async (t) => {
       const store = await openStore(t, { wal: {} });
-      const [stream, source] = [await store.stream('s', options), await sourceOf(store, kind)];
+      const [stream, source] = [await store.stream('s', { ifNew: options }), await sourceOf(store, kind)];
       await stream.appendMany(keyed(...numbered(2_000)));
       await leaveWaiting(t, source, 2_000);
       await store.flush();

@@ -37,7 +37,7 @@ function setDeadlineAlone(store: Store, stream: Stream): Promise<unknown> {
 for (const kind of ['stream', 'feed']) {
   const setUp = async (folder: StoreFolder, values: string[], options = {}) => {
     const store = await folder.open();
-    const stream = await store.stream('s', options);
+    const stream = await store.stream('s', { ifNew: options });
     const source = kind === 'feed' ? await store.feed('f', { prefix: 's' }) : stream;
     await stream.appendMany(keyed(...values));
     return { store, stream, source };
@@ -112,7 +112,7 @@ for (const kind of ['stream', 'feed']) {
   test(`${kind}: the deadline of a stream without copies erases none`, async (t) => {
     const folder = new StoreFolder(t);
     const { store: first, stream, source } = await setUp(folder, ['a0']);
-    await (await first.stream('s2', { deletionDeadline: 1 })).append('b0');
+    await (await first.stream('s2', { ifNew: { deletionDeadline: 1 } })).append('b0');
     await leaveWaiting(t, source, kind === 'feed' ? 2 : 1);
     await stream.trim(1);
     await first.close();

@@ -65,7 +65,7 @@ for (const [shape, shaped] of Object.entries(SHAPES)) {
   test(`a store works on ${shape} with the public methods`, async (t) => {
     const store = await storeOn(t, shaped(await embedded()));
     const feed = await store.feed('all', { prefix: '' });
-    const stream = await store.stream('s', { retention: { maxAge: 3_600_000, deleteWhenEmpty: true } });
+    const stream = await store.stream('s', { ifNew: { retention: { maxAge: 3_600_000, deleteWhenEmpty: true } } });
     for (const value of ['a', 'b']) await stream.appendMany([value, value]);
     await stream.trim(1);
     assert.equal((await store.compact({ force: true })).recordsDropped, 1);

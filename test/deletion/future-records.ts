@@ -22,7 +22,7 @@ class Scene {
 
   async open(): Promise<void> {
     this.store = await this.machine.open(this.#hasWal ? { wal: RING } : { wal: false, diskless: RING });
-    this.stream = await this.machine.finish(this.store.stream('s', { retention: { maxAge: MAX_AGE } }));
+    this.stream = await this.machine.finish(this.store.stream('s', { ifNew: { retention: { maxAge: MAX_AGE } } }));
   }
 
   /** `jump`: of the clock alone. */

@@ -100,7 +100,7 @@ export class Subject {
       this.#current.set(name, model);
       this.streams.push(model);
     }
-    const stream = await this.store.stream(name, options);
+    const stream = await this.store.stream(name, { ifNew: options });
     this.#opened.set(name, stream);
     return { stream, model };
   }

@@ -17,7 +17,7 @@ test('a future record expires despite daily rewrites that save no date marker', 
     compaction: { maxAge: DAY },
     diskless: { slots: 2, slotBytes: 64 * 1024 },
   });
-  const stream = await machine.finish(store.stream('s', { retention: { maxAge: 3 * DAY } }));
+  const stream = await machine.finish(store.stream('s', { ifNew: { retention: { maxAge: 3 * DAY } } }));
   const timestamp = machine.now + YEAR;
   await machine.finish(
     stream.appendMany([

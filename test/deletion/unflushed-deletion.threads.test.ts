@@ -19,7 +19,7 @@ async function holdsSecret(store: Store, objects: string): Promise<boolean> {
 for (const isQueued of [false, true]) {
   test(`it needs no object store, and the flush leaves out records ${isQueued ? 'that wait for room' : 'in the ring'}`, async (t) => {
     const { folder, store, fail, fill, recover } = await storeBehindOutages(t);
-    const [user, other] = [await store.stream('user', DEADLINE), await store.stream('other')];
+    const [user, other] = [await store.stream('user', { ifNew: DEADLINE }), await store.stream('other')];
     if (isQueued) fill();
     else fail();
     const appended = Promise.all([user.append('secret'), other.append('kept')]);
@@ -38,7 +38,7 @@ for (const isQueued of [false, true]) {
 test('what a flush under way has written of it is due for erasure, also after a kill', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open({ compaction: false });
-  const [user, other] = [await store.stream('user', DEADLINE), await store.stream('other')];
+  const [user, other] = [await store.stream('user', { ifNew: DEADLINE }), await store.stream('other')];
   // So large that dead bytes alone are no reason for a rewrite.
   await Promise.all([user.append('secret'), other.append(randomBytes(30_000))]);
   const flushed = store.flush();

@@ -286,7 +286,7 @@ export class Worker {
     }
     const options: StreamOptions = name === KEYED ? { cleanup: 'compact' } : {};
     const history = known ?? oracle.create(name, configOf(options));
-    const made = oracle.perform(history.created, () => store.stream(name, options), isRefusal);
+    const made = oracle.perform(history.created, () => store.stream(name, { ifNew: options }), isRefusal);
     return { stream: await this.#settle(made), history };
   }
 

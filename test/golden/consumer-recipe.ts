@@ -34,7 +34,7 @@ export async function makeConsumers(dir: string): Promise<void> {
   const store = await open({ dir, wal: SMALL_WAL, compaction: false });
   const [feed, stream] = [await store.feed('f', { prefix: 's' }), await store.stream('s')];
   await stream.appendMany([{ key: 'a', value: 'handled' }, { key: 'a', value: 'dead' }, ...WAITING]);
-  await (await store.stream('secret', { deletionDeadline: 3_600_000 })).append('not copied');
+  await (await store.stream('secret', { ifNew: { deletionDeadline: 3_600_000 } })).append('not copied');
   await leaveWaiting(stream, 2, WAITING.length);
   await leaveWaiting(feed, 2, WAITING.length + 1);
   // Only the copies are left.

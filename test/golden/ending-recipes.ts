@@ -9,7 +9,7 @@ const retention = { maxAge: 31_557_600_000_000, deleteWhenEmpty: true };
 async function make(dir: string, backup?: string): Promise<void> {
   const store = await open({ dir, wal: WAL, compaction: false });
   try {
-    const [created, emptied] = [await store.stream('created', { retention }), await store.stream('emptied')];
+    const [created, emptied] = [await store.stream('created', { ifNew: { retention } }), await store.stream('emptied')];
     await emptied.configure({ retention });
     for (const stream of [created, emptied]) await stream.append(stream.name, { timestamp: START });
     await store.flush();

@@ -101,7 +101,7 @@ export async function makeMetadata(dir: string): Promise<void> {
   await opened(dir, { wal: false }, async (store) => {
     for (const name of ['kept', 'replaced', 'cleared']) await store.stream(name, { metadata: { ...METADATA, name } });
     // Its erasure takes a snapshot.
-    await store.stream('erased', { metadata: METADATA, deletionDeadline: 1_000 });
+    await store.stream('erased', { ifNew: { metadata: METADATA, deletionDeadline: 1_000 } });
     await store.deleteStream('erased');
     await (await store.stream('replaced')).configure({ metadata: { owner: 'shipping' }, cleanup: 'compact' });
     await store.stream('cleared', { metadata: null });

@@ -58,7 +58,7 @@ export async function makeJournals(dir: string): Promise<void> {
   await store.compact({ force: true });
   await goOn(store, 2);
   // Its erasure takes a snapshot.
-  await store.stream('erased', { metadata: { owner: 'billing' }, deletionDeadline: 1_000 });
+  await store.stream('erased', { ifNew: { metadata: { owner: 'billing' }, deletionDeadline: 1_000 } });
   await store.deleteStream('erased');
   await goOn(store, 3);
   await store.close();

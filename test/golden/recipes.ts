@@ -66,7 +66,7 @@ async function opened(
 
 /** Segments with every codec, a trailer, a delta, records of two epochs; consumers and publishers. */
 async function fillSegments(store: Store): Promise<void> {
-  const orders = await store.stream('orders', { retention: { maxBytes: 1_000_000 } });
+  const orders = await store.stream('orders', { ifNew: { retention: { maxBytes: 1_000_000 } } });
   const plain = await store.stream('plain', { compression: 'none' });
   const tracked = await store.stream('tracked only');
   await orders.appendMany(mixed(20));

@@ -68,8 +68,8 @@ test('a lookup with options configures its stream only if they differ from what 
     { deletionDeadline: 1e9 },
   ] as const;
   for (const [index, options] of changes.entries()) {
-    await store.stream('a', options);
-    await store.stream('a', options);
+    await store.stream('a', { ifNew: options });
+    await store.stream('a', { ifNew: options });
     const { config } = (await store.streams())[0]!;
     assert.deepEqual([configurations(), { ...config }], [index, { ...config, ...options }]);
   }
@@ -77,11 +77,11 @@ test('a lookup with options configures its stream only if they differ from what 
 
 test('a lookup applies a config that its caller has changed in place, and may be followed by close()', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { retention: { maxAge: 60_000 } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxAge: 60_000 } } });
   const retention = Object.assign(stream.config.retention, { maxAge: 90_000 });
-  await store.stream('a', { retention });
+  await store.stream('a', { ifNew: { retention } });
   assert.deepEqual((await store.streams())[0]!.config.retention, { maxAge: 90_000 });
-  assert.equal((await Promise.all([store.stream('a', { retention }), store.close()]))[0], stream);
+  assert.equal((await Promise.all([store.stream('a', { ifNew: { retention } }), store.close()]))[0], stream);
 });
 
 test('lookups of an open stream resolve in call order, whatever their kind', async (t) => {

@@ -78,7 +78,7 @@ suite('a newcomer', () => {
     scene.skew += 2 * HOUR;
     for (const expected of [['a'], []]) {
       const next = await scene.open('next', { interval: 5 }, { compaction: {} });
-      assert.deepEqual(await texts((await next.stream('s', settings)).read()), expected);
+      assert.deepEqual(await texts((await next.stream('s', { ifNew: settings })).read()), expected);
       await Promise.all([next.replicated(), ticks(scene, next)]);
       await next.close();
     }
@@ -165,7 +165,7 @@ suite('a newcomer', () => {
       const scene = new Scene(t);
       let isDown = false;
       const old = await scene.open('old', {}, { objects: steered(scene.path('objects')) });
-      await (await old.stream('s', { retention: { maxAge: HOUR } })).append('a');
+      await (await old.stream('s', { ifNew: { retention: { maxAge: HOUR } } })).append('a');
       await old.replicated();
       const [target, objects] = ['target', 'objects'].map((name) =>
         steered(scene.path(name), () => (isDown && name === down ? outage() : undefined)),

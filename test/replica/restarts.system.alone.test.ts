@@ -143,7 +143,7 @@ test('a claimTimeout is refused where it cannot hold', async (t) => {
 test('an old disk catches up after a program without the option has read it, backed it up and expired records', async (t) => {
   const scene = new Scene(t);
   const old = await scene.open('old');
-  await (await old.stream('brief', { retention: { maxAge: HOUR } })).append('gone');
+  await (await old.stream('brief', { ifNew: { retention: { maxAge: HOUR } } })).append('gone');
   await Promise.all([append(old, 'a'), createMany(old)]);
   await (await old.stream('s')).storeOffset('reader', 0);
   await old.close();
@@ -161,7 +161,7 @@ test('an old disk catches up after a program without the option has read it, bac
 test('an old disk catches up after retention has deleted a stream with its consumer', async (t) => {
   const scene = new Scene(t);
   const old = await scene.open('old');
-  const brief = await old.stream('brief', { retention: { maxAge: HOUR, deleteWhenEmpty: true } });
+  const brief = await old.stream('brief', { ifNew: { retention: { maxAge: HOUR, deleteWhenEmpty: true } } });
   await brief.append('gone');
   await consume(brief, 'reader', () => undefined, { untilIdle: true });
   await old.close();

@@ -71,7 +71,7 @@ suite('a replica, by itself,', () => {
   test('is not left behind by upkeep during the last upload', async (t) => {
     const scene = new Scene(t);
     const store = await scene.open('store');
-    await (await store.stream('s', { retention: { maxAge: HOUR } })).append('a');
+    await (await store.stream('s', { ifNew: { retention: { maxAge: HOUR } } })).append('a');
     const trimmed = new Promise((resolve) => store.once('trim', resolve));
     scene.steer = async (call, key) => {
       if (call !== 'create' || !key.endsWith('.backup')) return;

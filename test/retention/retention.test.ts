@@ -55,7 +55,9 @@ test('the trims of one commit share a look at the totals of the store', async ()
   const environment = new SimulatedEnvironment({ fileSystem: new SimulatedDisk(), time });
   await using store = await openIn(environment, { dir: '/store', wal: SMALL_WAL });
   const names = Array.from({ length: 200 }, (_, index) => `s${index}`);
-  const streams = await Promise.all(names.map((name) => store.stream(name, { retention: { maxAge: HOUR } })));
+  const streams = await Promise.all(
+    names.map((name) => store.stream(name, { ifNew: { retention: { maxAge: HOUR } } })),
+  );
   await Promise.all(streams.map((stream) => stream.append('old')));
   await store.flush();
   const looks = (): number => store.stats().coordinator['stats']?.durations.count ?? 0;

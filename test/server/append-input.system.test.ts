@@ -40,7 +40,7 @@ test('the limit of a body holds for a single record', async (t) => {
 
 test('expired timestamps are stored as given, with a warning that errors carry too', async (t) => {
   const client = await served(t);
-  const stream = await client.store.stream('s', { retention: { maxAge: '1d' } });
+  const stream = await client.store.stream('s', { ifNew: { retention: { maxAge: '1d' } } });
   // It keeps those behind it.
   await stream.append('young');
   const line = { value: 'v', timestamp: 1e12 };
@@ -184,7 +184,7 @@ test('timestampField takes the time of each line, and a wrong query creates noth
 
 test('every form of append warns of a record that has expired already', async (t) => {
   const client = await served(t);
-  await client.store.stream('aged', { retention: { maxAge: 86_400_000 } });
+  await client.store.stream('aged', { ifNew: { retention: { maxAge: 86_400_000 } } });
   const path = '/v1/streams/aged/records';
   for (const [timestamp, count] of [
     [Date.now(), 0],

@@ -61,7 +61,7 @@ suite('ranges', () => {
   test('name the place of expired tombstones for a consumer, also behind records', async (t) => {
     const client = await served(t);
     const keyCompaction = { tombstoneRetention: 0 };
-    const orders = await client.store.stream('orders', { cleanup: 'compact', keyCompaction });
+    const orders = await client.store.stream('orders', { ifNew: { cleanup: 'compact', keyCompaction } });
     await orders.appendMany(['a', 'b', 'a', 'c'].map((key, at) => ({ key, value: at === 2 ? null : key })));
     await orders.storeOffset('slow', 0);
     await client.store.flush();
@@ -74,8 +74,10 @@ suite('ranges', () => {
     const client = await served(t);
     await client.store.feed('all', { prefix: '' });
     const orders = await client.store.stream('orders', {
-      cleanup: 'compact',
-      keyCompaction: { tombstoneRetention: 0 },
+      ifNew: {
+        cleanup: 'compact',
+        keyCompaction: { tombstoneRetention: 0 },
+      },
     });
     await orders.appendMany(['a', 'b', 'a', 'c'].map((key, at) => ({ key, value: at === 2 ? null : key })));
     await client.store.flush();

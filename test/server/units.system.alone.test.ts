@@ -87,7 +87,7 @@ suite('settings in a body', () => {
   test('are merged by field, and only a PATCH may remove records', async (t) => {
     const client = await served(t);
     const send = (method: string, json: object) => client.ask(method, '/v1/streams/s', { json });
-    const stream = await client.store.stream('s', { retention: { maxAge: '90d' } });
+    const stream = await client.store.stream('s', { ifNew: { retention: { maxAge: '90d' } } });
     for (const json of [{ retention: { maxAge: '7d' } }, { cleanup: 'compact' }]) {
       const { status, text } = await send('PUT', json);
       assert.deepEqual([status, /send PATCH/.test(text)], [400, true], text);

@@ -40,7 +40,7 @@ for (const where of ['the store', 'a reader beside it'] as const) {
   test(`whoever attaches to ${where} while retention deletes the oldest objects begins at a record that is there`, async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open(DELETE_AT_ONCE);
-    const stream = await store.stream('a', { retention: { maxBytes: 10 * RECORDS } });
+    const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 10 * RECORDS } } });
     const beside = where === 'the store' ? store : await folder.open({ readOnly: true, cacheBytes: 0 });
     let done = false;
     const readers = Array.from({ length: 3 }, async () => attachUntil(await beside.stream('a'), () => done));

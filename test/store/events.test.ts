@@ -46,7 +46,7 @@ test('a store emits its segments, compaction jobs, trims by hand, and its closin
 
 test('retention that moves a log start is a trim too', async (t) => {
   const store = await openStore(t);
-  const stream = await store.stream('bounded', { retention: { maxBytes: 1 } });
+  const stream = await store.stream('bounded', { ifNew: { retention: { maxBytes: 1 } } });
   const trimmed = once(store, 'trim') as Promise<[{ stream: string; firstOffset: number }]>;
   for (const value of ['first', 'second']) {
     await stream.append(value);

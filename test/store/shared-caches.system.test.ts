@@ -53,7 +53,7 @@ function put(stream: Stream, ...values: string[]): Promise<number> {
 /** The stream `s` with four records, which `here` has read in every way. */
 async function knownStream(t: TestContext, options: StreamOptions = {}) {
   const { here, there } = await twoStores(t);
-  const [held, theirs] = [await here.stream('s', options), await there.stream('s')];
+  const [held, theirs] = [await here.stream('s', { ifNew: options }), await there.stream('s')];
   await put(held, 'a0', 'b1');
   await put(held, 'a2', 'b3');
   await held.storeOffset('c', 0, { durable: true });
@@ -159,7 +159,7 @@ suite('settings in a shared store', { skip }, () => {
       return configure(...given);
     });
     next = { retention: { maxAge: 8e9 } };
-    await assert.rejects(here.stream('s', { retention: { maxAge: '7d' } }), /ifNew/);
+    await assert.rejects(here.stream('s', { ifNew: { retention: { maxAge: '7d' } } }), /ifNew/);
     next = { retention: { maxAge: 9e9 } };
     await held.configure({ retention: { maxBytes: 1e9 } });
     assert.deepEqual((await theirs.info()).config.retention, { maxBytes: 1e9, maxAge: 9e9 });

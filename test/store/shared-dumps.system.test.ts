@@ -29,7 +29,7 @@ function holding(objects: string, text: string): number {
 
 /** Leaves `first` in a replaced object and in the merged one. */
 async function merge(store: Store, options: StreamOptions = {}): Promise<void> {
-  const stream = await store.stream('s', { compression: 'none', ...options });
+  const stream = await store.stream('s', { ifNew: { compression: 'none', ...options } });
   for (const value of ['first', 'second', 'third', 'fourth']) await stream.append(value);
   await store.compact({ force: true });
 }
@@ -116,7 +116,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
   test('fits before a long deadline, because the rewrite begins earlier', async (t) => {
     const { enter, copiesAt } = siteOf(t);
     const store = await enter();
-    const stream = await store.stream('s', { compression: 'none', deletionDeadline: 7 * DAY });
+    const stream = await store.stream('s', { ifNew: { compression: 'none', deletionDeadline: 7 * DAY } });
     await stream.appendMany(['first', 'x'.repeat(50_000)]);
     await store.compact({ force: true });
     await stream.trim(1);

@@ -38,7 +38,9 @@ async function sharesQueries(t: TestContext): Promise<void> {
   const openShared = openerOf(t);
   const [writer, reader] = [await openShared(), await openShared()];
   const names = numbered(100, 'stream ');
-  const written = await Promise.all(names.map((name) => writer.stream(name, { retention: { maxAge: 3_600_000 } })));
+  const written = await Promise.all(
+    names.map((name) => writer.stream(name, { ifNew: { retention: { maxAge: 3_600_000 } } })),
+  );
   const read = await Promise.all(names.map((name) => reader.stream(name)));
   const calls = (name: string): number => reader.stats().coordinator[name]?.durations.count ?? 0;
   const [atOpening, pollsBefore] = [calls('findRuns'), calls('refresh')];

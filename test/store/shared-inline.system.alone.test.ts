@@ -76,7 +76,9 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
   test('a table keeps its cold keys, and another process tells a consumer of an expired tombstone', async () => {
     const store = await openPlain();
     const keyCompaction = { tombstoneRetention: 0 };
-    const table = await store.stream('s', { cleanup: 'compact', retention: { maxBytes: 100 }, keyCompaction });
+    const table = await store.stream('s', {
+      ifNew: { cleanup: 'compact', retention: { maxBytes: 100 }, keyCompaction },
+    });
     await table.appendMany(['gone', 'cold', 'gone'].map((key, at) => ({ key, value: at === 2 ? null : key })));
     await table.storeOffset('slow', 0, { durable: true });
     for (const value of numbers(4)) await table.append(value.repeat(60), { key: 'hot' });
@@ -246,8 +248,8 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
   test('trimmed, deleted and replaced records leave the table and the object store', async () => {
     const store = await openStore();
     const config = { compression: 'none', deletionDeadline: 1 } as const;
-    const [trimmed, deleted] = [await store.stream('s', config), await store.stream('d', config)];
-    const keyed = await store.stream('k', { ...config, cleanup: 'compact' });
+    const [trimmed, deleted] = [await store.stream('s', { ifNew: config }), await store.stream('d', { ifNew: config })];
+    const keyed = await store.stream('k', { ifNew: { ...config, cleanup: 'compact' } });
     await trimmed.append('secret');
     await Promise.all([trimmed.appendMany(['secret', 'kept']), deleted.append('secret')]);
     for (const value of ['secret', 'kept']) await keyed.append(value, { key: 'key' });

@@ -31,7 +31,9 @@ for (const scene of [
     const disk = new SimulatedDisk();
     const environment = new SimulatedEnvironment({ fileSystem: disk, time: new SimulatedTime(), seed: 1 });
     const store = await openIn(environment, { dir: '/store', compaction: false, ...scene.options });
-    const streams = await Promise.all(Array.from({ length: 600 }, (_, at) => store.stream(`s${at}`, scene.config)));
+    const streams = await Promise.all(
+      Array.from({ length: 600 }, (_, at) => store.stream(`s${at}`, { ifNew: scene.config ?? {} })),
+    );
     await Promise.all([...streams.map((stream) => stream.appendMany(['a', 'b', 'c'])), store.flush()]);
     let writes = 0;
     disk.onCall = ({ operation }) => void (writes += Number(operation === 'write'));

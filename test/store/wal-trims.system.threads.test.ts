@@ -145,7 +145,7 @@ test('a trim whose records the WAL has lost removes those that are left, and non
 
 test('a truncation starts its deadline before it is flushed', async (t) => {
   const store = await new StoreFolder(t).open({ compaction: false });
-  const stream = await store.stream('a', DEADLINE);
+  const stream = await store.stream('a', { ifNew: DEADLINE });
   await stream.appendMany(numbered(10));
   await store.flush();
   await stream.truncate({ after: 4 });
@@ -160,14 +160,14 @@ test('deleting a stream with a deadline does not wait for a blocked producer', a
   const store = await new StoreFolder(t).open();
   const producer = await ProducerWorker.start(store);
   await producer.do({ type: 'stream', name: 'b' });
-  await (await store.stream('a', DEADLINE)).append('deleted');
+  await (await store.stream('a', { ifNew: DEADLINE })).append('deleted');
   void producer.do({ type: 'spin', milliseconds: 3_600_000 });
   assert.equal(await store.deleteStream('a').finally(() => producer.kill()), true);
 });
 
 test('unflushed records of a deleted stream with a deadline reach no segment', async (t) => {
   const store = await new StoreFolder(t).open({ compaction: false });
-  await (await store.stream('a', DEADLINE)).append('deleted');
+  await (await store.stream('a', { ifNew: DEADLINE })).append('deleted');
   await (await store.stream('b')).append('kept');
   await store.deleteStream('a');
   await store.flush();

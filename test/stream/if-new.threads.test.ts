@@ -27,14 +27,60 @@ for (const kind of ['directory', 'shared']) {
     await store.deleteStream('a');
     assert.deepEqual((await store.stream('a', { ifNew })).config.retention, ifNew.retention);
   });
+
+  test(`ifNew reaches a stream of a ${kind} store that has neither a record nor a setting`, async (t) => {
+    const options = kind === 'shared' ? (await sharedStores()).options : {};
+    const store = await openStore(t, options);
+    const other = kind === 'shared' ? await openStore(t, options) : store;
+    const names = ['awaited', 'set', 'trimmed', 'written'];
+    await Promise.all(names.map((name) => store.stream(name)));
+    await (await other.stream('set')).configure({ compression: 'none' });
+    for (const name of ['trimmed', 'written']) await (await other.stream(name)).append('a');
+    await (await other.stream('trimmed')).trim(1);
+    const opened = await Promise.all(names.map((name) => store.stream(name, { ifNew })));
+    assert.deepEqual(
+      opened.map(({ config }) => config.retention),
+      [ifNew.retention, {}, {}, {}],
+    );
+    assert.deepEqual((await other.stream('awaited')).config.retention, ifNew.retention);
+  });
+
+  test(`a limit beside ifNew is refused in every state of a ${kind} store's stream`, async (t) => {
+    const store = await openStore(t, kind === 'shared' ? (await sharedStores()).options : {});
+    const limits = [{ retention: { maxAge: '7d' } }, { keyCompaction: { maxLag: 5 } }, { deletionDeadline: null }];
+    for (const [index, limit] of limits.entries()) {
+      const refused = (): Promise<void> =>
+        assert.rejects(store.stream(`s${index}`, limit as never), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'ifNew'));
+      await refused();
+      assert.equal(await store.findStream(`s${index}`), undefined);
+      await store.stream(`s${index}`, { ifNew: limit });
+      await refused();
+    }
+  });
 }
+
+test('the refusal of a limit shows the same call with ifNew', async (t) => {
+  const store = await openStore(t);
+  const options = { cleanup: 'compact', retention: { maxAge: '7d' }, ifNew: { compression: 'lz4' } } as const;
+  const call = "stream('a', { cleanup: 'compact', ifNew: { compression: 'lz4', retention: { maxAge: '7d' } } })";
+  await using producer = await attachProducer(await store.producer());
+  for (const opener of [store, producer])
+    await assert.rejects(opener.stream('a', options), coded('ERR_MILLRACE_INVALID_ARGUMENT', call));
+});
 
 test('options beside ifNew win, and apply to an existing stream too', async (t) => {
   const store = await openStore(t);
-  for (const maxBytes of [1, 2]) {
-    const { config } = await store.stream('a', { ifNew, retention: { maxBytes } });
-    assert.deepEqual([config.retention, config.metadata], [{ maxBytes, ...ifNew.retention }, ifNew.metadata]);
+  for (const metadata of [{ tier: 1 }, { tier: 2 }]) {
+    const { config } = await store.stream('a', { ifNew, metadata });
+    assert.deepEqual([config.retention, config.metadata], [ifNew.retention, metadata]);
   }
+});
+
+test('ifNew does not bring back a stream that a later call deletes', async (t) => {
+  const store = await openStore(t);
+  await store.stream('a');
+  await Promise.all([store.stream('a', { ifNew }), store.deleteStream('a')]);
+  assert.equal(await store.findStream('a'), undefined);
 });
 
 test('a wrong ifNew is refused, whether or not the stream exists', async (t) => {
@@ -50,7 +96,7 @@ test('a wrong ifNew is refused, whether or not the stream exists', async (t) => 
 
 test('a producer takes ifNew', async (t) => {
   const store = await openStore(t);
-  await store.stream('old');
+  await (await store.stream('old')).append('a');
   const producer = await attachProducer(await store.producer());
   for (const name of ['old', 'new']) await producer.stream(name, { ifNew });
   const refused = (name: string): Promise<void> =>

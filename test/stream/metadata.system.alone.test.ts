@@ -86,7 +86,7 @@ suite('stream metadata', () => {
     const orders = await store.stream('orders', { metadata });
     const options: StreamOptions = { compression: 'none', metadata: { text: 'x'.repeat(16_384) } };
     await assert.rejects(orders.configure(options), INVALID);
-    await assert.rejects(store.stream('new', options), INVALID);
+    await assert.rejects(store.stream('new', { ifNew: options }), INVALID);
     const config = { compression: 'zstd', retention: {}, cleanup: 'delete', metadata };
     assert.deepEqual(await store.streams(), [{ streamId: 1, name: 'orders', config }]);
   });
@@ -123,7 +123,7 @@ suite('stream metadata', () => {
   test('of a deleted stream leaves the files of a running store by its deadline', async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
-    await store.stream('orders', { metadata, deletionDeadline: 1_000 });
+    await store.stream('orders', { ifNew: { metadata, deletionDeadline: 1_000 } });
     const holds = (): boolean =>
       filesBelow(folder.path('manifest')).some((file) => {
         return readFileSync(folder.path('manifest', file)).includes('billing');

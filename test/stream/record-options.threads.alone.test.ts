@@ -32,7 +32,7 @@ for (const [name, append] of Object.entries(WAYS)) {
   test(`${name} takes a date and an object of headers, and warns once of expired timestamps`, async (t) => {
     const warnings = warningsOf(t, 'MILLRACE_EXPIRED_TIMESTAMP');
     const store = await openStore(t);
-    const stream = await store.stream(name, { retention: { maxAge: 3 * DAY } });
+    const stream = await store.stream(name, { ifNew: { retention: { maxAge: 3 * DAY } } });
     const timestamp = new Date(Date.now() - 2 * DAY);
     await append(stream, { timestamp, headers: { b: 'x', a: null } }, store);
     const record = await stream.json().get(0);
@@ -51,7 +51,7 @@ for (const [name, append] of Object.entries(WAYS)) {
   test(`${name} refuses seconds, microseconds and half a character in a key, but takes old records`, async (t) => {
     warningsOf(t, 'MILLRACE_EXPIRED_TIMESTAMP');
     const store = await openStore(t);
-    const stream = await store.stream(name, { retention: { maxAge: '30d' } });
+    const stream = await store.stream(name, { ifNew: { retention: { maxAge: '30d' } } });
     for (const timestamp of [seconds(), seconds() + 3_600, Date.now() * 1_000])
       await assert.rejects(append(stream, { timestamp }, store), WRONG_UNIT);
     for (const key of ['ada \ud83c', `${'k'.repeat(200)}\udf3e`, `${'k'.repeat(30_000)}\ud83c`])
@@ -75,7 +75,7 @@ test('the error for an object leads to the JSON view, and the view back to its s
 });
 
 test('a wrong timestamp or key is found behind good ones, also in a burst and in lines', async (t) => {
-  const stream = await (await openStore(t)).stream('s', { retention: { maxAge: '1d' } });
+  const stream = await (await openStore(t)).stream('s', { ifNew: { retention: { maxAge: '1d' } } });
   await assert.rejects(stream.appendMany([0, seconds()].map((timestamp) => ({ value: 'v', timestamp }))), WRONG_UNIT);
   for (const time of [seconds(), Date.now() * 1_000]) {
     const lines = `{"at":${Date.now()}}\n{"at":${time}}\n`;
@@ -179,7 +179,7 @@ test('a store and a producer refuse the options that they do not apply', async (
   const refused = coded(WRONG_UNIT.code, 'dryRun');
   await assert.rejects(Reflect.apply(attachProducer, undefined, [handle, surplus]) as Promise<unknown>, refused);
   await using producer = await attachProducer(handle);
-  const held = await producer.stream('s', { retention: { maxAge: '1s' } });
+  const held = await producer.stream('s', { ifNew: { retention: { maxAge: '1s' } } });
   const calls: [object, string, ...unknown[]][] = [
     [store, 'describeObject', 'key'],
     [store, 'setCompactionPaused', true],
@@ -195,7 +195,7 @@ test('a store and a producer refuse the options that they do not apply', async (
   }
   await assert.rejects(held.append('a', { signal: AbortSignal.abort() } as never), coded(WRONG_UNIT.code, 'signal'));
   await assert.rejects(producer.stream('s', { compression: 'none' }), coded(WRONG_UNIT.code, 'configure()'));
-  assert.equal(await producer.stream('s', { retention: { maxAge: 1_000 } }), held);
+  assert.equal(await producer.stream('s', { ifNew: { retention: { maxAge: 1_000 } } }), held);
   assert.equal(await held.append('a'), 0);
 });
 

@@ -10,13 +10,13 @@ test('a new stream takes the defaults for what is left out', async (t) => {
   const store = await openStore(t);
   assert.deepEqual((await store.stream('a')).config, DEFAULTS);
   const given = { compression: 'none', retention: { maxBytes: 5 }, cleanup: 'compact', deletionDeadline: 9 } as const;
-  assert.deepEqual((await store.stream('b', given)).config, given);
+  assert.deepEqual((await store.stream('b', { ifNew: given })).config, given);
 });
 
 test('an existing stream takes over the options given and keeps the others, also after a reopening', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
-  await store.stream('a', { cleanup: 'compact', retention: { maxAge: 1_000 } });
+  await store.stream('a', { cleanup: 'compact', ifNew: { retention: { maxAge: 1_000 } } });
   await store.stream('a');
   const stream = await store.stream('a', { compression: 'none' });
   const expected = { compression: 'none', retention: { maxAge: 1_000 }, cleanup: 'compact' };
@@ -31,11 +31,11 @@ test('an existing stream takes over the options given and keeps the others, also
 
 test('options that are given at once are all taken over, and one that is wrong keeps none of the others away', async (t) => {
   const store = await openStore(t);
-  const stream = await store.stream('a', { deletionDeadline: 90 });
+  const stream = await store.stream('a', { ifNew: { deletionDeadline: 9 } });
   const settled = await Promise.allSettled([
     stream.configure({ compression: 'none' }),
     stream.configure({ cleanup: 'gone' } as unknown as StreamOptions),
-    store.stream('a', { deletionDeadline: 9 }),
+    store.stream('a', { cleanup: 'compact' }),
     stream.configure({ retention: { maxBytes: 7 } }),
   ]);
   assert.deepEqual(
@@ -46,6 +46,7 @@ test('options that are given at once are all taken over, and one that is wrong k
     ...DEFAULTS,
     compression: 'none',
     retention: { maxBytes: 7 },
+    cleanup: 'compact',
     deletionDeadline: 9,
   });
 });
@@ -111,7 +112,7 @@ test('an option given as undefined counts as left out', () => {
 
 test('limits and times change field by field, and null removes one or all', async (t) => {
   const store = await openStore(t);
-  const stream = await store.stream('a', { retention: { maxAge: '1s', deleteWhenEmpty: true } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxAge: '1s', deleteWhenEmpty: true } } });
   await Promise.all([
     stream.configure({ retention: { maxBytes: '1KiB' }, keyCompaction: { minLag: '1m' } }),
     stream.configure({ keyCompaction: { maxLag: Temporal.Duration.from({ hours: 1 }) } }),
@@ -129,82 +130,43 @@ test('limits and times change field by field, and null removes one or all', asyn
   assert.deepEqual(stream.config, { ...DEFAULTS, deletionDeadline: 172_800_000 });
 });
 
-test('an empty object is refused where limits would stay, and a config can still be copied', async (t) => {
+test('opening refuses a cleanup that could remove records, unless the stream has never had one', async (t) => {
   const store = await openStore(t);
-  const stream = await store.stream('a', { retention: { maxAge: 5 }, keyCompaction: { minLag: 5 } });
-  for (const option of ['retention', 'keyCompaction']) {
-    const refused = coded('ERR_MILLRACE_INVALID_ARGUMENT', `${option}: null`);
-    await assert.rejects(stream.configure({ [option]: {} }), refused);
-    await assert.rejects(store.stream('a', { [option]: {} }), {
-      message: /: leave the option out, or put it under ifNew$/,
-    });
-  }
-  const { config } = await store.stream('plain');
-  for (const round of [1, 2]) assert.deepEqual((await store.stream('copy', config)).config, DEFAULTS, `round ${round}`);
-});
-
-const TABLE = { cleanup: 'compact', keyCompaction: { minLag: '1h', maxLag: '2h' } } as const;
-
-test('opening refuses every option that can remove records, and changes nothing', async (t) => {
-  const store = await openStore(t);
-  const losses: [had: StreamOptions, given: StreamOptions, option: string][] = [
-    [{}, { retention: { maxAge: '7d' } }, 'retention.maxAge'],
-    [{ retention: { maxAge: '90d' } }, { retention: { maxAge: '7d' } }, 'retention.maxAge'],
-    [{ retention: { maxAge: '7d' } }, { retention: { maxAge: '9d', maxBytes: 9 } }, 'retention.maxBytes'],
-    [{ retention: { maxAge: 9 } }, { retention: { maxAge: 9, deleteWhenEmpty: true } }, 'retention.deleteWhenEmpty'],
-    [{}, { deletionDeadline: '1d' }, 'deletionDeadline'],
-    [{}, { cleanup: 'compact' }, 'cleanup'],
-    [{ ...TABLE, retention: { maxBytes: 9 } }, { cleanup: 'delete' }, 'cleanup'],
-    [TABLE, { keyCompaction: null }, 'keyCompaction.minLag'],
-    [TABLE, { keyCompaction: { maxLag: '1h' } }, 'keyCompaction.maxLag'],
-    [TABLE, { keyCompaction: { tombstoneRetention: '23h' } }, 'keyCompaction.tombstoneRetention'],
-  ];
-  for (const [index, [had, given, option]] of losses.entries()) {
-    const stream = await store.stream(`s${index}`, had);
+  const table = { cleanup: 'compact', retention: { maxBytes: 9 } } as const;
+  for (const [ifNew, cleanup] of [
+    [{ compression: 'lz4' }, 'compact'],
+    [table, 'delete'],
+  ] as const) {
+    await store.stream(`empty-${cleanup}`, { ifNew });
+    assert.equal((await store.stream(`empty-${cleanup}`, { cleanup })).config.cleanup, cleanup);
+    const stream = await store.stream(cleanup, { ifNew });
     const { config } = stream;
-    const refused = {
-      code: 'ERR_MILLRACE_INVALID_ARGUMENT',
-      details: { stream: stream.name, option },
-      message: /ifNew/,
-    };
-    await assert.rejects(store.stream(stream.name, { ...given, compression: 'none' }), refused);
-    assert.deepEqual((await store.stream(stream.name, { ifNew: given })).config, config);
-    await stream.configure(given);
-    assert.equal(await store.stream(stream.name, given), stream);
+    await stream.append('a', { key: 'k' });
+    const refused = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', details: { stream: cleanup, option: 'cleanup' } };
+    await assert.rejects(store.stream(cleanup, { cleanup, compression: 'none' }), refused);
+    assert.deepEqual((await store.stream(cleanup, { ifNew: { cleanup } })).config, config);
+    await stream.configure({ cleanup });
+    assert.equal(await store.stream(cleanup, { cleanup }), stream);
   }
+  assert.equal((await store.stream('compact', { cleanup: 'delete' })).config.cleanup, 'delete');
 });
 
-test('a restart opens a stream with the same options, or with ones that keep more', async (t) => {
-  const folder = new StoreFolder(t);
-  const options = { ...TABLE, retention: { maxAge: '7d', maxBytes: '1GiB' } };
-  const store = await folder.open();
-  const { config } = await store.stream('a', options);
-  await store.close();
-  const again = await folder.open();
-  assert.deepEqual((await again.stream('a', options)).config, config);
-  const more = { retention: { maxAge: '8d', maxBytes: null }, keyCompaction: { tombstoneRetention: '2d' } };
-  assert.deepEqual((await again.stream('a', more)).config.retention, { maxAge: 8 * 86_400_000 });
-  assert.equal((await again.stream('a', { cleanup: 'delete' })).config.cleanup, 'delete');
-});
-
-test('a field that is undefined changes nothing', async (t) => {
+test('an empty object or a field that is undefined changes nothing', async (t) => {
   const store = await openStore(t);
   const unset = { retention: { maxAge: undefined }, keyCompaction: { minLag: undefined } };
-  const stream = await store.stream('a', unset);
+  const stream = await store.stream('a', { ifNew: unset });
   await stream.configure({ retention: { maxAge: 5 }, keyCompaction: { minLag: 5 } });
-  await store.stream('a', unset);
+  await stream.configure({ retention: {}, keyCompaction: {} });
   await stream.configure(unset);
   assert.deepEqual(stream.config, { ...DEFAULTS, retention: { maxAge: 5 }, keyCompaction: { minLag: 5 } });
 });
 
 test('a refused limit says what to write, in the units of options', async (t) => {
   const store = await openStore(t);
-  const stream = await store.stream('a', { retention: { maxAge: '90d' } });
+  const stream = await store.stream('a');
   for (const maxAge of [Infinity, 0, 'none'])
     await assert.rejects(stream.configure({ retention: { maxAge } }), /null for no limit/);
-  await assert.rejects(store.stream('a', { maxAge: 5 } as never), /write retention\.maxAge/);
+  await assert.rejects(store.stream('a', { maxAge: 5 } as never), /write ifNew\.retention\.maxAge/);
   await assert.rejects(store.stream('a', { ifNew: { maxBytes: 5 } } as never), /write ifNew\.retention\.maxBytes/);
   await assert.rejects(stream.configure({ minLag: 5 } as never), /write keyCompaction\.minLag/);
-  await assert.rejects(store.stream('a', { retention: { maxAge: '36h' } }), /from 90d to 36h/);
-  await assert.rejects(store.stream('a', { retention: { maxBytes: '1GiB' } }), /from none to 1GiB/);
 });

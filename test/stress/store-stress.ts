@@ -85,7 +85,7 @@ class Stress {
     for (let index = 0; index < STREAMS; index += 1) {
       const retention = index < RETAINED ? { retention: { maxBytes: 200_000 } } : {};
       const compression = index % 2 === 0 ? 'lz4' : 'none';
-      const stream = await this.#store.stream(`stream ${index}`, { ...retention, compression });
+      const stream = await this.#store.stream(`stream ${index}`, { ifNew: { ...retention, compression } });
       this.#lanes.push({ index, stream, acked: 0, trimmed: 0 });
     }
     const halt = new AbortController();

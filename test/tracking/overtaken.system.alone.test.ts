@@ -33,7 +33,7 @@ for (const [kind, options] of Object.entries(KINDS)) {
 
     test('a consumer that has read everything keeps its offset when all expires, and stores it again', async (t) => {
       const store = await openInThread(t, options);
-      const stream = await store.stream('orders', { retention: { maxAge: DAY } });
+      const stream = await store.stream('orders', { ifNew: { retention: { maxAge: DAY } } });
       await stream.appendMany(numbered(3).map((value) => ({ value, timestamp: Date.now() - 2 * DAY })));
       await stream.storeOffset('billing', 2, { durable: true });
       await store.flush();

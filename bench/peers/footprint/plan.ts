@@ -75,7 +75,7 @@ function allWorkloads(engines: readonly Engine[], sizes: typeof FULL): Workload[
     count: engine.name === 'reference' ? Math.ceil(streams * REFERENCE_SHARE) : streams,
   }));
   const held = few.filter(({ engine }) => engine.kind === 'millrace');
-  const streamOptions = { retention: { maxAge: 30 * 86_400_000 } };
+  const streamOptions = { ifNew: { retention: { maxAge: 30 * 86_400_000 } } };
   const expiring = held.map(({ engine, count }) => ({ engine: { ...engine, streamOptions }, count }));
   const commands = defaults.filter(({ kind }) => kind === 'millrace');
   const own = defaults.filter(({ name }) => name === 'millrace');

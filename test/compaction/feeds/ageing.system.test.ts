@@ -21,8 +21,8 @@ const ORDERS = 40;
 async function work(store: Store, shift: number): Promise<void> {
   const orders = (of: number): string[] => Array.from({ length: ORDERS }, (_, at) => `order-${of}-${at}`);
   const streams = await Promise.all([
-    store.stream('expiring', { retention: { maxAge: DAY } }),
-    store.stream('erased', { retention: { maxAge: DAY }, deletionDeadline: HOUR }),
+    store.stream('expiring', { ifNew: { retention: { maxAge: DAY } } }),
+    store.stream('erased', { ifNew: { retention: { maxAge: DAY }, deletionDeadline: HOUR } }),
     store.stream('keyed', { cleanup: 'compact' }),
   ]);
   const fresh = await Promise.all(orders(shift).map((name) => store.stream(name)));

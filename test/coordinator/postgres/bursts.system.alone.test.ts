@@ -160,9 +160,9 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
     const store = await open({ wal: false, objects: directory.path, coordinator });
     atEnd(t, () => store.close());
     const { mock } = t.mock.method(Session.prototype, 'commit');
-    await Promise.all(numbered(40).map((name) => store.stream(name, { retention: { maxBytes: 7 } })));
+    await Promise.all(numbered(40).map((name) => store.stream(name, { ifNew: { retention: { maxBytes: 7 } } })));
     assert.ok(mock.callCount() < 10);
-    await Promise.all([6, 7].map((maxBytes) => store.stream('twice', { retention: { maxBytes } })));
+    await Promise.all([6, 7].map((maxBytes) => store.stream('twice', { ifNew: { retention: { maxBytes } } })));
     assert.deepEqual(
       (await store.streams()).map(({ config }) => config.retention.maxBytes),
       Array(41).fill(7),

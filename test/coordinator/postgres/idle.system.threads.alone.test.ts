@@ -90,7 +90,9 @@ describe('polls of a store in PostgreSQL', { skip: 'missing' in found && found.m
       const writer = await join({ diskless: { inline: true }, compaction: { interval: 100 } });
       await writer.feed('all', { prefix: 's' });
       const names = numbered(STREAMS, 's');
-      const written = await Promise.all(names.map((name, at) => writer.stream(name, KINDS[at % KINDS.length])));
+      const written = await Promise.all(
+        names.map((name, at) => writer.stream(name, { ifNew: KINDS[at % KINDS.length] ?? {} })),
+      );
       const batch = writer.batch();
       for (const stream of written) batch.append(stream, [{ key: 'k', value: 'first' }]).storeOffset(stream, 'c', 0);
       await batch.commit();

@@ -44,8 +44,8 @@ class Site {
     const orders = await store.stream('orders', { metadata: { team: 'billing' } });
     await orders.publisher('till').append(7, 'a');
     await orders.storeOffset('mail', 0, { durable: true });
-    await store.stream('brief', { compression: 'none', retention: { maxAge: 1e12, deleteWhenEmpty: true } });
-    await store.stream('table', { cleanup: 'compact', keyCompaction: { tombstoneRetention: 5 } });
+    await store.stream('brief', { ifNew: { compression: 'none', retention: { maxAge: 1e12, deleteWhenEmpty: true } } });
+    await store.stream('table', { ifNew: { cleanup: 'compact', keyCompaction: { tombstoneRetention: 5 } } });
     const contents = await contentsOf(store);
     await store.close();
     await server.script(turnBack(this.schema, version, additions));

@@ -11,7 +11,7 @@ const DAY = 86_400_000;
 
 async function started(t: TestContext) {
   const { store, connect, kafka, errors } = await startKafka(t, {}, await openStore(t));
-  const stream = await store.stream('t', { retention: { maxAge: 7 * DAY } });
+  const stream = await store.stream('t', { ifNew: { retention: { maxAge: 7 * DAY } } });
   return { stream, kafka, errors, client: await connect() };
 }
 

@@ -130,7 +130,7 @@ test('the other partitions keep their records when the application deletes parti
   await assert.rejects(topics.create('orders', 3), { code: CODES.POLICY_VIOLATION, message: /orders@2/ });
   await topics.create('orders', 1);
   await topics.delete(await topics.require('orders'));
-  await store.stream('orders', old.head.config);
+  await store.stream('orders', { ifNew: old.head.config });
   assert.deepEqual(await texts((await topics.partition(await topics.require('orders'), 2)).read()), ['kept']);
 });
 

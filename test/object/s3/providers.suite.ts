@@ -176,7 +176,7 @@ function commandTests(server: () => S3Server): void {
     const { proxy, options } = await behind(t, direct);
     const folder = new StoreFolder(t, THREADS_IF_LONG);
     const store = await folder.open({ objects: s3(options), compaction: false });
-    const stream = await store.stream('s', { deletionDeadline: 3_600_000 });
+    const stream = await store.stream('s', { ifNew: { deletionDeadline: 3_600_000 } });
     await stream.append('one');
     await store.flush();
     const [{ key, bytes } = assert.fail()] = await store.objects();

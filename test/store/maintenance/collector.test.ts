@@ -33,7 +33,7 @@ class Machine extends SmallDisk {
 async function oneSegment(stream: StreamOptions, options?: Partial<OpenOptions>): Promise<[Machine, Store]> {
   const machine = new Machine(Infinity);
   const store = await machine.open(options);
-  await (await store.stream('s', stream)).append('secret');
+  await (await store.stream('s', { ifNew: stream })).append('secret');
   await store.flush();
   return [machine, store];
 }
@@ -50,7 +50,7 @@ test('garbage beyond the allowance goes oldest first, but for the inputs of a jo
 test('garbage beyond 128 MiB waits for no timer', async () => {
   const machine = new Machine(Infinity);
   const store = await machine.open({ wal: { slots: 2, slotBytes: 9 * MIB } });
-  const stream = await store.stream('s', { compression: 'none', retention: { maxBytes: 1 } });
+  const stream = await store.stream('s', { ifNew: { compression: 'none', retention: { maxBytes: 1 } } });
   for (let index = 0; index < 18; index += 1) await stream.append(new Uint8Array(8 * MIB));
   await store.flush();
   await machine.pass(100);

@@ -57,9 +57,9 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
     test('an expired stream goes with its consumers and publishers, and its name starts anew', async (t) => {
       const { store, pass } = await simulated(t, options);
       const feed = await store.feed('orders', { prefix: 'order' });
-      const order = await store.stream('order', ENDING);
-      const plain = await store.stream('plain', { retention: { maxAge: DAY } });
-      await store.stream('unwritten', ENDING);
+      const order = await store.stream('order', { ifNew: ENDING });
+      const plain = await store.stream('plain', { ifNew: { retention: { maxAge: DAY } } });
+      await store.stream('unwritten', { ifNew: ENDING });
       await order.publisher('till').lastPublishingId();
       await Promise.all([order.publisher('till').append(7, 'old'), plain.append('old'), store.flush()]);
       await order.storeOffset('billing', 0);
@@ -126,7 +126,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
     test('an opening with other options outlasts a deletion that begins meanwhile', async (t) => {
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
-      const opening = store.stream('order', { ...ENDING, metadata: { state: 'reopened' } });
+      const opening = store.stream('order', { ifNew: { ...ENDING, metadata: { state: 'reopened' } } });
       const [anew] = await Promise.all([opening, openStreamsOf(store).deleteEmptied([stream])]);
       assert.notEqual(anew.streamId, stream.streamId);
       assert.deepEqual(anew.config.metadata, { state: 'reopened' });
@@ -135,7 +135,10 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
     test('an opening during the deletion gets a new stream', async (t) => {
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
-      const [, anew] = await Promise.all([openStreamsOf(store).deleteEmptied([stream]), store.stream('order', ENDING)]);
+      const [, anew] = await Promise.all([
+        openStreamsOf(store).deleteEmptied([stream]),
+        store.stream('order', { ifNew: ENDING }),
+      ]);
       assert.equal((await anew.info()).nextOffset, 0);
     });
   });
@@ -143,7 +146,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
 
 test('the option needs maxAge and a boolean, and false is the default', async (t) => {
   const { store } = await simulated(t);
-  const stream = await store.stream('order', ENDING);
+  const stream = await store.stream('order', { ifNew: ENDING });
   for (const retention of [
     { maxAge: null, deleteWhenEmpty: true },
     { maxAge: 1, deleteWhenEmpty: 'yes' as never },
@@ -158,7 +161,7 @@ test('a stream emptied by hand lasts until maxAge would have emptied it', async 
   const { store, pass } = await simulated(t);
   const names = ['flushed', 'truncated', 'unflushed'];
   for (const name of names) {
-    const stream = await store.stream(name, ENDING);
+    const stream = await store.stream(name, { ifNew: ENDING });
     await stream.append('a');
     if (name !== 'unflushed') await store.flush();
     await (name === 'truncated' ? stream.truncate({ after: -1 }) : stream.trim(1));
@@ -229,7 +232,7 @@ test('a deletion whose write fails acknowledges no append that waited for it', a
 
 test('after a crash at any step of expiry, the next process deletes the stream', async (t) => {
   const { store, disk, time, pass } = await simulated(t);
-  await (await store.stream('order', ENDING)).append('old');
+  await (await store.stream('order', { ifNew: ENDING })).append('old');
   await store.flush();
   const crashes = [disk.copy()];
   disk.onStep = ({ path }) => {
@@ -248,8 +251,8 @@ test('after a crash at any step of expiry, the next process deletes the stream',
 
 test('deletions go in steps that share a write, and describe no idle stream', async (t) => {
   const { store, disk } = await simulated(t, { wal: { ...SMALL_WAL, slotBytes: 1 << 20 } });
-  await Promise.all(numbered(1_000, 'idle').map((name) => store.stream(name, ENDING)));
-  const streams = await Promise.all(numbered(4_200, 'order').map((name) => store.stream(name, ENDING)));
+  await Promise.all(numbered(1_000, 'idle').map((name) => store.stream(name, { ifNew: ENDING })));
+  const streams = await Promise.all(numbered(4_200, 'order').map((name) => store.stream(name, { ifNew: ENDING })));
   await Promise.all(streams.map((stream) => stream.append('old', { timestamp: 1 })));
   await store.flush();
   const steps = t.mock.method(openStreamsOf(store), 'deleteEmptied');

@@ -44,7 +44,7 @@ interface Population {
 async function populate(host: SimulatedHost, streams: number, { options, hasConsumers }: Population): Promise<void> {
   const store = await host.open(OPTIONS);
   const fill = async (name: string): Promise<void> => {
-    const stream = await store.stream(name, options);
+    const stream = await store.stream(name, { ifNew: options });
     await stream.append('v', { key: 'k' });
     if (hasConsumers === true) void stream.storeOffset('consumer'.repeat(20), 0);
   };

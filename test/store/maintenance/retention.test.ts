@@ -32,7 +32,7 @@ async function fill(store: Store, stream: Stream, runs: number, timestamp?: numb
 
 test('by bytes: every flush lets go the runs that the rest does not need to hold the limit', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { retention: { maxBytes: 2_500 } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 2_500 } } });
   await fill(store, stream, 7);
   // Three runs hold 3,000 bytes, and two would hold less than the limit.
   await until('four runs are gone', async () => (await firstOffset(stream)) === 40);
@@ -44,7 +44,7 @@ test('by bytes: every flush lets go the runs that the rest does not need to hold
 
 test('only user bytes count: tracking pushes nothing out, however much there is', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { retention: { maxBytes: 5_000 } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 5_000 } } });
   await fill(store, stream, 4);
   for (let round = 0; round < 20; round += 1) {
     for (let reference = 0; reference < 100; reference += 1) {
@@ -97,7 +97,7 @@ test('an idle stream ages to its end, and its bytes go whatever tracking lies be
 test('records that an earlier process left held go once their stream is opened again', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
-  let stream = await store.stream('a', { retention: { maxAge: HOUR } });
+  let stream = await store.stream('a', { ifNew: { retention: { maxAge: HOUR } } });
   await fill(store, stream, 1, Date.now() - 2 * HOUR);
   await stream.publisher('sensor').append(7, 'last', { timestamp: Date.now() - 2 * HOUR });
   await store.close();
@@ -115,7 +115,7 @@ test('records that an earlier process left held go once their stream is opened a
 
 test('limits smaller than a single record keep the newest run, and end', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { retention: { maxBytes: 1 } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 1 } } });
   for (let round = 0; round < 5; round += 1) {
     await stream.append(Buffer.alloc(40_000, `${round}`));
     await store.compact();
@@ -135,10 +135,13 @@ for (const retention of [
 ]) {
   test(`a limit of ${JSON.stringify(retention)} is refused by name, and the stream keeps its own`, async (t) => {
     const store = await openInThread(t);
-    const stream = await store.stream('a', { retention: { maxBytes: 5 } });
+    const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 5 } } });
     const [name = ''] = Object.keys(retention);
     await assert.rejects(stream.configure({ retention }), coded('ERR_MILLRACE_INVALID_ARGUMENT', `retention.${name}`));
-    await assert.rejects(store.stream('b', { retention }), coded('ERR_MILLRACE_INVALID_ARGUMENT', `retention.${name}`));
+    await assert.rejects(
+      store.stream('b', { ifNew: { retention } }),
+      coded('ERR_MILLRACE_INVALID_ARGUMENT', `retention.${name}`),
+    );
     assert.deepEqual(stream.config.retention, { maxBytes: 5 });
   });
 }
@@ -146,7 +149,7 @@ for (const retention of [
 test('limits can be changed and lifted, and survive openings', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
-  let stream = await store.stream('a', { retention: { maxBytes: 100, maxAge: HOUR } });
+  let stream = await store.stream('a', { ifNew: { retention: { maxBytes: 100, maxAge: HOUR } } });
   await stream.configure({ retention: { maxAge: 5, maxBytes: null } });
   await store.close();
   store = await folder.open();
@@ -161,8 +164,8 @@ test('limits can be changed and lifted, and survive openings', async (t) => {
 test('a stream of tracking alone neither stops retention nor loses its tracking', async (t) => {
   const store = await openInThread(t);
   const options = { retention: { maxBytes: 1, maxAge: HOUR } };
-  const empty = await store.stream('empty', options);
-  const full = await store.stream('full', options);
+  const empty = await store.stream('empty', { ifNew: options });
+  const full = await store.stream('full', { ifNew: options });
   await empty.append('x');
   await empty.storeOffset('a', 0);
   await empty.truncate({ after: -1 });
@@ -179,7 +182,7 @@ test('a stream of tracking alone neither stops retention nor loses its tracking'
 
 test('references that retention overtakes are not listed, and what lay beside them goes', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { retention: { maxBytes: 1_000 } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 1_000 } } });
   await fill(store, stream, 1);
   await stream.storeOffset('slow', 3);
   await stream.storeOffset('fast', 9);
@@ -224,7 +227,7 @@ test('a reader that retention overtakes gets an error, or goes on at the first r
 
 test('a follower that sleeps while retention passes it is told where it goes on', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { retention: { maxBytes: 1_000 } });
+  const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 1_000 } } });
   await fill(store, stream, 1);
   const gaps: [number, number][] = [];
   const follower = stream.readBatches({

@@ -32,7 +32,7 @@ for (const kind of ['default merges', 'forced merges', 'key compaction']) {
     const store = await host.open();
     store.pauseCompaction();
     const cleanup = kind === 'key compaction' ? 'compact' : 'delete';
-    const log = await store.stream('log', { cleanup, retention: { maxBytes: 2_000 } });
+    const log = await store.stream('log', { ifNew: { cleanup, retention: { maxBytes: 2_000 } } });
     for (let count = 1; count <= 100; count += 1) {
       await log.append(noise(80), { key: noise(10), headers: [['é', noise(8)]] });
       await store.flush();
@@ -59,7 +59,7 @@ test('a limit that is set or lowered cuts a large run, down to the newest record
 
 test('the newest run stays whole, also when another stream has it rewritten', async (t) => {
   const store = await new SimulatedHost(t).open();
-  const log = await store.stream('log', { retention: { maxBytes: 1_000 } });
+  const log = await store.stream('log', { ifNew: { retention: { maxBytes: 1_000 } } });
   await log.appendMany(records(100));
   await store.flush();
   await flushOneMore(store, [await store.stream('other')]);
@@ -125,8 +125,9 @@ for (const [keys, idleTables] of [
     store.pauseCompaction();
     const rows = (count: number) => numbered(count, 'k').map((key) => ({ key, value: noise(1_000) }));
     const config = { cleanup: 'compact', retention: { maxBytes: 100_000 } } as const;
-    for (const name of numbered(idleTables, 'idle')) await (await store.stream(name, config)).appendMany(rows(40));
-    const table = await store.stream('table', config);
+    for (const name of numbered(idleTables, 'idle'))
+      await (await store.stream(name, { ifNew: config })).appendMany(rows(40));
+    const table = await store.stream('table', { ifNew: config });
     await table.appendMany(rows(keys));
     for (let turn = 0; turn < 40; turn += 1) {
       await store.flush();

@@ -30,7 +30,10 @@ function replay(records: readonly { key?: unknown; value: Buffer | null }[], int
 
 async function sourcesOf(store: Store) {
   const feed = await store.feed('all', { prefix: '' });
-  return [await store.stream('table', { cleanup: 'compact', retention: { maxBytes: MAX_BYTES } }), feed] as const;
+  return [
+    await store.stream('table', { ifNew: { cleanup: 'compact', retention: { maxBytes: MAX_BYTES } } }),
+    feed,
+  ] as const;
 }
 
 test('a table keeps its live keys, and a consumer has them all or is told of a gap', async (t) => {

@@ -29,7 +29,7 @@ for (const isPaused of [false, true]) {
     const host = new SimulatedHost(t);
     const store = await host.open();
     if (isPaused) store.pauseCompaction();
-    const table = await store.stream('table', LIMITED);
+    const table = await store.stream('table', { ifNew: LIMITED });
     await table.appendMany(rows(numbered(50, 'k')));
     await feed(host, store, table, hot);
     assert.equal((await table.info()).userBytes > 40_000, isPaused);
@@ -47,7 +47,10 @@ test('without compaction, the limit takes the oldest of too many live keys, and 
   const host = new SimulatedHost(t);
   const store = await host.open();
   store.pauseCompaction();
-  const [growing, changing] = [await store.stream('growing', LIMITED), await store.stream('changing', LIMITED)];
+  const [growing, changing] = [
+    await store.stream('growing', { ifNew: LIMITED }),
+    await store.stream('changing', { ifNew: LIMITED }),
+  ];
   await feed(host, store, growing, (turn) => rows(numbered(50, `${turn}/`)));
   await feed(host, store, changing, hot);
   for (const table of [growing, changing]) {
@@ -220,7 +223,7 @@ test('a table that minLag holds above its limit is not read again for trims, or 
   const host = new SimulatedHost(t);
   const store = await host.open();
   const config = { keyCompaction: { minLag: 99 * HOUR }, retention: { maxBytes: 20_000, maxAge: HOUR } };
-  const table = await store.stream('table', { ...LIMITED, ...config });
+  const table = await store.stream('table', { ifNew: { ...LIMITED, ...config } });
   store.pauseCompaction();
   for (let turn = 0; turn < 40; turn += 1) {
     const timestamp = host.time.now() - HOUR + (turn + 1) * MINUTE;
@@ -249,7 +252,7 @@ test('idle tables above their limit cost no request each', async (t) => {
     ['near', rows(numbered(200, 'b'))],
     ['far', Array.from({ length: 8 }, hot).flat()],
   ] as const) {
-    const table = await store.stream(name, LIMITED);
+    const table = await store.stream(name, { ifNew: LIMITED });
     for (const records of [rows(numbered(10, 'a')), later]) {
       await table.appendMany(records);
       await store.flush();
@@ -274,7 +277,7 @@ test('a timestamp in the future that holds up compaction gets one warning, whose
     ['past', 1, HOUR],
     ['lagless', host.time.now() + 9_000 * HOUR, 0],
   ] as const) {
-    const table = await store.stream(name, { cleanup: 'compact', keyCompaction: { minLag } });
+    const table = await store.stream(name, { ifNew: { cleanup: 'compact', keyCompaction: { minLag } } });
     await table.appendMany([{ key: 'stray', value: null, timestamp }, ...hot()]);
     tables.push(table);
   }

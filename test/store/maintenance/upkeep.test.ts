@@ -33,7 +33,7 @@ suite('space', () => {
   test('is bounded by maxBytes beside maxAge while the clock is not trusted', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const stream = await store.stream('s', { retention: { maxAge: HOUR, maxBytes: 2_000 } });
+    const stream = await store.stream('s', { ifNew: { retention: { maxAge: HOUR, maxBytes: 2_000 } } });
     for (let round = 0; round < 5; round += 1) {
       await stream.append(noise(1_000));
       host.time.jump(host.time.now() + DAY);
@@ -48,7 +48,7 @@ suite('a deletion deadline', () => {
   test('erases a value that its key has replaced, in the background and not before it is due', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { ...STRICT, cleanup: 'compact' });
+    const table = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
     await table.appendMany(noises(200, 100).map((value, index) => ({ key: `k${index}`, value })));
     await table.append('SECRET', { key: 'secret' });
     await store.flush();
@@ -64,7 +64,7 @@ suite('a deletion deadline', () => {
   test('erases an expired record from a merged run that expires weeks later', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const stream = await store.stream('s', { ...STRICT, retention: { maxAge: 20 * DAY } });
+    const stream = await store.stream('s', { ifNew: { ...STRICT, retention: { maxAge: 20 * DAY } } });
     await stream.append('SECRET', { timestamp: host.time.now() - 20 * DAY + HOUR });
     await store.flush();
     await stream.append('fresh');
@@ -83,7 +83,7 @@ suite('a deletion deadline', () => {
     test(`that is set later erases ${what} trimmed before`, async (t) => {
       const host = new SimulatedHost(t);
       const store = await host.open();
-      const stream = await store.stream('s', { compression: 'none', deletionDeadline });
+      const stream = await store.stream('s', { ifNew: { compression: 'none', deletionDeadline } });
       await stream.appendMany(['SECRET', 'second']);
       await (await store.stream('bulk', { compression: 'lz4' })).append(noise(100_000));
       await store.flush();
@@ -99,7 +99,7 @@ suite('a deletion deadline', () => {
   test('that is set later leaves the dead records of another stream until their own', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const stream = await store.stream('s', { compression: 'none', deletionDeadline: 30 * DAY });
+    const stream = await store.stream('s', { ifNew: { compression: 'none', deletionDeadline: 30 * DAY } });
     const bulk = await store.stream('bulk', { compression: 'lz4' });
     await Promise.all([stream.appendMany(['SECRET', 'second']), bulk.append(noise(100_000))]);
     await store.flush();
@@ -112,10 +112,10 @@ suite('a deletion deadline', () => {
   test('that has passed in a closed store is reported by verify, and met by the next short process', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const trimmed = await store.stream('trimmed', STRICT);
+    const trimmed = await store.stream('trimmed', { ifNew: STRICT });
     await trimmed.appendMany(['TRIMMED', noise(50_000)]);
     await store.flush();
-    await (await store.stream('aged', { ...STRICT, retention: { maxAge: HOUR } })).append('EXPIRED');
+    await (await store.stream('aged', { ifNew: { ...STRICT, retention: { maxAge: HOUR } } })).append('EXPIRED');
     await trimmed.trim(1);
     await store.close();
     const overdue = async () => (await (await host.open({ readOnly: true })).verify()).overdueBytes;
@@ -158,7 +158,9 @@ suite('closing', () => {
     const names = Array.from({ length: 100 }, (_, index) => `s${index}`);
     const records = [{ value: 'old', timestamp: host.time.now() - DAY }, { value: 'fresh' }];
     await Promise.all(
-      names.map(async (name) => (await store.stream(name, { retention: { maxAge: HOUR } })).appendMany(records)),
+      names.map(async (name) =>
+        (await store.stream(name, { ifNew: { retention: { maxAge: HOUR } } })).appendMany(records),
+      ),
     );
     await store.flush();
     let steps = 0;
@@ -191,7 +193,7 @@ suite('wrong time', () => {
   test('in one timestamp holds up no expiry, and takes no fresh record with it', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const stream = await store.stream('s', { retention: { maxAge: DAY } });
+    const stream = await store.stream('s', { ifNew: { retention: { maxAge: DAY } } });
     await stream.append('far ahead', { timestamp: Date.UTC(9_999, 0) });
     await stream.append('old');
     await stream.append('a little ahead', { timestamp: host.time.now() + DAY });
@@ -222,7 +224,7 @@ suite('wrong time', () => {
     test(`that ends reservations ${when} a flush leaves no stray copy of its records`, async (t) => {
       const host = new SimulatedHost(t);
       const store = await host.open({ compaction: { deleteGrace: DAY } });
-      const stream = await store.stream('s', STRICT);
+      const stream = await store.stream('s', { ifNew: STRICT });
       await stream.append('first');
       await store.flush();
       const jump = () => {
@@ -240,7 +242,7 @@ suite('wrong time', () => {
   test('in the timestamp of a replacing record lets no merge postpone the deadline', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { ...STRICT, cleanup: 'compact' });
+    const table = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
     await table.appendMany([
       { key: 'secret', value: 'SECRET' },
       { key: 'bulk', value: noise(50_000) },
@@ -263,7 +265,7 @@ suite('wrong time', () => {
     await wrong.close();
     host.time.jump(start);
     const store = await host.open();
-    await (await store.stream('s', { retention: { maxAge: HOUR }, compression: 'none' })).append('EXPIRING');
+    await (await store.stream('s', { ifNew: { retention: { maxAge: HOUR }, compression: 'none' } })).append('EXPIRING');
     await store.flush();
     await host.pass(50 * MINUTE);
     assert.ok(host.holds('EXPIRING'));

@@ -38,7 +38,7 @@ test('a copy without a deadline writes, and takes none', async (t) => {
   const store = await site.open({ dir: site.copy() });
   store.on('deletionFailed', () => undefined);
   const stream = await store.stream('s');
-  await assert.rejects(store.stream('new', { deletionDeadline: 60_000 }), REFUSED);
+  await assert.rejects(store.stream('new', { ifNew: { deletionDeadline: 60_000 } }), REFUSED);
   await assert.rejects(stream.configure({ deletionDeadline: 60_000 }), REFUSED);
   await stream.configure({ compression: 'none' });
   assert.deepEqual([await store.findStream('new'), stream.config.deletionDeadline], [undefined, undefined]);

@@ -256,7 +256,7 @@ suite('batches without a WAL', () => {
   test('refused records are erased within the deletion deadline of their stream', async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open({ ...SMALL, compaction: { deleteGrace: 0 } });
-    const stream = await store.stream('s', { compression: 'none', deletionDeadline: 1_000 });
+    const stream = await store.stream('s', { ifNew: { compression: 'none', deletionDeadline: 1_000 } });
     await outcomes([stream.append('kept'.repeat(5_000)), stream.append('refused', { expectedOffset: 0 })]);
     await store.compact();
     const segments = folder.path('objects', 'segments');

@@ -29,7 +29,7 @@ interface Fleet {
 async function fleet(t: TestContext, config: StreamOptions = {}, options: OpenOptions = {}): Promise<Fleet> {
   const host = new SimulatedHost(t);
   const store = await host.open({ wal: WAL, ...options });
-  const streams = await Promise.all(NAMES.map((name) => store.stream(name, config)));
+  const streams = await Promise.all(NAMES.map((name) => store.stream(name, { ifNew: config })));
   const pass = async (seconds: number): Promise<number> => {
     const before = store.stats().flush!.records;
     await host.pass(seconds * 1_000, seconds);
@@ -62,7 +62,7 @@ suite('the automatic flush interval', () => {
   test('is the default, also under distant limits, and info() is current meanwhile', async (t) => {
     const config = { retention: { maxAge: DAY, maxBytes: 1 << 20 }, deletionDeadline: DAY };
     const { host, store, streams, round, pass } = await fleet(t, config);
-    await store.stream('idle', { retention: { maxAge: 1_000 } });
+    await store.stream('idle', { ifNew: { retention: { maxAge: 1_000 } } });
     const start = host.time.now();
     await round();
     assert.equal(await pass(39), 0);
@@ -125,7 +125,7 @@ test('retention takes no more than 10 s in a slot of many streams', async (t) =>
     write: (stream: Stream) => Promise<unknown>,
   ): Promise<number> => {
     await store.deleteStream('limited');
-    const stream = await store.stream('limited', { retention });
+    const stream = await store.stream('limited', { ifNew: { retention } });
     await write(stream);
     await round();
     await pass(10);
@@ -145,7 +145,7 @@ test('retention takes no more than 10 s in a slot of many streams', async (t) =>
     await stream.truncate({ after: 0 });
   };
   assert.equal(await startOf({ maxAge: 1_000 }, truncate), 1);
-  await (await store.stream('fast', { retention: { maxBytes: 100 } })).append('x'.repeat(30));
+  await (await store.stream('fast', { ifNew: { retention: { maxBytes: 100 } } })).append('x'.repeat(30));
   await round();
   assert.equal(await pass(10), NAMES.length + 1, 'a run stays small beside its limit');
 });
@@ -166,7 +166,7 @@ suite('a replaced record in a slot of many streams', () => {
     options?: OpenOptions,
   ): Promise<Fleet & { table: Stream }> {
     const made = await fleet(t, {}, options);
-    const table = await made.store.stream('table', { cleanup: 'compact', compression: 'none', ...config });
+    const table = await made.store.stream('table', { ifNew: { cleanup: 'compact', compression: 'none', ...config } });
     for (const value of ['the secret', 'the successor']) await table.append(value, { key: 'k' });
     await made.round();
     return { ...made, table };

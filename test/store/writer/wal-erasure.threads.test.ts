@@ -79,7 +79,7 @@ suite('a record leaves the WAL', () => {
     test(`within the deadline, however long the flush interval, with direct I/O ${direct}`, async () => {
       const opening = new Opening(newDisk(direct));
       const store = await opening.open();
-      await appendSecret(await store.stream('s', STRICT));
+      await appendSecret(await store.stream('s', { ifNew: STRICT }));
       assert.equal(opening.holding().length, 1);
       await opening.pass(DEADLINE);
       assert.deepEqual(opening.holding(), []);
@@ -90,7 +90,7 @@ suite('a record leaves the WAL', () => {
   test('as the tail and as the padding of a shorter generation that is not flushed', async () => {
     const opening = new Opening();
     const store = await opening.open();
-    const stream = await store.stream('s', { deletionDeadline: 100 * DEADLINE });
+    const stream = await store.stream('s', { ifNew: { deletionDeadline: 100 * DEADLINE } });
     await appendSecret(stream);
     await store.flush();
     await stream.append('second');
@@ -108,7 +108,7 @@ suite('a record leaves the WAL', () => {
     test(`before ${call} resolves, though its stream was deleted`, async () => {
       const opening = new Opening();
       const store = await opening.open();
-      await appendSecret(await store.stream('s', STRICT));
+      await appendSecret(await store.stream('s', { ifNew: STRICT }));
       await store.deleteStream('s');
       await store[call]();
       assert.deepEqual(opening.holding(), []);
@@ -135,7 +135,7 @@ suite('a record leaves the WAL', () => {
     test(`at the opening after a crash, with its stream ${isDeleted ? 'deleted' : 'unopened'}`, async () => {
       const first = new Opening();
       const before = await first.open();
-      await appendSecret(await before.stream('s', STRICT));
+      await appendSecret(await before.stream('s', { ifNew: STRICT }));
       if (isDeleted) await before.deleteStream('s');
       const opening = first.afterPowerLoss();
       const store = await opening.open();
@@ -148,7 +148,7 @@ suite('a record leaves the WAL', () => {
   test('again after a failed sync has left its zeros in the page cache only', async () => {
     const first = new Opening(newDisk(false));
     const before = await first.open();
-    await appendSecret(await before.stream('s', STRICT));
+    await appendSecret(await before.stream('s', { ifNew: STRICT }));
     await before.flush();
     let syncs = 0;
     // The first writes the page that shows how far the log was flushed.
@@ -168,7 +168,7 @@ suite('a record leaves the WAL', () => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
     const producer = await attachProducer(await store.producer());
-    await appendSecret(await producer.stream('s', STRICT));
+    await appendSecret(await producer.stream('s', { ifNew: STRICT }));
     assert.deepEqual(filesHolding(folder), ['lane-001-slot-000.wal']);
     await store.compact();
     assert.deepEqual(filesHolding(folder), []);
@@ -179,7 +179,7 @@ suite('a record leaves the WAL', () => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
     const producer = await attachProducer(await store.producer());
-    await appendSecret(await producer.stream('s', { deletionDeadline: 1 }));
+    await appendSecret(await producer.stream('s', { ifNew: { deletionDeadline: 1 } }));
     while (filesHolding(folder).length > 0) await new Promise((resolve) => setTimeout(resolve, 20));
     await producer.close();
   });
@@ -205,7 +205,7 @@ suite('erasure', () => {
     for (const options of [{}, STRICT]) {
       const opening = new Opening();
       const store = await opening.open();
-      await appendSecret(await store.stream('s', options));
+      await appendSecret(await store.stream('s', { ifNew: options }));
       await store.flush();
       if (options === STRICT) await opening.pass(DEADLINE);
       const calls: DiskCall[] = [];
@@ -221,7 +221,7 @@ suite('erasure', () => {
     const opening = new Opening(newDisk(false));
     const wal = { ...SMALL_WAL, slots: 3 };
     const store = await opening.open(wal);
-    const stream = await store.stream('s', { deletionDeadline: 100 * DEADLINE });
+    const stream = await store.stream('s', { ifNew: { deletionDeadline: 100 * DEADLINE } });
     const values: string[] = [];
     const moments: { snapshot: DiskSnapshot; acknowledged: number }[] = [];
     opening.disk.onStep = (call) => {
@@ -250,7 +250,7 @@ suite('erasure', () => {
   test('leaves recovered records alone until they are flushed', async () => {
     const first = new Opening();
     const before = await first.open();
-    await (await before.stream('s', STRICT)).append('unflushed');
+    await (await before.stream('s', { ifNew: STRICT })).append('unflushed');
     const opening = first.afterPowerLoss();
     opening.disk.onCall = ({ operation, path }) =>
       operation === 'create' && path.includes('/objects/') ? { error: 'ENOSPC' } : undefined;
@@ -265,7 +265,7 @@ suite('erasure', () => {
   test('keeps the proof that a manifest is outdated', async () => {
     const opening = new Opening();
     const store = await opening.open();
-    const stream = await store.stream('s', STRICT);
+    const stream = await store.stream('s', { ifNew: STRICT });
     const old = opening.afterPowerLoss().disk;
     await stream.append(SECRET);
     await store.compact();
@@ -280,7 +280,7 @@ suite('erasure', () => {
   test('stops the store when a write fails, and is not retried', async () => {
     const opening = new Opening();
     const store = await opening.open();
-    const stream = await store.stream('s', STRICT);
+    const stream = await store.stream('s', { ifNew: STRICT });
     await appendSecret(stream);
     let writes = 0;
     opening.disk.onCall = (call) => {

@@ -18,7 +18,7 @@ test('a quiet store stays small through flushes, erasures and reopening', async 
   const folder = new StoreFolder(t);
   for (let round = 0; round < 2; round += 1) {
     const store = await folder.open({ wal: {} });
-    const stream = await store.stream('a', { deletionDeadline: 60_000 });
+    const stream = await store.stream('a', { ifNew: { deletionDeadline: 60_000 } });
     for (const value of numbered(5)) {
       await stream.append(value);
       await store.flush();
