@@ -33,7 +33,7 @@ export type Warn = (warning: string) => void;
 export interface JsonForm {
   /** What the input is, and the option that reads it. */
   readonly advice: string;
-  /** `whole`: only if no other line follows, because JSON lines can have such values too. */
+  /** `spanning`: only if the next lines go on with it. `whole`: only if none follows, as JSON lines have such values. */
   readonly kind: 'spanning' | 'whole array' | 'whole object';
 }
 
@@ -54,7 +54,6 @@ const PAGE_LENGTH_MIN = 10;
 /** Each level is scanned once more. */
 const WRAPPER_DEPTH_MAX = 4;
 const LIST_START = /^\s*\[\s*(?:[[\]{]|$)/;
-const OPEN_END = /[[{,]\s*$/;
 const NEXT_OBJECT = /^\[?\s*\{\s*"/;
 const NEXT_ELEMENT = /^,\s*\{\s*"/;
 const COLLECTION = /^\s*\{[^{]*"type":\s*"FeatureCollection"/;
@@ -75,36 +74,33 @@ export function jsonFormOf(line: Buffer, names: OptionNames): JsonForm | undefin
     if (!(error instanceof JsonProblem)) throw error;
     // Such an array may also be cut off inside a string, or have too many values for a line.
     if (isList && error.position === Infinity) return { kind: 'spanning', advice: ofArray };
-    const { position } = error;
-    if (NEXT_ELEMENT.test(line.toString('latin1', position, position + HEAD_BYTES)) && first === OPEN_BRACE) {
-      const advice = `the input has several JSON values on a line: enclose them in [ and ], and use ${names.json}`;
-      return isJson(line.subarray(0, position)) ? { kind: 'whole array', advice } : undefined;
-    }
-    const advice = spanningAdvice(line, error, names);
-    return advice === undefined ? undefined : { kind: 'spanning', advice };
+    const { position, isUnfinished } = error;
+    if (isUnfinished) return { kind: 'spanning', advice: `the input's JSON spans lines: ${generalAdvice(names)}` };
+    const isListed =
+      first === OPEN_BRACE && NEXT_ELEMENT.test(line.toString('latin1', position, position + HEAD_BYTES));
+    const advice = `the input has several JSON values on a line: enclose them in [ and ], and use ${names.json}`;
+    return isListed && isJson(line.subarray(0, position)) ? { kind: 'whole array', advice } : undefined;
   }
   const wrapped = wrappedIn(line);
   if (wrapped?.isPlain !== true) return undefined;
   return { kind: 'whole object', advice: `the input wraps its records in an array: use ${pathOption(wrapped, names)}` };
 }
 
-function spanningAdvice(line: Buffer, { isUnfinished, position }: JsonProblem, names: OptionNames): string | undefined {
-  if (isUnfinished) {
-    if (!OPEN_END.test(line.toString('latin1', Math.max(0, line.length - HEAD_BYTES)))) return undefined;
-    return `the input is JSON that spans lines: ${generalAdvice(names)}`;
-  }
-  const value = line.subarray(0, position);
-  if (!NEXT_OBJECT.test(line.toString('latin1', position, position + HEAD_BYTES))) return undefined;
+/** The option that reads a line on which JSON objects follow each other; `undefined` for any other line. */
+export function gluedAdvice(line: Buffer, names: OptionNames): string | undefined {
   // A log line may begin with a number in brackets, and go on with an object.
-  if (!NEXT_OBJECT.test(value.toString('latin1', 0, HEAD_BYTES).trimStart()) || !isJson(value)) return undefined;
+  if (!NEXT_OBJECT.test(line.toString('latin1', 0, HEAD_BYTES).trimStart())) return undefined;
+  const position = jsonProblemOf(line)?.position ?? Infinity;
+  const value = line.subarray(0, position);
+  if (!NEXT_OBJECT.test(line.toString('latin1', position, position + HEAD_BYTES)) || !isJson(value)) return undefined;
   const wrapped = wrappedIn(value);
   const option = wrapped?.isPlain === true ? pathOption(wrapped, names) : names.json;
-  return `the input has several JSON values on a line: use ${option}`;
+  return `there are several JSON values on a line: use ${option}; ${names.raw} stores each line as it is`;
 }
 
 /** For JSON of which only the beginning is known. */
 export function generalAdvice({ json, path }: OptionNames): string {
-  return `use ${json}, with ${path} if the records are in an array inside an object`;
+  return `for JSON that is not one value per line, use ${json}, with ${path} if the records are in an array inside an object`;
 }
 
 /** For a first value that is doubted or refused as a record: the option that reads the records inside it, if any. */
@@ -142,11 +138,16 @@ function wrappedIn(json: Buffer): Wrapped | undefined {
 }
 
 export function isJson(text: Buffer): boolean {
+  return jsonProblemOf(text) === undefined;
+}
+
+/** `undefined` for one JSON value. */
+export function jsonProblemOf(text: Buffer): JsonProblem | undefined {
   try {
     scanJson(text);
-    return true;
+    return undefined;
   } catch (error) {
-    if (error instanceof JsonProblem) return false;
+    if (error instanceof JsonProblem) return error;
     throw error;
   }
 }

@@ -2,8 +2,10 @@
  * Gives worker threads the options of the process, apart from those that run the application's code. Node's own
  * inheritance is all or nothing, and a preload that opens a store or listens on a port ends a second thread.
  */
+import { createRequire } from 'node:module';
+import { pathToFileURL } from 'node:url';
 import { Worker, workerData } from 'node:worker_threads';
-import { messageOf } from '../base/any-error.ts';
+import { attempt, messageOf } from '../base/any-error.ts';
 import { type NodeOption, nodeOptions, variableOptions } from '../base/node-options.ts';
 import { FOREGROUND_THREAD } from '../base/thread-priority.ts';
 
@@ -13,6 +15,8 @@ const PACKAGE_RESOLVER = /[\\/]\.pnp\.(c?js|loader\.mjs)$/;
 /** These say how to start the main program, and could keep a thread's file from loading, or make it wait. */
 const OF_MAIN_PROGRAM = /^--(input[-_]type|entry[-_]url|inspect|watch)/;
 const UNKNOWN_FLAG = '--millrace-probe';
+/** The working directory when millrace was imported, from which Node has resolved the preloads. */
+const START: string | undefined = attempt(() => process.cwd());
 const IS_NODE: boolean = !('Bun' in globalThis || 'Deno' in globalThis);
 
 /** The `workerData` of pool threads. */
@@ -37,13 +41,27 @@ export function processSettings(runsPreloads: boolean): ProcessSettings {
   const inVariable = variableOptions();
   // Node runs the preloads of NODE_OPTIONS by itself. Its other options are repeated to override those of the file.
   const options = nodeOptions(inVariable.filter((option) => !isPreload(option))).filter(isKept);
-  const execArgv = IS_NODE ? acceptedOf(options) : [];
-  if (inVariable.every((option) => isKept(option) && !isOfMainProgram(option))) return { execArgv };
-  const preloads = inVariable.filter(isPreload).filter(isKept).flat();
+  const execArgv = IS_NODE ? acceptedOf(options.map(resolved)) : [];
+  const isInherited = (option: NodeOption): boolean =>
+    isKept(option) && !isOfMainProgram(option) && resolved(option) === option;
+  if (inVariable.every(isInherited)) return { execArgv };
+  const preloads = inVariable.filter(isPreload).filter(isKept).flatMap(resolved);
   const kept = preloads.map((word) => JSON.stringify(word)).join(' ');
   // Not a copy: a pool starts threads for as long as it lives, and credentials may have been rotated by then.
   const env = new Proxy(process.env, { get: (all, name: string) => (name === 'NODE_OPTIONS' ? kept : all[name]) });
   return { execArgv, env };
+}
+
+/** A thread looks for a preload in the working directory, so it gets the full path once that has changed. */
+function resolved(option: NodeOption): NodeOption {
+  if (!isPreload(option) || START === undefined || attempt(() => process.cwd()) === START) return option;
+  const [name = '', specifier = ''] = option.join('=').split(/=(.*)/s);
+  const base = pathToFileURL(`${START}/`);
+  const path = attempt(() => {
+    if (name === '-r' || name === '--require') return createRequire(base).resolve(specifier);
+    return specifier.startsWith('.') ? new URL(specifier, base).href : import.meta.resolve(specifier);
+  });
+  return path === undefined ? option : [name, path];
 }
 
 function isPreload([name = '']: NodeOption): boolean {

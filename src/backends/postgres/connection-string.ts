@@ -31,9 +31,14 @@ export function parseConnectionString(connectionString: string, option: string =
   return url;
 }
 
-/** The driver drops what it does not know, and would then connect in clear text. Other parameters may be for others. */
-export function checkTlsParameters(parameters: URLSearchParams): void {
+/**
+ * The driver drops what it does not know, so a misspelling would connect in clear text, or to another store. Other
+ * parameters may be for other programs that share the URL.
+ */
+export function checkParameters(parameters: URLSearchParams): void {
   for (const [name, value] of parameters) {
+    if (name !== 'schema' && nearestName(name, ['schema']) !== undefined)
+      throw invalid(`the connection string has the unknown parameter ${shown(name)}: write schema`);
     if (name === 'channel_binding' && !CHANNEL_BINDINGS.has(value))
       throw invalid('parameter channel_binding of the connection string must be disable, prefer or require');
     if (!/ssl|tls|channel.?binding/i.test(name) || TLS_PARAMETERS.includes(name)) continue;

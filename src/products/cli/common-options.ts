@@ -10,7 +10,7 @@ import { interrupted } from './interruption.ts';
 
 /** Call it once the command has its own options and the settings of the program. */
 export function withCommonOptions(command: Command): Command {
-  return withStrictOptions(refuseUnshared(withLockTimeout(command.hook('preAction', checkParameters))));
+  return withStrictOptions(refuseUnshared(withLockTimeout(command)));
 }
 
 const WRITERS: ReadonlySet<string> = new Set(
@@ -47,29 +47,6 @@ function refuseUnshared(command: Command): Command {
   return command.addOption(new Option('--coordinator [url]').hideHelp()).on('option:coordinator', () => {
     throw usageError(`${command.name()} does not take --coordinator: ${reason}`);
   });
-}
-
-const COORDINATOR_PARAMETERS: ReadonlySet<string> = new Set([
-  ...['schema', 'host', 'port', 'user', 'password', 'db', 'options', 'encoding', 'client_encoding', 'application_name'],
-  ...['ssl', 'sslmode', 'sslcert', 'sslkey', 'sslrootcert', 'sslnegotiation', 'uselibpqcompat', 'channel_binding'],
-  ...['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'query_timeout'],
-]);
-
-/** The driver ignores parameters that it does not know, so a mistyped `schema` would choose another store unnoticed. */
-function checkParameters(command: Command): void {
-  const { coordinator = '' } = command.opts<{ coordinator?: string }>();
-  // Whatever comes before an `@` may be a password.
-  const parameters = new URLSearchParams(/\?[^@#]*(?=(#[^@]*)?$)/.exec(coordinator)?.[0]);
-  for (const [name, value] of parameters) {
-    if (COORDINATOR_PARAMETERS.has(name)) {
-      if (new Set(parameters.getAll(name)).size === 1) continue;
-      throw usageError(`parameter ${name} of --coordinator must be given only once`);
-    }
-    const what =
-      value !== '' && /^[a-z_-]{1,30}$/i.test(name) ? `the unknown parameter ${name}` : 'an unknown parameter';
-    const nearest = nearestName(name, COORDINATOR_PARAMETERS);
-    throw usageError(`--coordinator has ${what}: ${nearest === undefined ? 'remove it' : `write ${nearest}`}`);
-  }
 }
 
 /** Refuses an option that the command does not know, and one that a later one would replace. */

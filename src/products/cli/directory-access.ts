@@ -4,7 +4,16 @@ import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
-import type { Feed, ListStreamsOptions, OpenOptions, RecordBatch, Store, Stream, StreamInfo } from '../../index.ts';
+import type {
+  Feed,
+  ListStreamsOptions,
+  OpenOptions,
+  RecordBatch,
+  Store,
+  Stream,
+  StreamInfo,
+  StreamOptions,
+} from '../../index.ts';
 import { changeOffsets, streamPages, unlessGone } from '../../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
 import { feedLinesOf, groupsOf, jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
@@ -21,14 +30,14 @@ import type {
   StreamAccess,
 } from './store-access.ts';
 
-/** `create` writes too, and makes the store where there is none. */
-export type AccessMode = 'read' | 'write' | 'create';
+/** `append` writes for long, and so compacts a shared store. `create` also makes the store where there is none. */
+export type AccessMode = 'read' | 'write' | 'append' | 'create';
 
 const NEWLINE: Buffer = Buffer.from('\n');
 
 export async function openDirectory(dir: string, mode: AccessMode, objects: string | undefined): Promise<StoreAccess> {
   const where = { dir, ...(await objectsGiven(objects)), ...(mode === 'read' ? { readOnly: true } : {}) };
-  const store = await { read: open, write: openExisting, create: openOrMake }[mode](where);
+  const store = await { read: open, write: openExisting, append: openExisting, create: openOrMake }[mode](where);
   return storeAccessOf(store);
 }
 
@@ -43,7 +52,7 @@ async function openInMode(mode: AccessMode, options: StoreOptions, more: OpenOpt
   if (mode === 'read') return openShared(options, { readOnly: true });
   await refuseMisplaced(options);
   const diskless = { inline: options.inline === true };
-  if (mode === 'write') return openShared(options, { diskless, compaction: false });
+  if (mode !== 'create') return openShared(options, { diskless, ...(mode === 'write' && { compaction: false }) });
   return openShared(options, { diskless, ...more }, (schema) => {
     note(`there was no store in schema ${schema}: created a new one`, options.json === true);
   });
@@ -56,7 +65,10 @@ export function storeAccessOf(store: Store): StoreAccess {
       const stream = await store.findStream(name);
       return stream && accessOf(store, stream);
     },
-    stream: async (name, options) => accessOf(store, await store.stream(name, options)),
+    stream: async (name, { retention, keyCompaction, deletionDeadline, cleanup, ...others }) => {
+      const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
+      return accessOf(store, await store.stream(name, { ...others, ifNew }));
+    },
     list: (options) => list(store, options),
     feeds: () => store.feeds(),
     feed: async (name) => feedAccessOf(await store.feed(name)),

@@ -32,7 +32,8 @@ export class IngestAccount {
       fromLine,
       rejects &&
         ((text, reason) => {
-          const bytes = rejects.add(text);
+          const bytes = rejects.add(text, reason !== undefined);
+          if (reason === undefined) return bytes;
           count += 1;
           if (count <= REASONS_MAX) this.onReason?.(`set aside ${reason.message}`);
           else if (count === REASONS_MAX + 1) this.onReason?.(`further ${noun}s are set aside without a note`);

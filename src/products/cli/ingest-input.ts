@@ -28,7 +28,7 @@ export function withInputOptions(command: Subcommand): Subcommand {
     .option(
       '--expected-offset <offset>',
       'store the whole input atomically if its first record gets this offset; otherwise store nothing and exit ' +
-        'with 3; an empty input only checks; settings apply after the append',
+        'with 3; an empty input only checks',
       parseOffset,
     )
     .option(

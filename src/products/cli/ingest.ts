@@ -2,10 +2,11 @@
 import { existsSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import { required } from '../../base/assert.ts';
-import { bytes, counted } from '../command/text.ts';
+import { bytes, counted, pairs } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
+import type { StreamConfig, StreamOptions } from '../../index.ts';
 import { type AppendTarget, BoundedAppender, type Kept } from '../lines/bounded-appender.ts';
 import { RecordCollector } from '../lines/record-collector.ts';
 import { parsePath, parseStreamName } from './arguments.ts';
@@ -16,10 +17,17 @@ import { interruptible } from './interruption.ts';
 import { note, print, printJson, warn } from './output.ts';
 import { RenewingTarget } from './renewing-target.ts';
 import { existingStream, type StoreAccess, type StoreOptions, type StreamAccess } from './store-access.ts';
-import { accessStore, directoryOf, inlineOption, storeCommand, type StoreLocation } from './store-command.ts';
 import {
-  applySettings,
+  accessIfExists,
+  accessStore,
+  directoryOf,
+  inlineOption,
+  storeCommand,
+  type StoreLocation,
+} from './store-command.ts';
+import {
   checkSettings,
+  describeConfig,
   streamOptionsOf,
   type StreamSettings,
   withStreamSettings,
@@ -30,7 +38,18 @@ interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {
   readonly isNamedAsFile?: boolean;
 }
 
+/** The stream of the command. */
+interface Destination {
+  readonly name: string;
+  /** `undefined` if it does not exist yet. */
+  readonly known: StreamAccess | undefined;
+  /** Creates the store and the stream where they are missing, so it waits until there is something to store. */
+  open(options: StreamOptions): Promise<StreamAccess>;
+}
+
 interface Outcome {
+  /** The settings in force; `undefined` if there is no stream. */
+  readonly config: StreamConfig | undefined;
   readonly kept: Kept;
   /** Where the stream ends, if nothing was kept; `undefined` if there is no stream. */
   readonly next: number | undefined;
@@ -49,8 +68,8 @@ export function ingestCommand(): Command {
     .summary('append the lines of standard input or of files to a stream')
     .description(
       'Durably appends standard input or files to a stream, one record for each line, CSV row or JSON element. ' +
-        'Creates the store and the stream if they do not exist. A setting that makes an existing stream keep less ' +
-        'needs --yes. Ctrl-C stops cleanly: a pipe gets ' +
+        'Creates the store and the stream if they do not exist. Limits and --cleanup apply only to a new stream; ' +
+        '"millrace configure" changes them. Ctrl-C stops cleanly: a pipe gets ' +
         `${LAST_LINES_SECONDS} seconds to end, and all whole lines read by then are stored and counted. With a URL, ` +
         'the records of other writers may lie between them, and a lost connection ends the command.',
     )
@@ -92,20 +111,27 @@ async function ingest(
 ): Promise<void> {
   const { expectedOffset } = options;
   if (expectedOffset !== undefined && files.length > 1) throw usageError('--expected-offset takes only one input');
+  await checkSettings(options);
   const inputs = files.map(checkInput);
   if (files[0] !== undefined && name.includes('.') && !files.includes(name) && existsSync(name))
     warn(`${name} is taken as the name of the stream, and is not read`, options.json === true);
   let store: StoreAccess | undefined;
+  const open = async (settings: StreamOptions): Promise<StreamAccess> =>
+    (store ??= await accessStore(location, 'create', options)).stream(name, settings);
+  const find = async (): Promise<StreamAccess | undefined> => {
+    // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
+    if (expectedOffset) return existingStream((store = await accessStore(location, 'write', options)), name, signal);
+    return (store ??= await accessIfExists(location, options))?.findStream(name, signal);
+  };
   const results: Result[] = [];
   const thrown = await attempt(async () => {
     for (const file of files) {
       const given = { ...options, file, fromLine: results.length === 0 ? fromLine : 1 };
       const account = openAccount(given, inputs, directoryOf(location));
       const result = await accounted(account, given, async () => {
-        // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
-        store ??= await accessStore(location, (expectedOffset ?? 0) === 0 ? 'create' : 'write', options);
-        if (expectedOffset === undefined) return appendTo(store, name, account, given, signal);
-        return appendAt(store, name, account, { ...given, expectedOffset }, signal);
+        const destination = { name, known: await find(), open };
+        if (expectedOffset === undefined) return appendTo(destination, account, given, signal);
+        return appendAt(destination, account, { ...given, expectedOffset }, signal);
       });
       results.push(result);
       if (result.failure !== undefined || signal.aborted) return;
@@ -160,32 +186,24 @@ function namingFile(failure: Error, input: string | undefined, done: number): Er
 }
 
 async function appendTo(
-  store: StoreAccess,
-  name: string,
+  destination: Destination,
   account: IngestAccount,
   options: IngestOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const known = await store.findStream(name, signal);
+  const { name, known } = destination;
   const before = await known?.info();
-  const isChange = await checkSettings(options, known, 'ingest');
-  const configured = async (): Promise<StreamAccess> => {
-    if (known === undefined) return store.stream(name, streamOptionsOf(options));
-    // The first line may come much later, and a plain restart must not undo what was configured meanwhile.
-    if (isChange) await applySettings(options, known);
-    return known;
-  };
   let stream: StreamAccess | undefined;
   const failed = new AbortController();
   let expired: Kept | undefined;
   const renew = async ({ config }: StreamAccess): Promise<AppendTarget> => {
-    stream = await store.stream(name, config);
+    stream = await destination.open(config);
     expired = appender.kept;
     note(`${name} was deleted: created it again, so its offsets start at 0`, options.json === true);
     return stream;
   };
   const open = async (): Promise<AppendTarget> => {
-    const first = (stream ??= await configured());
+    const first = (stream ??= await configured(destination, options));
     const mayEnd = first.config.retention.deleteWhenEmpty === true;
     const target = watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
     return { ...target, inputBytes: first.inputBytes };
@@ -199,7 +217,7 @@ async function appendTo(
   // Of an input without a line as well, unless it was refused or cut short.
   if (failure === undefined && !signal.aborted && stream === undefined) {
     if (known === undefined) refuseNameOfFile(name, options);
-    stream = await configured();
+    stream = await configured(destination, options);
   }
   // Also after a failure: what is still on the way may become durable, and is counted then.
   await appender.settled();
@@ -209,7 +227,16 @@ async function appendTo(
   // The summary must not depend on a server that may be gone by now.
   const info = failure === undefined && kept.records === 0 ? await (stream ?? known)?.info() : before;
   const rest = appendFailure === undefined || isRefusal(appendFailure) ? 'absent' : 'unknown';
-  return { kept, next: info?.durableOffset ?? (stream && 0), failure: appendFailure ?? failure, rest };
+  const config = (stream ?? known)?.config;
+  return { config, kept, next: info?.durableOffset ?? (stream && 0), failure: appendFailure ?? failure, rest };
+}
+
+async function configured(destination: Destination, settings: StreamSettings): Promise<StreamAccess> {
+  return (hasSettings(settings) ? undefined : destination.known) ?? destination.open(streamOptionsOf(settings));
+}
+
+function hasSettings(settings: StreamSettings): boolean {
+  return Object.keys(streamOptionsOf(settings)).length > 0;
 }
 
 /** For a new stream that would get no records. */
@@ -228,40 +255,38 @@ function keptOf(batches: Kept, served: Kept | undefined, expired: Kept | undefin
   return { ...served, records: expired.records + served.records, bytes: expired.bytes + served.bytes };
 }
 
-/** All of the input or nothing. The settings come last, so that a writer that loses a race changes nothing. */
+/** All of the input or nothing. Settings other than limits come last, so that a writer that loses a race changes nothing. */
 async function appendAt(
-  store: StoreAccess,
-  name: string,
+  destination: Destination,
   account: IngestAccount,
   options: IngestOptions & { readonly expectedOffset: number },
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { expectedOffset } = options;
-  const known = await (expectedOffset === 0 ? store.findStream(name, signal) : existingStream(store, name, signal));
+  const { name, known } = destination;
   const before = await known?.info();
-  const isChange = await checkSettings(options, known, 'ingest');
   const collector = new RecordCollector();
   const input = new BoundedAppender(collector);
   let { kept } = input;
   let rest: Stored['rest'] = 'void';
   let next = before?.durableOffset;
+  let stream = known;
   const failure = await attempt(async () => {
-    // The records are under the old retention until the new one applies.
-    const maxAge = Math.min(maxAgeOf({}, known), maxAgeOf(options, known));
-    await appendInput(input, options, signal, maxAge, account);
+    await appendInput(input, options, signal, maxAgeOf(options, known), account);
     const interrupted = interruption(signal);
     if (interrupted !== undefined) throw interrupted;
     if (known === undefined && input.kept.records === 0) refuseNameOfFile(name, options);
-    const stream = known ?? (await store.stream(name, {}));
+    const { compression: _compression, metadata: _metadata, ...limits } = options;
+    if (expectedOffset === 0 || stream === undefined) stream = await configured(destination, limits);
     rest = 'unknown';
     await stream.appendAt(collector.records, expectedOffset);
     rest = 'absent';
     next = expectedOffset + input.kept.records;
     kept = { ...input.kept, firstOffset: expectedOffset, nextOffset: next };
-    if (isChange) await applySettings(options, stream);
+    if (hasSettings(options)) stream = await configured(destination, options);
   });
   if (isMillraceError(failure, 'ERR_MILLRACE_OFFSET_CONFLICT')) next = failure.details.actual;
-  return { kept, next, failure, rest: isRefusal(failure) ? 'void' : rest };
+  return { config: stream?.config, kept, next, failure, rest: isRefusal(failure) ? 'void' : rest };
 }
 
 /** Whether an append that failed so has certainly stored no more than was counted. */
@@ -270,9 +295,9 @@ function isRefusal(failure: Error | undefined): boolean {
   return isMillraceError(failure) && codes.includes(failure.code);
 }
 
-/** Once the settings are applied. */
+/** The one that the records will be under. */
 function maxAgeOf(settings: StreamSettings, known: StreamAccess | undefined): number {
-  const maxAge = settings.maxAge ?? known?.config.retention.maxAge;
+  const maxAge = known === undefined ? settings.maxAge : known.config.retention.maxAge;
   return typeof maxAge === 'number' ? maxAge : Infinity;
 }
 
@@ -307,14 +332,16 @@ function interruption(signal: AbortSignal, hasPipeEnded: boolean = false): Millr
 
 async function printSummary(
   name: string,
-  { kept, next, failure, rejected, columns, account }: Result,
-  { json, csv, rejects }: IngestOptions,
+  { kept, next, failure, rejected, columns, account, ...result }: Result,
+  { json, csv, rejects, ...settings }: IngestOptions,
 ): Promise<void> {
+  // They may differ from those that were given.
+  const config = hasSettings(settings) ? result.config : undefined;
   const { firstOffset = next ?? 0, nextOffset = next ?? 0, records } = kept;
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
     const complete = failure === undefined;
-    return printJson({ stream: name, ...(csv && { columns }), ...counts, firstOffset, nextOffset, complete });
+    return printJson({ stream: name, ...(csv && { columns }), ...counts, firstOffset, nextOffset, complete, config });
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
   const place = records === 0 && next === undefined ? '' : ` in ${name}: ${offsets}`;
@@ -322,4 +349,5 @@ async function printSummary(
     rejects === undefined ? '' : `; ${counted(rejected, `rejected ${account.noun}`)} set aside in ${rejects}`;
   await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept${place}${aside}\n`);
   if (columns.length > 0) await print(`${counted(columns.length, 'column')}: ${quote(columns.join(', '))}\n`);
+  if (config !== undefined) await print(pairs(describeConfig(config)));
 }

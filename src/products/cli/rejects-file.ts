@@ -72,9 +72,9 @@ export class RejectsFile {
     }
   }
 
-  /** Returns the number of bytes written. */
-  add(line: Buffer): number {
-    const bytes = Buffer.concat([this.#opening, line, LINE_END]);
+  /** Takes a line or a part of one, and returns the number of bytes written. */
+  add(text: Buffer, endsLine: boolean): number {
+    const bytes = Buffer.concat([this.#opening, text, endsLine ? LINE_END : NOTHING]);
     // Counted first, so that closing removes a part of it.
     this.#writtenBytes += bytes.length;
     this.#writing(() => writeFileSync(this.#descriptor, bytes));

@@ -30,7 +30,7 @@ export interface StoreAccess extends AsyncDisposable {
   readonly callsAtOnce: number;
   /** `signal` ends the wait for a server. */
   findStream(name: string, signal?: AbortSignal): Promise<StreamAccess | undefined>;
-  /** Creates the stream if necessary, and applies the options. */
+  /** Creates the stream if necessary. The limits among the options apply only to a new stream. */
   stream(name: string, options: StreamOptions): Promise<StreamAccess>;
   /** Pages of streams, in the order of their names. */
   list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;

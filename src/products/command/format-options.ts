@@ -101,6 +101,7 @@ export async function lineOptionsOf(
   const csv = options.csv && (await import('../lines/csv-table.ts'));
   return {
     format: formatOf(options),
+    isFormatAssumed: options.format === undefined,
     jsonPath,
     keyField,
     timestampField,

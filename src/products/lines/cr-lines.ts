@@ -40,7 +40,7 @@ export class CrLines {
     return this.#held.length;
   }
 
-  /** After `end`: whether the input had no LF, and is one line that keeps its CRs. */
+  /** Whether the first line keeps CRs that may have been meant to end lines. */
   get keepsReturns(): boolean {
     return this.#keepsReturns;
   }
@@ -57,6 +57,10 @@ export class CrLines {
         rest = chunk.subarray(room);
       }
       const text = this.#held.take();
+      if (hasNewline && !this.#options.isParsed)
+        this.#keepsReturns = mayEndLines(
+          Buffer.concat([text, chunk.subarray(0, chunk.indexOf(NEWLINE))]).subarray(0, -1),
+        );
       this.#lineEnd = !hasNewline && mayEndLines(text) && !this.#hasReturnInJson(text) ? 'cr' : 'lf';
       yield this.#translated(text);
     }

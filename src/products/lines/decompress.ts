@@ -12,10 +12,12 @@ const WRITE_BYTES: number = 16 * KIB;
 const OUTPUT_BYTES: number = 64 * KIB;
 /** 8 MiB, as RFC 9659 allows over HTTP. By default, a frame may ask for 128 MiB. */
 const SHARED_WINDOW_LOG = 23;
+/** A frame of data, or a skippable one, with which the files of pzstd begin (RFC 8878). */
+const ZSTD_START = /^(28b52ffd|5.2a4d18)/;
 
 export function compressionOf(head: Buffer): Compression | undefined {
   const hex = head.toString('hex');
-  return hex.startsWith('1f8b08') ? 'gzip' : hex.startsWith('28b52ffd') ? 'zstd' : undefined;
+  return hex.startsWith('1f8b08') ? 'gzip' : ZSTD_START.test(hex) ? 'zstd' : undefined;
 }
 
 /**

@@ -1,25 +1,32 @@
-/** Refuses lines that are plainly something else, by the first one that is not blank, before any of it is stored. */
+/**
+ * Refuses an input without a named format that is JSON, but not one value per line. A program's output may only begin
+ * like that, so such lines are held until one of them shows that the text is no JSON.
+ */
+import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { PackedValues } from '../../internal.ts';
-import { jsonFormOf, type OptionNames, type Warn } from '../../text/input-forms.ts';
+import { KIB } from '../../limits/limits.ts';
+import { jsonFormOf, type OptionNames } from '../../text/input-forms.ts';
 import { refuse } from '../../text/json-line.ts';
 import { afterSpace } from '../../text/json-scanner.ts';
+import { JsonSplitter } from '../../text/json-splitter.ts';
 
-const CARRIAGE_RETURN = 13;
+const LINE_END: Buffer = Buffer.from('\n');
 const HEAD_BYTES = 300;
-/** Bounds the blank lines that are held. */
-const LINES_MAX = 100;
+/** Text that is still JSON so far behind its first line is taken to be JSON. */
+const PROOF_BYTES: number = 64 * KIB;
 const READ_OUTPUT = /^\s*\{\s*"offset":\s*\d+,\s*"timestamp":\s*-?\d+,\s*"key":/;
-const CR_REMEDY = "if they end lines, convert it with tr '\\r' '\\n'";
 
 export class FormGate {
   readonly #names: OptionNames;
   readonly #isParsed: boolean;
   #lines = 0;
   #filledLines = 0;
-  /** Why the input is refused if no second line comes. Its lines are held until then. */
-  #ofSoleLine: Error | undefined;
+  #laterBytes = 0;
+  /** Why the input is refused, unless a later line shows otherwise. */
+  #suspicion: Error | undefined;
+  /** Checks the text, if its first value does not end on the first line. */
+  #splitter: JsonSplitter | undefined;
   readonly #held: PackedValues[] = [];
-  #hasReturns = false;
 
   /** `isParsed`: each line has to be an object with certain fields, so any such object is meant as a record. */
   constructor(names: OptionNames, isParsed: boolean) {
@@ -27,43 +34,61 @@ export class FormGate {
     this.#isParsed = isParsed;
   }
 
-  get heldBytes(): number {
-    return this.#held.reduce((sum, { valueBytes }) => sum + valueBytes, 0);
-  }
-
   /** The lines that may be stored by now. */
   pass(lines: PackedValues): PackedValues[] {
-    for (let index = 0; index < lines.length && this.#filledLines < 2; index += 1) this.#see(lines.value(index));
-    if (this.#ofSoleLine === undefined && this.#held.length === 0) return [lines];
+    for (let index = 0; index < lines.length && !this.#isOpen; index += 1) this.#see(lines.value(index));
+    if (this.#suspicion === undefined && this.#held.length === 0) return [lines];
     this.#held.push(lines.kept());
-    return this.#ofSoleLine === undefined ? this.#held.splice(0) : [];
+    return this.#suspicion === undefined ? this.#held.splice(0) : [];
   }
 
-  /** `keepsReturns`: the input had CRs and no LF, and was stored as one line. */
-  end(warn: Warn, keepsReturns: boolean): void {
-    if (this.#ofSoleLine !== undefined) throw this.#ofSoleLine;
-    if (keepsReturns) warn(`the input has no LF, and is kept as one line with CRs in it: ${CR_REMEDY}`);
-    else if (this.#hasReturns && this.#filledLines === 1) warn(`the input is one line with CRs in it: ${CR_REMEDY}`);
+  /** Throws, or returns what it holds: at the end of the input, or at the `beginning` of a line that is too long. */
+  settle(beginning?: Buffer): PackedValues[] {
+    if (beginning !== undefined && !this.#isOpen) this.#see(beginning);
+    // An object that a crash has cut off can seem to go on in the one line behind it.
+    const isTorn = this.#filledLines <= 2 && this.#splitter?.isSequence === true && this.#splitter.heldBytes > 0;
+    if (this.#suspicion !== undefined && !isTorn) throw this.#suspicion;
+    this.#suspicion = undefined;
+    return this.#held.splice(0);
+  }
+
+  get #isOpen(): boolean {
+    return this.#filledLines > 0 && this.#suspicion === undefined;
   }
 
   #see(line: Buffer): void {
     this.#lines += 1;
-    if (this.#lines > LINES_MAX) this.#filledLines = 2;
-    else if (afterSpace(line, 0) === line.length) return;
-    else this.#filledLines += 1;
-    this.#ofSoleLine = this.#filledLines === 1 ? this.#judge(line) : undefined;
+    const isFilled = afterSpace(line, 0) < line.length;
+    if (this.#suspicion !== undefined) {
+      if (isFilled && !this.#goesOn(line)) this.#suspicion = undefined;
+      else if (this.#laterBytes > PROOF_BYTES) throw this.#suspicion;
+      this.#laterBytes += line.length + 1;
+    } else if (isFilled) this.#judge(line);
+    this.#filledLines += Number(isFilled);
   }
 
-  #judge(line: Buffer): Error | undefined {
-    const { raw, records } = this.#names;
+  #judge(line: Buffer): void {
+    const { lines, records } = this.#names;
     const refusal = (advice: string): Error =>
-      refuse(this.#lines, this.#isParsed ? advice : `${advice}; ${raw} stores each line as it is`);
+      refuse(this.#lines, this.#isParsed ? advice : `${advice}; ${lines} stores each line as it is`);
     if (!this.#isParsed && READ_OUTPUT.test(line.toString('latin1', 0, HEAD_BYTES))) {
       throw refusal(`the input is the output of a read: ${records} copies its keys, timestamps and values`);
     }
-    this.#hasReturns = !this.#isParsed && line.subarray(0, -1).includes(CARRIAGE_RETURN) && !line.includes(0);
     const form = jsonFormOf(line, this.#names);
-    if (form?.kind === 'spanning') throw refusal(form.advice);
-    return form === undefined || (this.#isParsed && form.kind === 'whole object') ? undefined : refusal(form.advice);
+    if (form === undefined || (this.#isParsed && form.kind === 'whole object')) return;
+    if (form.kind === 'spanning') this.#splitter = new JsonSplitter(undefined, Infinity);
+    if (this.#splitter === undefined || this.#goesOn(line)) this.#suspicion = refusal(form.advice);
+  }
+
+  /** Whether the text is still JSON that spans lines. */
+  #goesOn(line: Buffer): boolean {
+    if (this.#splitter === undefined) return false;
+    try {
+      for (const part of [LINE_END, line]) Array.from(this.#splitter.push(part));
+      return true;
+    } catch (error) {
+      if (isMillraceError(error)) return false;
+      throw error;
+    }
   }
 }

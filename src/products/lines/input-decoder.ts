@@ -1,4 +1,4 @@
-/** Gives the text inside an input as UTF-8. The first bytes tell gzip, zstd and a byte order mark, and nothing else. */
+/** Gives the text inside an input as UTF-8. The first bytes tell gzip, zstd, a byte order mark and binary files. */
 import { invalid } from '../../errors/argument-checks.ts';
 import { KIB } from '../../limits/limits.ts';
 import type { OptionNames } from '../../text/input-forms.ts';
@@ -6,20 +6,27 @@ import { compressionOf, decompressed } from './decompress.ts';
 
 export type Chunks = AsyncIterable<Buffer>;
 
-const HEAD_BYTES = 4;
+const HEAD_BYTES = 16;
 const NEWLINE = 10;
 /** Where the next of several concatenated files begins. */
 const LATER_MARK = /(?<=[\r\n])\ufeff/g;
-/** A bit for NUL and each other control character that neither terminals nor separators of fields use. */
-const NOT_TEXT = 0b11_1111_1111_0000_0000_0111_0001;
+/** A bit for each control character but NUL that neither terminals nor separators of fields use. */
+const NOT_TEXT = 0b11_1111_1111_0000_0000_0111_0000;
+/** How the files of Parquet, SQLite, DuckDB, pg_dump, zip, xz and bzip2 begin, in Latin-1. */
+const BINARY_FILE = /^(PAR1\x15|SQLite format 3\0|.{8}DUCK.\0|PGDMP\x01|PK\x03\x04|\xfd7zXZ|BZh\d1AY&SY)/s;
 const SAMPLE_BYTES: number = 8 * KIB;
 const STRAYS_MAX = 5;
 
 /**
  * Chunks that need no decoding stay where they lie. `bound` is applied to what a stranger's input expands to. Without
- * `names`, the input cannot be taken raw.
+ * `names`, the input cannot be taken raw. `isLines`: its sender says so, and a line may hold any control character.
  */
-export async function decoded(input: Chunks, names?: OptionNames, bound?: (chunks: Chunks) => Chunks): Promise<Chunks> {
+export async function decoded(
+  input: Chunks,
+  names?: OptionNames,
+  bound?: (chunks: Chunks) => Chunks,
+  isLines = false,
+): Promise<Chunks> {
   const orRaw = (purpose: string): string => (names === undefined ? '' : `, or use ${names.raw} ${purpose}`);
   let start = await startOf(input);
   const compression = compressionOf(start.head);
@@ -27,10 +34,18 @@ export async function decoded(input: Chunks, names?: OptionNames, bound?: (chunk
     const expanded = decompressed(start.from(0), compression, bound !== undefined, orRaw('if it is other binary data'));
     start = await startOf(bound?.(expanded) ?? expanded);
   }
+  const binary = (): Error =>
+    invalid(
+      `the input is binary, and not text in UTF-8: unpack it or convert it to text${orRaw('to cut its bytes at each LF')}`,
+    );
+  if (BINARY_FILE.test(start.head.toString('latin1'))) {
+    await start.close();
+    throw binary();
+  }
   const hex = start.head.toString('hex');
   const encoding = hex.startsWith('fffe') ? 'utf-16le' : hex.startsWith('feff') ? 'utf-16be' : undefined;
   const text = encoding ? fromUtf16(start.from(0), encoding) : start.from(hex.startsWith('efbbbf') ? 3 : 0);
-  return unlessBinary(text, orRaw('to cut its bytes at each LF'));
+  return isLines ? text : unlessBinary(text, binary);
 }
 
 async function* fromUtf16(chunks: Chunks, encoding: string): AsyncGenerator<Buffer> {
@@ -51,17 +66,21 @@ async function* fromUtf16(chunks: Chunks, encoding: string): AsyncGenerator<Buff
   decode();
 }
 
-/** A run of one byte counts once, as a crash leaves a run of NUL in a log. No line waits for the rest of the sample. */
-async function* unlessBinary(chunks: Chunks, advice: string): AsyncGenerator<Buffer> {
-  let [left, strays, last] = [SAMPLE_BYTES, 0, -1];
+/**
+ * A run of one byte counts once. Each crash leaves a run of NUL in a log, so those count only within one line, as in
+ * tar and in UTF-16. No line waits for the rest of the sample.
+ */
+async function* unlessBinary(chunks: Chunks, binary: () => Error): AsyncGenerator<Buffer> {
+  let [left, strays, nuls, last] = [SAMPLE_BYTES, 0, 0, -1];
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length && left > 0; at += 1, left -= 1) {
       const byte = chunk[at] as number;
-      if (byte < 32 && byte !== last) strays += (NOT_TEXT >> byte) & 1;
+      if (byte < 32 && byte !== last) {
+        strays += (NOT_TEXT >> byte) & 1;
+        nuls = byte === NEWLINE ? 0 : nuls + Number(byte === 0);
+        if (strays + nuls > STRAYS_MAX) throw binary();
+      }
       last = byte;
-    }
-    if (strays > STRAYS_MAX) {
-      throw invalid(`the input is binary, and not text in UTF-8: unpack it or convert it to text${advice}`);
     }
     yield chunk;
   }

@@ -1,13 +1,30 @@
 /**
- * Finds values that were meant as JSON and would stop a JSON reader. They are stored all the same. Scanning them all
- * would take longer than storing them, so most are judged by their ends.
+ * Finds values that were meant as JSON and would stop a JSON reader. Scanning them all would take longer than storing
+ * them, so most are judged by a few of their bytes.
  */
 import type { PackedValues } from '../../internal.ts';
-import { isJson, type Warn } from '../../text/input-forms.ts';
+import { gluedAdvice, isJson, type OptionNames, type Warn } from '../../text/input-forms.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET, QUOTE, TO_CLOSING } from '../../text/json-scanner.ts';
 
 const SPACE = 0x20;
 const REMEDY = "json().read() stops at such a record unless it has onInvalid: 'skip'";
+const SEAM = /\}[ \t\r]*(?:\]\[)?\{/g;
+
+/** The lines that hold several JSON objects, each by its index and with the option that reads it. */
+export function gluedLines(lines: PackedValues, names: OptionNames): Map<number, string> {
+  const { bytes, ranges } = lines;
+  const [start = 0] = ranges;
+  const found = new Map<number, string>();
+  let next = 0;
+  for (const seam of bytes.toString('latin1', start, ranges.at(-1)).matchAll(SEAM)) {
+    if (start + seam.index < (ranges[2 * next] ?? Infinity)) continue;
+    while ((ranges[2 * next + 1] as number) <= start + seam.index) next += 1;
+    const advice = gluedAdvice(lines.value(next), names);
+    if (advice !== undefined) found.set(next, advice);
+    next += 1;
+  }
+  return found;
+}
 
 /** Warns of the first line that is no JSON, in an input that begins with a JSON object or array. */
 export class JsonLinesWatch {

@@ -6,8 +6,9 @@ import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
 import type { JsonLinesWatch } from './json-doubts.ts';
-import { LineCutter } from './line-cutter.ts';
+import { LineCutter, type LongLine } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
+import { refuse } from '../../text/json-line.ts';
 import type { LineReader } from '../../text/line-reader.ts';
 import { type KernelReader, type Stretch, unsure } from '../../text/kernel-reader.ts';
 import type { TableShape } from '../../text/table-shape.ts';
@@ -58,6 +59,8 @@ export interface LineOptions {
   readonly kernel?: KernelReader | undefined;
   /** Lines pass it before they become records. */
   readonly gate?: FormGate | undefined;
+  /** Finds those to reject among lines from the number `first` on: their problems, by their index. */
+  readonly check?: ((lines: PackedValues, first: number) => ReadonlyMap<number, string> | undefined) | undefined;
   /** As for the `LineCutter`. */
   readonly jsonAdvice?: string | undefined;
   /** Is shown all lines. */
@@ -73,6 +76,8 @@ export class LineAppender {
   readonly #cutter: LineCutter;
   readonly #reader: LineReader | undefined;
   readonly #gate: FormGate | undefined;
+  readonly #check: LineOptions['check'];
+  readonly #maxLineBytes: number;
   readonly #jsonWatch: JsonLinesWatch | undefined;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
@@ -89,6 +94,8 @@ export class LineAppender {
     this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, meter, jsonAdvice);
     this.#reader = reader;
     this.#gate = options.gate;
+    this.#check = options.check;
+    this.#maxLineBytes = maxLineBytes;
     this.#jsonWatch = options.jsonWatch;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
@@ -100,9 +107,9 @@ export class LineAppender {
     return this.#cutter.lines;
   }
 
-  /** Bytes that are kept of a line whose end has not arrived, or that the gate holds. */
+  /** Bytes that are kept of a line whose end has not arrived. */
   get pendingBytes(): number {
-    return this.#cutter.pendingBytes + (this.#gate?.heldBytes ?? 0);
+    return this.#cutter.pendingBytes;
   }
 
   /** Appends the lines that end in `chunk`, also those in front of one that is refused; resolves when it takes more. */
@@ -113,11 +120,39 @@ export class LineAppender {
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
     for (const lines of this.#cutter.end()) await this.#pass(lines, true);
+    for (const lines of this.#gate?.settle() ?? []) await this.#appendChecked(lines, false);
     if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
   }
 
-  async #pass(lines: PackedValues, isUnended: boolean): Promise<void> {
-    for (const part of this.#gate?.pass(lines) ?? [lines]) await this.#append(part, isUnended);
+  async #pass(part: PackedValues | LongLine, isUnended: boolean): Promise<void> {
+    if (part instanceof PackedValues) {
+      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#appendChecked(lines, isUnended);
+      return;
+    }
+    // Such a line may open or close a quote, so nobody knows where the next row begins.
+    if (this.#table !== undefined) throw part.reason;
+    const held = this.#gate?.settle(part.text.subarray(0, this.#maxLineBytes)) ?? [];
+    for (const lines of held) await this.#appendChecked(lines, false);
+    this.#reject(part.text, part.reason, part.isLast);
+  }
+
+  async #appendChecked(given: PackedValues, isUnended: boolean): Promise<void> {
+    const problems = this.#check?.(given, this.#nextLine);
+    if (!problems?.size) return this.#append(given, isUnended);
+    const lines = given.kept();
+    let start = 0;
+    for (const [index, problem] of problems) {
+      await this.#append(sliceOf(lines, start, index), false);
+      this.#reject(untrimmed(lines, index), refuse(this.#nextLine, problem), true);
+      start = index + 1;
+    }
+    await this.#append(sliceOf(lines, start, lines.length), isUnended);
+  }
+
+  /** The next line, or a part of it. */
+  #reject(text: Buffer, reason: Error, isLast: boolean): void {
+    if (this.#nextLine >= this.#ledger.fromLine) this.#ledger.reject(text, reason, isLast);
+    if (isLast) this.#ledger.reach((this.#nextLine += 1));
   }
 
   #append(all: PackedValues, isUnended: boolean): Promise<void> {
@@ -129,7 +164,7 @@ export class LineAppender {
     }
     const first = Math.max(next - all.length, this.#ledger.fromLine);
     if (first >= next) return Promise.resolve();
-    const lines = next - first === all.length ? all : lastOf(all, next - first);
+    const lines = next - first === all.length ? all : sliceOf(all.kept(), all.length - (next - first), all.length);
     if (this.#reader !== undefined) return this.#appendSteps(this.#stageLines(lines, first, isUnended));
     this.#ledger.take(first, lines.length);
     this.#ledger.reach(next);
@@ -166,7 +201,7 @@ export class LineAppender {
       // Others may use the memory of the lines at a yield.
       if (sureEnd < unsureEnd || this.#isFull) lines = lines.kept();
       if (sureEnd < unsureEnd) {
-        const rest = new PackedValues(lines.bytes, lines.ranges.subarray(2 * sureEnd, 2 * unsureEnd));
+        const rest = sliceOf(lines, sureEnd, unsureEnd);
         yield* this.#stageRows(this.#table?.push(rest) ?? [rowsOf(rest, first + sureEnd)]);
       }
       index = unsureEnd;
@@ -228,9 +263,9 @@ function rowsOf(lines: PackedValues, first: number): Rows {
   };
 }
 
-function lastOf(lines: PackedValues, count: number): PackedValues {
-  const { bytes, ranges } = lines.kept();
-  return new PackedValues(bytes, ranges.slice(-2 * count));
+/** Of lines in memory that stays. */
+function sliceOf({ bytes, ranges }: PackedValues, start: number, end: number): PackedValues {
+  return new PackedValues(bytes, ranges.subarray(2 * start, 2 * end));
 }
 
 /** A line with the CR that the cutter may have left out. */

@@ -10,6 +10,14 @@ import type { LineMeter } from './record-meter.ts';
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
 
+/** A part of a line that is too long. The first has more bytes than a line may have. */
+export interface LongLine {
+  readonly text: Buffer;
+  /** `ERR_MILLRACE_RECORD_TOO_LARGE`. */
+  readonly reason: MillraceError;
+  readonly isLast: boolean;
+}
+
 /** A line ends at `\n`, which is not part of it; anything else is, `\r` too unless `trim` is set. */
 export class LineCutter {
   readonly #memory: LineMemory;
@@ -21,6 +29,8 @@ export class LineCutter {
   /** The beginning of a line whose end has not arrived. */
   readonly #pending: ByteCollector = new ByteCollector();
   #lines = 0;
+  /** Why the line whose end has not arrived is too long. Nothing is kept of it. */
+  #overflow: MillraceError | undefined;
 
   /**
    * `trim`: of `\r\n` at the end of a line neither is part of it. `measuredBytes`: where lines are values, one that is
@@ -55,16 +65,16 @@ export class LineCutter {
 
   /**
    * The lines that end in the next chunk. They are used before anybody else uses the memory, or kept with
-   * `lines.kept()`. Throws `ERR_MILLRACE_RECORD_TOO_LARGE` behind the lines in front of one that is too long.
+   * `lines.kept()`. One that is too long comes in parts, so that input without any newline cannot fill the memory.
    */
-  *cut(chunk: Buffer): Generator<PackedValues, void> {
+  *cut(chunk: Buffer): Generator<PackedValues | LongLine, void> {
     let rest = chunk;
     while (rest.length > 0) {
-      if (this.#pending.length > 0) {
+      if (this.#pending.length > 0 || this.#overflow !== undefined) {
         const end = rest.indexOf(NEWLINE);
-        this.#keep(end < 0 ? rest : rest.subarray(0, end));
+        yield* this.#keep(end < 0 ? rest : rest.subarray(0, end));
         if (end < 0) return;
-        yield this.#completed();
+        yield* this.end();
         rest = rest.subarray(end + 1);
         continue;
       }
@@ -72,27 +82,24 @@ export class LineCutter {
       const ranges = this.#memory.cut(piece, this.#trim);
       const tooLong = piece.length > this.#maxLineBytes ? this.#firstTooLong(ranges) : -1;
       const good = tooLong < 0 ? ranges : ranges.subarray(0, 2 * tooLong);
-      const [tooLongStart, tooLongEnd] = tooLong < 0 ? [] : ranges.subarray(2 * tooLong);
-      const end = piece.lastIndexOf(NEWLINE) + 1;
+      const start = tooLong < 0 ? piece.lastIndexOf(NEWLINE) + 1 : (ranges[2 * tooLong] as number);
+      const end = tooLong < 0 ? piece.length : piece.indexOf(NEWLINE, start);
       if (good.length > 0) yield this.#counted(new PackedValues(piece, good, this.#memory));
-      if (tooLong >= 0) throw this.#lineTooLong(rest.subarray(tooLongStart, tooLongEnd));
       // Of the chunk: the piece may have been overwritten meanwhile.
-      if (end < piece.length) this.#keep(rest.subarray(end, piece.length));
-      rest = rest.subarray(piece.length);
+      yield* this.#keep(rest.subarray(start, end));
+      rest = rest.subarray(end);
     }
   }
 
-  /** The last line, when no `\n` ended it. */
-  *end(): Generator<PackedValues, void> {
-    if (this.#pending.length > 0) yield this.#completed();
-  }
-
-  /** The line that is pending. */
-  #completed(): PackedValues {
-    const line = this.#pending.take();
-    const end = this.#trim && line.at(-1) === CARRIAGE_RETURN ? line.length - 1 : line.length;
-    if (end > this.#maxLineBytes) throw this.#lineTooLong(line.subarray(0, end));
-    return this.#counted(new PackedValues(line, Uint32Array.of(0, end)));
+  /** Ends the line that is pending: the last one of an input, when no `\n` ended it. */
+  *end(): Generator<PackedValues | LongLine, void> {
+    const text = this.#pending.take();
+    const end = this.#trim && text.at(-1) === CARRIAGE_RETURN ? text.length - 1 : text.length;
+    const reason = end > this.#maxLineBytes ? this.#lineTooLong(text.subarray(0, end)) : this.#overflow;
+    if (reason !== undefined) {
+      [this.#overflow, this.#lines] = [undefined, this.#lines + 1];
+      yield { text, reason, isLast: true };
+    } else if (text.length > 0) yield this.#counted(new PackedValues(text, Uint32Array.of(0, end)));
   }
 
   /** As much of `bytes` as the memory takes at once, in it. */
@@ -117,13 +124,17 @@ export class LineCutter {
     return -1;
   }
 
-  #keep(part: Buffer): void {
+  *#keep(part: Buffer): Generator<LongLine, void> {
     if (part.length === 0) return;
-    this.#pending.push(part);
-    const trimmed = this.#trim && part.at(-1) === CARRIAGE_RETURN ? 1 : 0;
-    // Before the end arrives: input without any newline must not fill the memory.
-    if (this.#pending.length - trimmed > this.#measuredBytes) throw this.#lineTooLong(this.#pending.take());
-    this.#meter?.(this.#pending.bytes, this.#lines + 1);
+    let text = part;
+    if (this.#overflow === undefined) {
+      this.#pending.push(part);
+      const trimmed = this.#trim && part.at(-1) === CARRIAGE_RETURN ? 1 : 0;
+      if (this.#pending.length - trimmed <= this.#measuredBytes)
+        return this.#meter?.(this.#pending.bytes, this.#lines + 1);
+      text = this.#pending.take();
+    }
+    yield { text, reason: (this.#overflow ??= this.#lineTooLong(text)), isLast: false };
   }
 
   /** `beginning` is the whole line, or more than is measured. */

@@ -5,11 +5,18 @@ import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
 import { FormGate } from './form-gate.ts';
-import { generalAdvice, innerAdvice, type OptionNames, type Warn } from '../../text/input-forms.ts';
+import {
+  generalAdvice,
+  gluedAdvice,
+  innerAdvice,
+  isJson,
+  type OptionNames,
+  type Warn,
+} from '../../text/input-forms.ts';
 import { JsonSplitter } from '../../text/json-splitter.ts';
-import { afterSpace, OPEN_BRACKET } from '../../text/json-scanner.ts';
+import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { JsonLinesWatch } from './json-doubts.ts';
+import { gluedLines, JsonLinesWatch } from './json-doubts.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { KernelReader } from '../../text/kernel-reader.ts';
 import { type LastId, type LineReader, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
@@ -18,6 +25,8 @@ import { recordMeter } from './record-meter.ts';
 export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledger' | 'table'> {
   /** With the format `json`, the path of the array that holds the records. */
   readonly jsonPath?: string | undefined;
+  /** Nobody has named the format, so the beginning of the input is checked for signs that it is not lines. */
+  readonly isFormatAssumed?: boolean;
   /** Decode nothing, refuse no form of input, and end lines at LF only. */
   readonly raw: boolean;
   /** Of `\r\n` at the end of a line neither is part of it. */
@@ -45,7 +54,8 @@ export async function appendLines(
   const { format, raw, names, warn, pace, ledger } = options;
   const sink = (format === 'json' ? elementSink : lineSink)(memory, appender, options);
   const heldBytes = (): number => sink.heldBytes();
-  for await (const chunk of raw ? input : await decoded(input, names, options.bound))
+  const isLines = format !== 'json' && options.isFormatAssumed !== true;
+  for await (const chunk of raw ? input : await decoded(input, names, options.bound, isLines))
     await pace(sink.push(chunk), heldBytes);
   await pace(sink.end(), heldBytes);
   const { count } = sink.lines;
@@ -64,13 +74,19 @@ interface Sink {
 }
 
 function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineInputOptions): Sink {
-  const { format, raw, crlf, names, warn, ledger, table } = options;
+  const { format, raw, crlf, names, warn, ledger, table, isFormatAssumed = false } = options;
   // Each line gets a publishing id, so CR ends lines only in text that could not be stored otherwise.
   const isNumbered = options.firstPublishingId !== undefined;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
   const isParsed = table !== undefined || parsesLines(options);
-  const gate = raw || table !== undefined || (ledger?.fromLine ?? 1) > 1 ? undefined : new FormGate(names, isParsed);
+  const mayBeJson = !raw && table === undefined && (ledger?.fromLine ?? 1) === 1;
+  // A client may cut its lines into requests anywhere, so under a named format all lines are treated alike.
+  const check: LineOptions['check'] = (lines, first) => {
+    if (!isFormatAssumed) return gluedLines(lines, names);
+    const advice = first === 1 ? gluedAdvice(lines.value(0), names) : undefined;
+    return advice === undefined ? undefined : new Map([[0, advice]]);
+  };
   const lastId: LastId = { id: undefined };
   const reader = lineReader(options, isParsed, lastId);
   const lines = new LineAppender(memory, appender, {
@@ -83,8 +99,9 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
     kernel: reader && KernelReader.of(options, lastId),
     ledger,
     table,
-    gate,
-    jsonAdvice: gate && `for JSON that is not one value per line, ${generalAdvice(names)}`,
+    gate: mayBeJson && isFormatAssumed ? new FormGate(names, isParsed) : undefined,
+    check: raw || isParsed ? undefined : check,
+    jsonAdvice: mayBeJson ? generalAdvice(names) : undefined,
     jsonWatch: raw || isParsed ? undefined : new JsonLinesWatch(warn),
   });
   const crLines = raw ? undefined : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, crlf, warn });
@@ -97,7 +114,8 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
     async end() {
       if (crLines !== undefined) await lines.push(crLines.end());
       await lines.end();
-      gate?.end(warn, crLines?.keepsReturns === true);
+      if (crLines?.keepsReturns === true && lines.count === 1)
+        warn("the input is kept as one line with CRs in it: if they end lines, convert it with tr '\\r' '\\n'");
     },
   };
 }
@@ -156,9 +174,9 @@ function advising(reader: LineReader, names: OptionNames): LineReader {
       return reader(bytes, line);
     } catch (error) {
       if (line > 1 || !isMillraceError(error)) throw error;
-      const isArray = bytes[afterSpace(bytes, 0)] === OPEN_BRACKET;
-      const advice = isArray ? `${names.json} reads the elements of arrays` : innerAdvice(bytes, names, false);
-      throw reworded(error, error.message, advice);
+      const first = bytes[afterSpace(bytes, 0)];
+      const isOtherForm = first === OPEN_BRACKET || (first === OPEN_BRACE && !isJson(bytes));
+      throw reworded(error, error.message, isOtherForm ? generalAdvice(names) : innerAdvice(bytes, names, false));
     }
   };
 }

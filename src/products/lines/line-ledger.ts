@@ -2,8 +2,11 @@
 import { required } from '../../base/assert.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 
-/** Takes a line or a CSV row without its last LF, and returns the number of bytes that it wrote. */
-export type SetAside = (text: Buffer, reason: MillraceError) => number;
+/**
+ * Takes a line or a CSV row without its last LF, and returns the number of bytes that it wrote. Without a reason, it is
+ * a part of a line that goes on.
+ */
+export type SetAside = (text: Buffer, reason: MillraceError | undefined) => number;
 
 /** The beginning of a line, and what came before it. */
 export interface InputPosition {
@@ -21,6 +24,8 @@ export class LineLedger {
   /** From each of these to the next, records come from consecutive lines. */
   readonly #marks: InputPosition[] = [];
   #couldSetAside = false;
+  /** What was set aside of a line that has not ended. */
+  #partBytes = 0;
 
   constructor(fromLine: number = 1, setAside?: SetAside) {
     this.fromLine = fromLine;
@@ -42,13 +47,16 @@ export class LineLedger {
     this.#end.records += count;
   }
 
-  /** Sets the line aside, or throws the reason. */
-  reject(text: Buffer, reason: unknown): void {
+  /** Sets the line aside, or throws the reason. A long line comes in parts. */
+  reject(text: Buffer, reason: unknown, isLast: boolean = true): void {
     if (!isMillraceError(reason)) throw reason;
     this.#couldSetAside = this.#setAside === undefined;
     if (this.#setAside === undefined) throw reason;
-    this.#end.rejectedBytes += this.#setAside(text, reason);
+    this.#partBytes += this.#setAside(text, isLast ? reason : undefined);
+    if (!isLast) return;
+    this.#end.rejectedBytes += this.#partBytes;
     this.#end.rejected += 1;
+    this.#partBytes = 0;
   }
 
   /** All lines before `line` are dealt with. */

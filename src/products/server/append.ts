@@ -23,7 +23,7 @@ import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import type { PublisherTurn } from './publisher-order.ts';
 import { placeOf } from './query-time.ts';
 import { decoded } from './router.ts';
-import { checkSingleBody } from './single-body.ts';
+import { checkJsonBody } from './single-body.ts';
 
 const LINES: ReadonlySet<string> = new Set(['application/x-ndjson', 'application/jsonl', 'application/ndjson']);
 const SINGLE: ReadonlySet<string> = new Set(['application/octet-stream', 'text/plain', 'application/json']);
@@ -150,7 +150,7 @@ async function appendOne(
   const maxBytes = Math.min(maxBodyBytes, maxLineBytes, Math.max(LARGE_BODY_BYTES, stream.maxRecordBytes));
   // An append copies its value. The answer is wrapped, so that the body is freed without waiting for it.
   const { answer } = await withBody(exchange, maxBytes, (value) => {
-    if (!isRaw) checkSingleBody(value, mediaTypeOf(exchange));
+    if (!isRaw && mediaTypeOf(exchange) === 'application/json') checkJsonBody(value);
     const signal = exchange.withdrawal;
     return {
       answer:

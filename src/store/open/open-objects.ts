@@ -6,6 +6,7 @@ import { describeDirectoryStore, DirectoryObjectStore } from '../../object/direc
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { systemEnvironment } from '../config/environment.ts';
+import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { isBlank, refuseForeignSegments } from '../ownership/foreign-segments.ts';
@@ -45,9 +46,7 @@ async function openLocation(parts: GuardParts, paths: StorePaths | undefined): P
   const { objects: component, cacheBytes, isTemporary } = parts.settings;
   if (component !== undefined) {
     const { descriptor } = component;
-    const inner = await Promise.try(() => component.open()).catch((error: unknown) => {
-      throw descriptor.module === DIRECTORY_MODULE ? openFailure(String(descriptor.options['root']), error) : error;
-    });
+    const inner = await openComponent(component);
     // Claims are fenced by the write of `OWNER` that comes before each.
     const guard = await closingOnFailure((opened) => {
       opened.push(() => inner.close());
@@ -77,6 +76,20 @@ async function openLocation(parts: GuardParts, paths: StorePaths | undefined): P
   // Its file system is fenced already.
   const objects = withInline(new GuardedObjectStore(directory, { rights: guard }), parts);
   return { objects, guard, directory, descriptor, chunkCacheBytes: cacheBytes };
+}
+
+function openComponent(component: NonNullable<Settings['objects']>): Promise<ObjectStore> {
+  const { module, options } = component.descriptor;
+  return Promise.try(() => component.open()).catch((error: unknown) => {
+    throw module === DIRECTORY_MODULE ? openFailure(String(options['root']), error) : error;
+  });
+}
+
+/** For a shared store that does not exist yet, so that a refusal leaves nothing in its database. */
+export async function refuseUsedLocation({ objects: component, signal }: Settings): Promise<void> {
+  if (component === undefined) return;
+  const objects = await openComponent(component);
+  await refuseForeignSegments(objects, component.descriptor, undefined, signal).finally(() => objects.close());
 }
 
 /** Any process of a shared store may begin to write inline objects. */

@@ -15,7 +15,7 @@ import { Store } from '../store.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import { beginOpening, commonParts, sharedPaths, startJobs } from './common.ts';
 import { guardedCoordinator } from './guarded-coordinator.ts';
-import { admitWriter, type OpenedObjects, openObjects } from './open-objects.ts';
+import { admitWriter, type OpenedObjects, openObjects, refuseUsedLocation } from './open-objects.ts';
 import { disklessWriter } from './open-writer.ts';
 import { connect, keepOptions } from './stored-options.ts';
 
@@ -27,7 +27,8 @@ export function openShared(
   return closingOnFailure(async (opened) => {
     let writer: StoreWriter | undefined = undefined;
     const onOutage = (error: unknown): void => writer?.flush.noteOutage(error);
-    const { settings, coordinator: service, timings } = await connect(environment, given, component, opened, onOutage);
+    const use = { onOutage, beforeCreation: () => refuseUsedLocation(given) };
+    const { settings, coordinator: service, timings } = await connect(environment, given, component, opened, use);
     const opening = beginOpening(environment, settings, opened);
 
     const guarding = { ...opening, coordinator: service, directory: undefined };

@@ -26,14 +26,14 @@ export async function connect(
   given: Settings,
   component: CoordinatorComponent,
   opened: Closer[],
-  onOutage?: CoordinatorUse['onOutage'],
+  use: Omit<CoordinatorUse, 'readOnly'> = {},
 ): Promise<TimedCoordinator<SharedCoordinator> & { readonly settings: Settings }> {
   const open = async ({ readOnly, compaction }: Settings): Promise<TimedCoordinator<SharedCoordinator>> => {
     const timed = await openCoordinator(
       component,
       clock,
       { deleteGrace: compaction.deleteGrace },
-      { readOnly, onOutage },
+      { ...use, readOnly },
     );
     opened.push(() => timed.coordinator.close());
     return timed;

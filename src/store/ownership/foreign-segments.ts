@@ -17,11 +17,11 @@ interface Listable {
   list(prefix: string, signal: AbortSignal | undefined): AsyncIterable<ObjectEntry>;
 }
 
-/** An outage rejects too, but a writer that may not list is let through. */
+/** An outage rejects too, but a writer that may not list is let through. A store has no coordinator before it exists. */
 export async function refuseForeignSegments(
   objects: Listable,
   { module, options: { bucket, prefix = '', root } }: ObjectStoreDescriptor,
-  coordinator: Coordinator,
+  coordinator: Coordinator | undefined,
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const keys = await firstSegments(objects.list('segments/', signal)).catch((error: unknown) => {
@@ -30,8 +30,8 @@ export async function refuseForeignSegments(
     return [];
   });
   // Other processes of a shared store may have begun to write.
-  const classes = keys.length === 0 ? [] : await coordinator.classifyKeys(keys);
-  const objectKey = keys[classes.indexOf('unknown')];
+  const classes = keys.length === 0 ? [] : await coordinator?.classifyKeys(keys);
+  const objectKey = keys[classes?.indexOf('unknown') ?? 0];
   if (objectKey === undefined) return;
   const folder = typeof root === 'string' ? root : 'its object store';
   const place = module === S3_MODULE ? `s3://${String(bucket)}/${String(prefix)}` : folder;
