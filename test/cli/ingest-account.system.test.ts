@@ -145,8 +145,9 @@ test(
 test('rejects go neither into the input nor into a file of the store', async (t) => {
   const { ingest, store, file } = await site(t, 'directory');
   const link = join(store, 'link');
-  writeFileSync(file, 'x\n');
-  assert.match((await ingest('x\n', ...TIMED, '--rejects', file)).stderr, /seems to come from/);
+  const earlier = 'x\n'.repeat(10_000);
+  writeFileSync(file, earlier);
+  assert.match((await ingest(earlier, ...TIMED, '--rejects', file)).stderr, /seems to come from/);
   assert.match((await ingest(good(1), '--rejects', join(file, 'below'))).stderr, /WRITE_FAILED/);
   linkSync(file, link);
   assert.match((await ingest('y\n', ...TIMED, '--rejects', link)).stderr, /inside the store/);
@@ -154,5 +155,20 @@ test('rejects go neither into the input nor into a file of the store', async (t)
   atEnd(t, () => closeSync(input));
   const args = [MAIN, 'ingest', store, 's', ...TIMED, '--rejects', file];
   assert.match(String(spawnSync(process.execPath, args, { stdio: [input] }).stderr), /must not be the input/);
-  assert.equal(readFileSync(file, 'utf8'), 'x\n');
+  assert.equal(readFileSync(file, 'utf8'), earlier);
+});
+
+test('a program whose greeting was set aside yesterday is not taken for the file of rejects', async (t) => {
+  const { ingest, file } = await site(t, 'directory');
+  for (const day of [1, 2]) assert.equal((await ingest('starting\n', ...TIMED, '--rejects', file)).code, 0, `${day}`);
+  assert.equal(readFileSync(file, 'utf8'), 'starting\nstarting\n');
+});
+
+test('a hole that is longer than any line is set aside whole', async (t) => {
+  const { ingest, read, file } = await site(t, 'directory');
+  const hole = Buffer.concat([Buffer.alloc(20_000_000), Buffer.from('first\n')]);
+  const input = Buffer.concat([hole, Buffer.from('second\n')]);
+  assert.match((await ingest(input)).stderr, /TOO_LARGE: line 1 .*--rejects FILE/);
+  assert.match((await ingest(input, '--rejects', file)).stdout, /^1 record .*; 1 rejected line/);
+  assert.deepEqual([await read(), readFileSync(file).equals(hole)], ['second\n', true]);
 });

@@ -48,10 +48,10 @@ function withSmallHeap(args: readonly string[], input: string): Promise<CliResul
 const withoutResuming = (name: string, value: unknown): unknown => (name === 'fromLine' ? undefined : value);
 
 const MODES = [
-  [[], 'format=lines'],
+  [['--format', 'lines'], 'format=lines'],
   [['--raw'], 'format=lines&raw=true'],
-  [['--crlf'], 'format=lines&crlf=true'],
-  [['--key-field', 'key'], 'format=lines&keyField=key'],
+  [['--format', 'lines', '--crlf'], 'format=lines&crlf=true'],
+  [['--format', 'lines', '--key-field', 'key'], 'format=lines&keyField=key'],
   [['--format', 'records'], 'format=records'],
   [['--format', 'json', '--key-field', 'key'], 'format=json&keyField=key'],
 ] as const;

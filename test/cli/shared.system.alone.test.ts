@@ -73,8 +73,10 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/'false': --inline takes no value/, 'ingest', 's', '--inline', 'false', ...place);
   await refused(/too many arguments \('data', \.\.\.\).*millrace restore/, 'ls', 'data', url, ...place);
   const withQuery = (query: string): string[] => place.with(0, `--coordinator=${url}?${query}`);
-  await refused(/unknown parameter shema: write schema/, 'ls', ...withQuery('shema=a'));
-  await refused(/unknown parameter pgbouncer: remove it/, 'ls', ...withQuery('pgbouncer=true'));
+  await refused(/unknown parameter "shema": write schema/, 'ls', ...withQuery('shema=a'));
+  await refused(/unknown parameter "sslMode": write sslmode/, 'ls', ...withQuery('sslMode=require'));
+  const others = withQuery('pgbouncer=true&connect_timeout=15&connection_limit=1');
+  assert.match((await host.run(['ls', ...others])).stderr, /ERR_MILLRACE_UNAVAILABLE/);
   await refused(/schema of --coordinator must be given only once/, 'ls', ...withQuery('schema=a&schema=b'));
   const invalid = withQuery('schema=Bad-x&sslmode=disable&channel_binding=prefer');
   await refused(/schema must be/, 'ls', ...invalid);

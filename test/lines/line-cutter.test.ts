@@ -26,6 +26,7 @@ function cut(
   let count = 0;
   const take = (pieces: ReturnType<LineCutter['cut']>): void => {
     for (const lines of pieces) {
+      if ('reason' in lines) throw lines.reason;
       assert.ok(lines.length > 0, 'nothing is delivered in vain');
       assert.equal(
         lines.valueBytes,

@@ -7,12 +7,14 @@ import { lineMemory } from '../../src/codec/line-memory.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender, listOf } from '../../src/products/lines/bounded-appender.ts';
 import { appendLines, type LineInputOptions } from '../../src/products/lines/line-input.ts';
+import { LineLedger } from '../../src/products/lines/line-ledger.ts';
 import { cutAt, fileOf, places } from '../support/input-samples.ts';
 
 const memory = lineMemory(1, 4_096);
 const KEYED = { keyField: 'id' };
 const JSON_FORMAT = { format: 'json' } as const;
-const RECORDS = { format: 'records' } as const;
+const RECORDS = { format: 'records', isFormatAssumed: false } as const;
+const NAMED = { isFormatAssumed: false };
 
 interface Outcome {
   /** In Latin-1, which keeps every byte. */
@@ -46,6 +48,7 @@ async function outcomeOf(
   }
   await appendLines(input(), memory, appender, {
     format: 'lines',
+    isFormatAssumed: true,
     raw: false,
     crlf: false,
     maxLineBytes: 100_000,
@@ -128,7 +131,7 @@ suite('decoding', () => {
     ] as const) {
       const { values, warnings } = await read(text, options);
       assert.deepEqual([values, warnings.length], [[text], 1]);
-      assert.match(warnings.join(), /no LF, and is kept as one line with CRs/);
+      assert.match(warnings.join(), /kept as one line with CRs/);
     }
     assert.deepEqual(await read('a\r', { firstPublishingId: 0, crlf: true }), { values: ['a'], warnings: [] });
   });
@@ -182,7 +185,7 @@ suite('decoding', () => {
   });
 
   test('errors name the remedy for CR line ends with a last LF, and for binary that begins like gzip', async () => {
-    await refused('{"id":1}\r{"id":2}\n', [], /line 1: .*several JSON values on a line: use JSON$/, KEYED);
+    await refused('{"id":1}\r{"id":2}\n', [], /line 1: .*not one value per line, use JSON/, KEYED);
     await refused('\x1f\x8b\x08\xff\n', [], /gzip input is truncated or corrupt.* RAW /);
   });
 
@@ -254,6 +257,27 @@ suite('decoding', () => {
     }
   });
 
+  test('a zstd file may begin with a skippable frame', async () => {
+    for (const skipped of ['502a4d180400000001020304', '5f2a4d1800000000']) {
+      const file = Buffer.concat([Buffer.from(skipped, 'hex'), zstdCompressSync('a\nb\n')]);
+      assert.deepEqual(await read(file), { values: ['a', 'b'], warnings: [] });
+    }
+  });
+
+  test('runs of NUL make no log binary, but many in one line do, as in tar', async () => {
+    const log = Array.from({ length: 30 }, (_, boot) => `cut${'\0'.repeat(boot + 1)}boot ${boot}`);
+    assert.deepEqual(await read(log.join('\n')), { values: log, warnings: [] });
+    await refused(['a.log', '0000644', '0000000', '0000000', '00000000002', '0', 'ustar', 'a\n'].join('\0'), [], /binary/);
+  });
+
+  test('under a named format, control characters are stored, but a binary file is refused by its signature', async () => {
+    const line = 'bad request \x16\x03\x01\x04\x10\x11\x12\x13\x14\x15';
+    assert.deepEqual(await read(line, NAMED), { values: [line], warnings: [] });
+    for (const start of ['PAR1\x15\x04', 'SQLite format 3\0', 'PK\x03\x04']) {
+      for (const options of [{}, NAMED]) await refused(`${start}\na\n`, [], /is binary/, options);
+    }
+  });
+
   test('a log with stray bytes, colours, separators of fields or another encoding is no binary input', async () => {
     const lines = ['a\0b\xff', '\0'.repeat(500), ...Array<string>(20).fill('\x1b[1mcaf\xe9\x0f\x018=FIX\x1f\x07\b')];
     assert.deepEqual(await read(lines.join('\n')), { values: lines, warnings: [] });
@@ -269,20 +293,22 @@ suite('forms', () => {
       [`${JSON.stringify(objects)}\n\n`, /line 1: the input is a JSON array: use JSON/],
       [JSON.stringify(objects, null, 2), /JSON array: use JSON/],
       ['[{"id":1},\r\n{"id":2}]', /JSON array: use JSON/],
-      [objects.map((object) => JSON.stringify(object, null, 2)).join('\n'), /spans lines: use JSON, with PATH/],
-      [`${lines.join('')}\n`, /several JSON values on a line: use JSON/],
+      [objects.map((object) => JSON.stringify(object, null, 2)).join('\n'), /spans lines: .*use JSON, with PATH/],
+      [`${lines.join('')}\n`, /line.* use JSON/],
       [`{"Records":[${lines.join()}]}\n`, /use PATH=Records/, { jsonPath: 'Records' }],
-      [lines.map((line) => `{"a":[${line}]}`).join(''), /use PATH=a/, { jsonPath: 'a' }],
+      [lines.map((line) => `{"a":[${line}]}`).join(''), /use PATH=a|with PATH if/, { jsonPath: 'a' }],
       [`{"type":"FeatureCollection","features":[${lines.join()}]}`, /use PATH=features/, { jsonPath: 'features' }],
     ] as const) {
-      for (const parsed of [{}, KEYED, RECORDS]) await refused(input, [], advice, parsed);
+      for (const parsed of [{}, KEYED]) await refused(input, [], advice, parsed);
+      await refused(input, [], /use (JSON|PATH)/, RECORDS);
       for (const parsed of [{}, KEYED]) {
         assert.deepEqual(await read(input, { ...JSON_FORMAT, ...options, ...parsed }), { values: lines, warnings: [] });
       }
       assert.equal((await read(input, { raw: true })).values[0], input.split('\n')[0]);
     }
-    await refused(JSON.stringify(objects), [], /TOO_LARGE: line 1 .*use JSON/, { maxLineBytes: 10 });
-    await refused('{"offset":0,"timestamp":-5,"key":"k","value":"v"}\n', [], /output of a read: RECORDS .*RAW/);
+    await refused(JSON.stringify(objects), [], /line 1: the input is a JSON array/, { maxLineBytes: 10 });
+    await refused(JSON.stringify({ objects }), [], /TOO_LARGE: line 1 .*use JSON/, { maxLineBytes: 10 });
+    await refused('{"offset":0,"timestamp":-5,"key":"k","value":"v"}\n', [], /output of a read: RECORDS .*LINES/);
   });
 
   test('a page of results is refused as a line, and noted as JSON, also if it is nested or repeated', async () => {
@@ -332,6 +358,34 @@ suite('forms', () => {
     assert.match((await read('a\rb\rc\n')).warnings.join(), /one line with CRs/);
   });
 
+  test('output that only begins like JSON is stored, as soon as a line shows that', async () => {
+    for (const start of ['{\n  port: 3000,', '[\n  { id: 1 },', '[\n  1, 2\n]\nready', '{\n  "port": 1\n}\n\nready']) {
+      const values = start.split('\n');
+      assert.deepEqual(await read(start), { values, warnings: [] });
+      await outcomeOf([Buffer.from(`${start}\n`)], {}, (outcome) => assert.deepEqual(outcome.values, values));
+    }
+  });
+
+  test('a long JSON document is refused before its end, and one that is cut off at its end', async () => {
+    const chunks = [Buffer.from('[\n'), ...Array<Buffer>(200).fill(Buffer.from('{"id":1},\n'.repeat(100)))];
+    let taken = 0;
+    const { values, error } = await outcomeOf(chunks, {}, () => (taken += 1));
+    assert.deepEqual([values, taken < 100], [[], true]);
+    assert.match(error ?? '', /a JSON array/);
+    await refused('{\n"a": 1,\n"b": 2,\n', [], /spans lines/);
+    await refused('[{"id":1},{"i', [], /a JSON array/);
+  });
+
+  test('under a named format, only a line of several objects is rejected, wherever it is', async () => {
+    for (const text of ['[{"id":1}]', '{"a":[{}]}', '[\n{}\n]', '{"a":"}{"}', '{"offset":0,"timestamp":5,"key":null}']) {
+      assert.deepEqual(await read(text, NAMED), { values: text.split('\n'), warnings: [] });
+    }
+    for (const glued of [lines.join(''), lines.join(' ')]) {
+      await refused(`${glued}\na\n`, [], /line 1: .*several JSON values/, NAMED);
+      await refused(`a\n${glued}\nb\n`, ['a'], /line 2: .*several JSON values/, NAMED);
+    }
+  });
+
   test('an element that is rejected is named with its byte, and a wrapper with its path', async () => {
     const keyed = { ...JSON_FORMAT, ...KEYED };
     await refused('[{"id":1}, {}]', ['{"id":1}'], /: element 2 at byte 12: field "id" is missing/, keyed);
@@ -366,7 +420,7 @@ suite('parsed lines', () => {
   test('of records have a limit of values, past which an array is still named', async () => {
     const list = `[${'0,'.repeat(6_000)}0]`;
     await refused(`{"value":${list}}`, [], /line 1: JSON must not have more than 5120 values; LINES/, RECORDS);
-    await refused(list, [], /the input is a JSON array/, RECORDS);
+    await refused(list, [], /not one value per line, use JSON/, RECORDS);
   });
 
   test('are quoted in errors without what a terminal would act on', async () => {
@@ -385,23 +439,51 @@ test('concatenated files lose their byte order marks, unless they are UTF-8 that
   assert.deepEqual((await outcomeOf([Buffer.from(text)])).values, [values[0], `\xef\xbb\xbf${values[1]}`]);
 });
 
-test('among JSON lines, the first that is blank or no JSON gets a warning, and all are stored', async () => {
-  for (const [input, what] of [
-    ['{"n":1}\n{"n":2}\n{"n":3}\n\n\n{"n":4}\n', '4 is blank'],
-    ['\n{"n":1}\n', '1 is blank'],
-    ['[1]\r\n[2]\r\n \r\n', '3 is blank'],
-    ['{"n":1}\nError: oops\n', '2 is not valid JSON'],
-    ['{"n":1}\n\xef\xbb\xbf{"n":2}\n', '2 is not valid JSON'],
-    ['{"n":1}\n{"n":{"m":2}', '2 is not valid JSON'],
-  ] as const) {
-    for (const options of [{}, { headers: [['h', null]] }] satisfies Partial<LineInputOptions>[]) {
-      const { values, warnings } = await read(input, options);
-      assert.deepEqual(values, input.replace(/\n$/, '').split('\n'));
-      assert.match(warnings.join('\n'), new RegExp(`^line ${what}, .*$`));
+suite('rejects', () => {
+  /** The values that are stored and the text that is set aside, which must not depend on the chunks. */
+  async function sorted(text: string, options: Partial<LineInputOptions>, fromLine = 1): Promise<unknown[]> {
+    const bytes = Buffer.from(text);
+    const results = [];
+    for (const size of [bytes.length, 7, 1]) {
+      let aside = '';
+      const ledger = new LineLedger(fromLine, (part, reason) => {
+        aside += String(part) + (reason ? '\n' : '');
+        return part.length + (reason ? 1 : 0);
+      });
+      const cuts = Array.from({ length: bytes.length / size }, (_, index) => index * size);
+      const { values, error } = await outcomeOf(cutAt(bytes, cuts), { ...options, ledger });
+      assert.equal(ledger.positionAfter(Infinity).rejectedBytes, aside.length);
+      results.push([values, aside, error]);
     }
-    assert.deepEqual((await read(input, { raw: true })).warnings, []);
+    for (const result of results) assert.deepEqual(result, results[0]);
+    return results[0]?.filter((part) => part !== undefined) ?? [];
   }
-  for (const input of ['text\n\nmore\n', '[a] b [c]\n\nd\n', '{"n":1}\r\n null\n "a"\n {} ']) {
-    assert.deepEqual((await read(input)).warnings, []);
-  }
+
+  test('take a first line that is torn or glued like any other', async () => {
+    for (const bad of ['{"id":1,', '{"id":1,"tags":[', '{"id":', '{"id":"a', '{"id":1}{"id":2}']) {
+      for (const count of [0, 1, 2, 3]) {
+        const good = Array<string>(count).fill('{"id":7}');
+        assert.deepEqual(await sorted([bad, ...good, ''].join('\n'), KEYED), [good, `${bad}\n`]);
+      }
+    }
+    assert.deepEqual(await sorted('{"a":1}{"a":2}\nb\n', {}), [['b'], '{"a":1}{"a":2}\n']);
+  });
+
+  test('take all of a line that is too long, wherever it is, and a resumed import skips it', async () => {
+    const long = `${'\0'.repeat(40)}first\r`;
+    for (const options of [{ maxLineBytes: 8 }, { maxRecordBytes: 8, crlf: true }, { maxLineBytes: 8, raw: true }]) {
+      const text = `${long}\na\n${long}\n${long}\nb\n${long}`;
+      assert.deepEqual(await sorted(text, options), [['a', 'b'], `${long}\n`.repeat(4)]);
+      assert.deepEqual(await sorted(text, options, 5), [['b'], `${long}\n`]);
+    }
+    assert.deepEqual(await sorted(`[{}]\n${long}\na`, { maxLineBytes: 8 }), [['[{}]', 'a'], `${long}\n`]);
+  });
+
+  test('take no JSON array', async () => {
+    for (const text of ['[\n{"id":1},\n{"id":2}\n]', '[{"id":1},{"id":2},{"id":3}]', '[\n{"id":"far too long"}]']) {
+      const [values, aside, error] = await sorted(text, { ...KEYED, maxLineBytes: 12 });
+      assert.deepEqual([values, aside], [[], '']);
+      assert.match(String(error), /the input is a JSON array/);
+    }
+  });
 });

@@ -104,3 +104,27 @@ test("an application's own object store module still gets its loader", (t) => {
   });
   run([process.execPath, 'app.mjs'], { NODE_OPTIONS: '--loader ./loader.mjs' });
 });
+
+test('preloads are found after the program has changed its working directory', (t) => {
+  const files = {
+    'pre.cjs': 'globalThis.required = true;',
+    'pre.mjs': 'globalThis.imported = true;',
+    'objects.mjs': `
+      export * from ${OBJECTS};
+      if (!globalThis.required || !globalThis.imported) throw new Error('a preload is missing');`,
+    'app.mjs': `
+      import { mkdirSync } from 'node:fs';
+      import { open } from ${LIBRARY};
+      import { openObjectStore } from './objects.mjs';
+      mkdirSync('home');
+      process.chdir('home');
+      const descriptor = { module: import.meta.resolve('./objects.mjs'), options: { root: process.cwd() + '/objects' } };
+      const objects = { descriptor, open: async () => openObjectStore(descriptor.options) };
+      await using store = await open({ dir: 'data', objects });
+      await (await store.stream('s')).append('a');
+      await store.flush();`,
+  };
+  const preloads = ['-r', './pre.cjs', '--import=./pre.mjs'];
+  project(t, files)([process.execPath, ...preloads, 'app.mjs']);
+  project(t, files)([process.execPath, 'app.mjs'], { NODE_OPTIONS: preloads.join(' ') });
+});

@@ -124,12 +124,11 @@ test('a single body that would stop a JSON reader is refused, unless it is raw',
     assert.equal(status, 400);
     assert.match(text, /must be one JSON value.*format=json.*raw=true/);
   }
-  assert.match((await post('\n{}\r\n{}', 'text/plain')).text, /JSON lines: format=lines/);
   assert.equal((await stream.info()).records, 0);
   for (const body of ['{\n"n": 1\n}\n', long]) await post(body);
-  await post('1\n2\n', 'text/plain');
+  await post('{}\n{}\n', 'text/plain');
   await post('{}{}', 'application/json', '&raw=true');
-  assert.deepEqual(await texts(stream.read()), ['{\n"n": 1\n}\n', long, '1\n2\n', '{}{}']);
+  assert.deepEqual(await texts(stream.read()), ['{\n"n": 1\n}\n', long, '{}\n{}\n', '{}{}']);
 });
 
 test('a body of no known type is told the formats', async (t) => {
@@ -152,10 +151,10 @@ test('a form is refused, and creates nothing', async (t) => {
   assert.deepEqual([answer.status, await client.store.findStream('s')], [415, undefined]);
 });
 
-test('JSON is refused as lines, and read with the parameter that the error names, also in zstd', async (t) => {
+test('JSON is refused as keyed lines, and read with the parameter that the error names, also in zstd', async (t) => {
   const client = await served(t);
   const body = '{"Records":[{"id":1}, {"id":2}]}';
-  assert.match((await client.ask('POST', `${PATH}&format=lines`, { body })).text, /use jsonPath=Records; raw=true/);
+  assert.match((await client.ask('POST', `${PATH}&format=lines&keyField=id`, { body })).text, /use jsonPath=Records/);
   const headers = { 'content-encoding': 'zstd' };
   await client.ask('POST', `${PATH}&jsonPath=Records&keyField=id`, { headers, body: zstdCompressSync(body) });
   await client.ask('POST', `${PATH}&format=json&expectedOffset=2`, { json: [3, 'a'] });

@@ -134,7 +134,7 @@ test('deleteWhenEmpty is set and shown, and an append with create makes the stre
   assert.equal(String((await (await client.store.stream('order')).get(0))?.value), 'new');
 });
 
-test('a time without a zone is refused where it is not the instant that an append stores', async (t) => {
+test('a time without a zone is refused all year where local time is not always UTC', async (t) => {
   const before = process.env.TZ;
   t.after(() => (before === undefined ? delete process.env.TZ : (process.env.TZ = before)));
   process.env.TZ = 'Europe/London';
@@ -146,8 +146,9 @@ test('a time without a zone is refused where it is not the instant that an appen
   assert.equal((await client.read(path))[0]?.timestamp, Date.UTC(2026, 6, 4, 12));
   for (const name of ['from', 'since', 'until']) {
     const ask = (time: string) => client.get(`${path}?${name}=@${time}`);
-    assert.match((await ask('2026-07-04T12:00')).text, new RegExp(`"status":400.*${name} cannot be .*add Z`));
-    for (const time of ['2026-01-04T12:00', '2026-07-04', '2026-07-04T12:00+01:00'])
+    for (const time of ['2026-07-04T12:00', '2026-01-04T12:00'])
+      assert.match((await ask(time)).text, new RegExp(`"status":400.*${name} cannot be .*add Z`));
+    for (const time of ['2026-07-04', '2026-07-04T12:00+01:00'])
       assert.equal((await ask(time)).status, 200, time);
   }
 });

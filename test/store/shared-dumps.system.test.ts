@@ -210,5 +210,6 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     await store.close();
     await server.query(`DROP SCHEMA ${schema} CASCADE`);
     await assert.rejects(enter(), { code: 'ERR_MILLRACE_NOT_OWNER', message: /another store's segments/ });
+    assert.deepEqual(await server.query(`SELECT FROM pg_namespace WHERE nspname = '${schema}'`), []);
   });
 });

@@ -208,7 +208,7 @@ async function appendTo(
     const target = watched(mayEnd ? new RenewingTarget(first, () => renew(first)) : first, failed);
     return { ...target, inputBytes: first.inputBytes };
   };
-  // The stream is made or changed for the first line that is good.
+  // The store and the stream are made for the first line that is good.
   const appender = new BoundedAppender(() => abortingOnFailure(failed, open));
   const maxAge = maxAgeOf(options, known);
   const failure = await attempt(() =>
@@ -255,7 +255,7 @@ function keptOf(batches: Kept, served: Kept | undefined, expired: Kept | undefin
   return { ...served, records: expired.records + served.records, bytes: expired.bytes + served.bytes };
 }
 
-/** All of the input or nothing. Settings other than limits come last, so that a writer that loses a race changes nothing. */
+/** All of the input or nothing. Compression and metadata come last, so that the loser of a race changes nothing. */
 async function appendAt(
   destination: Destination,
   account: IngestAccount,
@@ -277,7 +277,7 @@ async function appendAt(
     if (interrupted !== undefined) throw interrupted;
     if (known === undefined && input.kept.records === 0) refuseNameOfFile(name, options);
     const { compression: _compression, metadata: _metadata, ...limits } = options;
-    if (expectedOffset === 0 || stream === undefined) stream = await configured(destination, limits);
+    stream = await configured(destination, limits);
     rest = 'unknown';
     await stream.appendAt(collector.records, expectedOffset);
     rest = 'absent';

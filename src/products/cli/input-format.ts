@@ -11,7 +11,7 @@ import type { Subcommand } from './subcommand.ts';
 export function withFormatOptions(command: Subcommand): Subcommand {
   const format = new Option(
     '--format <format>',
-    'lines (default): each line is a value; json: each element of an array, or each value of a sequence; records: ' +
+    'lines: each line is a value, as by default, where a JSON document or binary data is refused; json: each element of an array, or each value of a sequence; records: ' +
       'lines as read --json prints them, with keys, timestamps and headers',
   );
   return command

@@ -23,8 +23,8 @@ import { KIB } from '../../limits/limits.ts';
 
 const LINE_END: Buffer = Buffer.from('\n');
 const NOTHING: Buffer = Buffer.alloc(0);
-/** A pipe that begins with so much of the file is taken to come from it. */
-const SAME_BYTES_MIN: number = 4 * KIB;
+/** A pipe that begins with so much of the file is taken to come from it. A smaller file fits in the pipe at once. */
+const SAME_BYTES_MIN: number = 16 * KIB;
 
 export class RejectsFile {
   readonly #path: string;
@@ -60,7 +60,7 @@ export class RejectsFile {
 
   /** Takes the first chunk of a pipe. `cat` of this file would read again what is rejected, without end. */
   refuseAsSource(chunk: Buffer): void {
-    if (chunk.length < Math.min(SAME_BYTES_MIN, this.#earlierBytes) || !this.#has(chunk, 0)) return;
+    if (chunk.length < SAME_BYTES_MIN || !this.#has(chunk, 0)) return;
     throw invalid(`the input seems to come from ${this.#path}: give --rejects another file`);
   }
 

@@ -5,7 +5,6 @@ import { PackedValues, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
-import type { JsonLinesWatch } from './json-doubts.ts';
 import { LineCutter, type LongLine } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
 import { refuse } from '../../text/json-line.ts';
@@ -60,11 +59,9 @@ export interface LineOptions {
   /** Lines pass it before they become records. */
   readonly gate?: FormGate | undefined;
   /** Finds those to reject among lines from the number `first` on: their problems, by their index. */
-  readonly check?: ((lines: PackedValues, first: number) => ReadonlyMap<number, string> | undefined) | undefined;
+  readonly check?: ((lines: PackedValues, first: number) => readonly [number, string][]) | undefined;
   /** As for the `LineCutter`. */
   readonly jsonAdvice?: string | undefined;
-  /** Is shown all lines. */
-  readonly jsonWatch?: JsonLinesWatch | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
   readonly ledger?: LineLedger | undefined;
   /** Needs a reader. Default: each line is a row. */
@@ -78,7 +75,6 @@ export class LineAppender {
   readonly #gate: FormGate | undefined;
   readonly #check: LineOptions['check'];
   readonly #maxLineBytes: number;
-  readonly #jsonWatch: JsonLinesWatch | undefined;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
   readonly #kernel: KernelReader | undefined;
@@ -96,7 +92,6 @@ export class LineAppender {
     this.#gate = options.gate;
     this.#check = options.check;
     this.#maxLineBytes = maxLineBytes;
-    this.#jsonWatch = options.jsonWatch;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
     this.#kernel = options.kernel;
@@ -114,39 +109,39 @@ export class LineAppender {
 
   /** Appends the lines that end in `chunk`, also those in front of one that is refused; resolves when it takes more. */
   async push(chunk: Buffer): Promise<void> {
-    for (const lines of this.#cutter.cut(chunk)) await this.#pass(lines, false);
+    for (const lines of this.#cutter.cut(chunk)) await this.#pass(lines);
   }
 
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
-    for (const lines of this.#cutter.end()) await this.#pass(lines, true);
-    for (const lines of this.#gate?.settle() ?? []) await this.#appendChecked(lines, false);
+    for (const lines of this.#cutter.end()) await this.#pass(lines);
+    for (const lines of this.#gate?.settle() ?? []) await this.#appendChecked(lines);
     if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
   }
 
-  async #pass(part: PackedValues | LongLine, isUnended: boolean): Promise<void> {
+  async #pass(part: PackedValues | LongLine): Promise<void> {
     if (part instanceof PackedValues) {
-      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#appendChecked(lines, isUnended);
+      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#appendChecked(lines);
       return;
     }
     // Such a line may open or close a quote, so nobody knows where the next row begins.
     if (this.#table !== undefined) throw part.reason;
     const held = this.#gate?.settle(part.text.subarray(0, this.#maxLineBytes)) ?? [];
-    for (const lines of held) await this.#appendChecked(lines, false);
+    for (const lines of held) await this.#appendChecked(lines);
     this.#reject(part.text, part.reason, part.isLast);
   }
 
-  async #appendChecked(given: PackedValues, isUnended: boolean): Promise<void> {
-    const problems = this.#check?.(given, this.#nextLine);
-    if (!problems?.size) return this.#append(given, isUnended);
+  async #appendChecked(given: PackedValues): Promise<void> {
+    const problems = this.#check?.(given, this.#nextLine) ?? [];
+    if (problems.length === 0) return this.#append(given);
     const lines = given.kept();
     let start = 0;
     for (const [index, problem] of problems) {
-      await this.#append(sliceOf(lines, start, index), false);
+      await this.#append(sliceOf(lines, start, index));
       this.#reject(untrimmed(lines, index), refuse(this.#nextLine, problem), true);
       start = index + 1;
     }
-    await this.#append(sliceOf(lines, start, lines.length), isUnended);
+    await this.#append(sliceOf(lines, start, lines.length));
   }
 
   /** The next line, or a part of it. */
@@ -155,21 +150,20 @@ export class LineAppender {
     if (isLast) this.#ledger.reach((this.#nextLine += 1));
   }
 
-  #append(all: PackedValues, isUnended: boolean): Promise<void> {
+  #append(all: PackedValues): Promise<void> {
     const next = (this.#nextLine += all.length);
     if (this.#table !== undefined) {
       const lines = this.#table.belowHeader(all);
       this.#ledger.reach(this.#table.line);
-      return this.#appendSteps(this.#stageLines(lines, next - lines.length, isUnended));
+      return this.#appendSteps(this.#stageLines(lines, next - lines.length));
     }
     const first = Math.max(next - all.length, this.#ledger.fromLine);
     if (first >= next) return Promise.resolve();
     const lines = next - first === all.length ? all : sliceOf(all.kept(), all.length - (next - first), all.length);
-    if (this.#reader !== undefined) return this.#appendSteps(this.#stageLines(lines, first, isUnended));
+    if (this.#reader !== undefined) return this.#appendSteps(this.#stageLines(lines, first));
     this.#ledger.take(first, lines.length);
     this.#ledger.reach(next);
     this.#appender.append(lines);
-    this.#jsonWatch?.see(lines, first, isUnended);
     return this.#appender.room();
   }
 
@@ -194,7 +188,7 @@ export class LineAppender {
   }
 
   /** `first` is the number of the first line. Yields whenever enough is staged. */
-  *#stageLines(given: PackedValues, first: number, isUnended: boolean): Generator<void, void> {
+  *#stageLines(given: PackedValues, first: number): Generator<void, void> {
     let lines = given;
     for (let index = 0; index < lines.length;) {
       const { sureEnd, unsureEnd } = this.#stageSure(lines, index, first);
@@ -207,7 +201,6 @@ export class LineAppender {
       index = unsureEnd;
       if (this.#isFull) yield;
     }
-    this.#jsonWatch?.see(lines, first, isUnended);
   }
 
   get #isFull(): boolean {

@@ -16,7 +16,7 @@ import {
 import { JsonSplitter } from '../../text/json-splitter.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { gluedLines, JsonLinesWatch } from './json-doubts.ts';
+import { gluedLines } from './glued-lines.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { KernelReader } from '../../text/kernel-reader.ts';
 import { type LastId, type LineReader, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
@@ -85,7 +85,7 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
   const check: LineOptions['check'] = (lines, first) => {
     if (!isFormatAssumed) return gluedLines(lines, names);
     const advice = first === 1 ? gluedAdvice(lines.value(0), names) : undefined;
-    return advice === undefined ? undefined : new Map([[0, advice]]);
+    return advice === undefined ? [] : [[0, advice]];
   };
   const lastId: LastId = { id: undefined };
   const reader = lineReader(options, isParsed, lastId);
@@ -102,7 +102,6 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
     gate: mayBeJson && isFormatAssumed ? new FormGate(names, isParsed) : undefined,
     check: raw || isParsed ? undefined : check,
     jsonAdvice: mayBeJson ? generalAdvice(names) : undefined,
-    jsonWatch: raw || isParsed ? undefined : new JsonLinesWatch(warn),
   });
   const crLines = raw ? undefined : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, crlf, warn });
   return {

@@ -249,7 +249,7 @@ test('errors', async () => {
 test('ingest', async () => {
   const lines = Buffer.concat([Buffer.of(0x61, 0xff, 10), Buffer.from('\uFEFFmark\r\n\n{"value":1}\nlast')]);
   assert.equal((await both(['ingest', 'new', '--max-age', '7d', '--json'], lines)).code, 0);
-  assert.equal((await both(['ingest', 'new', '--crlf', '--max-bytes', '1GB', '--yes'], 'a\r\nb\nc\r\n')).code, 0);
+  assert.equal((await both(['ingest', 'new', '--crlf', '--max-bytes', '1GB'], 'a\r\nb\nc\r\n')).code, 0);
   const keyed = await both(['ingest', 'new', '--key-field', 'id'], '{"id":"é"}\n{"id":2}\n{"no":3}\n{"id":4}\n');
   assert.match(keyed.stdout + keyed.stderr, /^2 records .* offsets 8 to 9\n.*line 3/);
   assert.equal((await both(['ingest', 'nothing'], '')).code, 0);

@@ -33,12 +33,13 @@ test('settings come from the option, else the connection string, else the defaul
   });
 });
 
-test('a schema in the connection string must agree with the option', () => {
+test('the option schema wins over the connection string, which alone names no other schema', () => {
   const check = (query: string, options?: PostgresOptions): string =>
     checkPostgresOptions({ connectionString: `postgresql://127.0.0.1/x?${query}`, ...options }).schema;
-  const refused = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /must agree with option schema/ };
+  const refused = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', message: /as option schema/ };
   assert.throws(() => check('schema=public'), refused);
-  assert.throws(() => check('schema=shop', { schema: 'other' }), refused);
+  assert.throws(() => check('shema=shop'), /"shema": write schema/);
+  for (const schema of ['millrace', 'other']) assert.equal(check('schema=public', { schema }), schema);
   assert.deepEqual([check('schema=shop', { schema: 'shop' }), check('schema=millrace')], ['shop', 'millrace']);
 });
 
