@@ -31,7 +31,9 @@ const keyedLine = fc
 /** Every way to cut `lines` into consecutive groups. */
 function groupings(lines: readonly string[]): string[][][] {
   if (lines.length === 0) return [[]];
-  return lines.flatMap((_, last) => groupings(lines.slice(last + 1)).map((rest) => [lines.slice(0, last + 1), ...rest]));
+  return lines.flatMap((_, last) =>
+    groupings(lines.slice(last + 1)).map((rest) => [lines.slice(0, last + 1), ...rest]),
+  );
 }
 
 const textOf = (lines: readonly string[]): Buffer => Buffer.from(lines.map((line) => `${line}\n`).join(''));
@@ -66,8 +68,12 @@ for (const keyField of [undefined, 'id']) {
       }
       // A command opens the store each time, so it gets one of the groupings.
       const name = `s${(streams += 1)}`;
-      for (const group of all[choice % all.length] ?? []) await host.succeed(['ingest', dir, name, ...flags], textOf(group));
-      assert.deepEqual(await withStore({ dir, readOnly: true }, async (store) => recordsOf(await store.stream(name))), expected);
+      for (const group of all[choice % all.length] ?? [])
+        assert.equal((await host.run(['ingest', dir, name, ...flags], textOf(group))).code, 0);
+      assert.deepEqual(
+        await withStore({ dir, readOnly: true }, async (store) => recordsOf(await store.stream(name))),
+        expected,
+      );
     };
     // The first grouping has each line alone.
     const examples: Parameters<typeof check>[] = keyField ? [] : LOOKALIKES.map((line) => [[line, 'next'], [1], 0]);

@@ -267,7 +267,11 @@ suite('decoding', () => {
   test('runs of NUL make no log binary, but many in one line do, as in tar', async () => {
     const log = Array.from({ length: 30 }, (_, boot) => `cut${'\0'.repeat(boot + 1)}boot ${boot}`);
     assert.deepEqual(await read(log.join('\n')), { values: log, warnings: [] });
-    await refused(['a.log', '0000644', '0000000', '0000000', '00000000002', '0', 'ustar', 'a\n'].join('\0'), [], /binary/);
+    await refused(
+      ['a.log', '0000644', '0000000', '0000000', '00000000002', '0', 'ustar', 'a\n'].join('\0'),
+      [],
+      /binary/,
+    );
   });
 
   test('under a named format, control characters are stored, but a binary file is refused by its signature', async () => {
@@ -377,7 +381,13 @@ suite('forms', () => {
   });
 
   test('under a named format, only a line of several objects is rejected, wherever it is', async () => {
-    for (const text of ['[{"id":1}]', '{"a":[{}]}', '[\n{}\n]', '{"a":"}{"}', '{"offset":0,"timestamp":5,"key":null}']) {
+    for (const text of [
+      '[{"id":1}]',
+      '{"a":[{}]}',
+      '[\n{}\n]',
+      '{"a":"}{"}',
+      '{"offset":0,"timestamp":5,"key":null}',
+    ]) {
       assert.deepEqual(await read(text, NAMED), { values: text.split('\n'), warnings: [] });
     }
     for (const glued of [lines.join(''), lines.join(' ')]) {

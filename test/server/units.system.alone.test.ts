@@ -148,8 +148,7 @@ test('a time without a zone is refused all year where local time is not always U
     const ask = (time: string) => client.get(`${path}?${name}=@${time}`);
     for (const time of ['2026-07-04T12:00', '2026-01-04T12:00'])
       assert.match((await ask(time)).text, new RegExp(`"status":400.*${name} cannot be .*add Z`));
-    for (const time of ['2026-07-04', '2026-07-04T12:00+01:00'])
-      assert.equal((await ask(time)).status, 200, time);
+    for (const time of ['2026-07-04', '2026-07-04T12:00+01:00']) assert.equal((await ask(time)).status, 200, time);
   }
 });
 
