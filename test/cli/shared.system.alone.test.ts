@@ -80,7 +80,7 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/schema of --coordinator must be given only once/, 'ls', ...withQuery('schema=a&schema=b'));
   const invalid = withQuery('schema=Bad-x&sslmode=disable&channel_binding=prefer');
   await refused(/schema must be/, 'ls', ...invalid);
-  assert.equal((await host.run(['verify', ...invalid])).code, 1);
+  await refused(/schema must be/, 'verify', ...invalid);
 });
 
 test('each kind of failure is noted once a minute', (t) => {

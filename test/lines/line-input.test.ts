@@ -277,7 +277,7 @@ suite('decoding', () => {
   test('under a named format, control characters are stored, but a binary file is refused by its signature', async () => {
     const line = 'bad request \x16\x03\x01\x04\x10\x11\x12\x13\x14\x15';
     assert.deepEqual(await read(line, NAMED), { values: [line], warnings: [] });
-    for (const start of ['PAR1\x15\x04', 'SQLite format 3\0', 'PK\x03\x04']) {
+    for (const start of ['PAR1\x15\x04', 'SQLite format 3\0', 'PK\x03\x04', `${'a.log'.padEnd(257, '\0')}ustar`]) {
       for (const options of [{}, NAMED]) await refused(`${start}\na\n`, [], /is binary/, options);
     }
   });

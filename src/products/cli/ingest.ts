@@ -235,6 +235,10 @@ async function configured(destination: Destination, settings: StreamSettings): P
   return (hasSettings(settings) ? undefined : destination.known) ?? destination.open(streamOptionsOf(settings));
 }
 
+function limitsOf({ compression: _compression, metadata: _metadata, ...limits }: StreamSettings): StreamSettings {
+  return limits;
+}
+
 function hasSettings(settings: StreamSettings): boolean {
   return Object.keys(streamOptionsOf(settings)).length > 0;
 }
@@ -276,8 +280,7 @@ async function appendAt(
     const interrupted = interruption(signal);
     if (interrupted !== undefined) throw interrupted;
     if (known === undefined && input.kept.records === 0) refuseNameOfFile(name, options);
-    const { compression: _compression, metadata: _metadata, ...limits } = options;
-    stream = await configured(destination, limits);
+    stream = await configured(destination, limitsOf(options));
     rest = 'unknown';
     await stream.appendAt(collector.records, expectedOffset);
     rest = 'absent';
@@ -336,7 +339,7 @@ async function printSummary(
   { json, csv, rejects, ...settings }: IngestOptions,
 ): Promise<void> {
   // They may differ from those that were given.
-  const config = hasSettings(settings) ? result.config : undefined;
+  const config = hasSettings(limitsOf(settings)) ? result.config : undefined;
   const { firstOffset = next ?? 0, nextOffset = next ?? 0, records } = kept;
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };

@@ -6,14 +6,17 @@ import { compressionOf, decompressed } from './decompress.ts';
 
 export type Chunks = AsyncIterable<Buffer>;
 
-const HEAD_BYTES = 16;
+const HEAD_BYTES = 4;
+/** Up to the end of tar's signature. */
+const SIGNATURE_BYTES = 262;
 const NEWLINE = 10;
 /** Where the next of several concatenated files begins. */
 const LATER_MARK = /(?<=[\r\n])\ufeff/g;
 /** A bit for each control character but NUL that neither terminals nor separators of fields use. */
 const NOT_TEXT = 0b11_1111_1111_0000_0000_0111_0000;
-/** How the files of Parquet, SQLite, DuckDB, pg_dump, zip, xz and bzip2 begin, in Latin-1. */
-const BINARY_FILE = /^(PAR1\x15|SQLite format 3\0|.{8}DUCK.\0|PGDMP\x01|PK\x03\x04|\xfd7zXZ|BZh\d1AY&SY)/s;
+/** How the files of Parquet, SQLite, DuckDB, pg_dump, tar, zip, xz and bzip2 begin, in Latin-1. */
+const BINARY_FILE =
+  /^(PAR1\x15|SQLite format 3\0|.{8}DUCK.\0|PGDMP\x01|.{256}\0ustar|PK\x03\x04|\xfd7zXZ|BZh\d1AY&SY)/s;
 const SAMPLE_BYTES: number = 8 * KIB;
 const STRAYS_MAX = 5;
 
@@ -28,12 +31,11 @@ export async function decoded(
   isLines = false,
 ): Promise<Chunks> {
   const orRaw = (purpose: string): string => (names === undefined ? '' : `, or use ${names.raw} ${purpose}`);
-  let start = await startOf(input);
-  const compression = compressionOf(start.head);
-  if (compression !== undefined) {
-    const expanded = decompressed(start.from(0), compression, bound !== undefined, orRaw('if it is other binary data'));
-    start = await startOf(bound?.(expanded) ?? expanded);
-  }
+  const outer = await startOf(input);
+  const compression = compressionOf(outer.head);
+  const expanded =
+    compression && decompressed(outer.from(0), compression, bound !== undefined, orRaw('if it is other binary data'));
+  const start = await startOf(expanded ? (bound?.(expanded) ?? expanded) : outer.from(0), SIGNATURE_BYTES);
   const binary = (): Error =>
     invalid(
       `the input is binary, and not text in UTF-8: unpack it or convert it to text${orRaw('to cut its bytes at each LF')}`,
@@ -42,7 +44,7 @@ export async function decoded(
     await start.close();
     throw binary();
   }
-  const hex = start.head.toString('hex');
+  const hex = start.head.toString('hex', 0, HEAD_BYTES);
   const encoding = hex.startsWith('fffe') ? 'utf-16le' : hex.startsWith('feff') ? 'utf-16be' : undefined;
   const text = encoding ? fromUtf16(start.from(0), encoding) : start.from(hex.startsWith('efbbbf') ? 3 : 0);
   return isLines ? text : unlessBinary(text, binary);
@@ -95,10 +97,10 @@ export interface Start {
   close(): Promise<unknown>;
 }
 
-export async function startOf(input: Chunks): Promise<Start> {
+export async function startOf(input: Chunks, headBytes: number = HEAD_BYTES): Promise<Start> {
   const iterator = input[Symbol.asyncIterator]();
   let bytes: Buffer = Buffer.alloc(0);
-  while (bytes.length < HEAD_BYTES && !bytes.includes(NEWLINE)) {
+  while (bytes.length < headBytes && !bytes.includes(NEWLINE)) {
     // The next chunk may lie where this one does.
     const before = Buffer.from(bytes);
     const next = await iterator.next();
@@ -106,9 +108,9 @@ export async function startOf(input: Chunks): Promise<Start> {
     if (next.done === true) break;
     bytes = before.length === 0 ? next.value : Buffer.concat([before, next.value]);
   }
-  const newline = bytes.subarray(0, HEAD_BYTES).indexOf(NEWLINE);
+  const newline = bytes.subarray(0, headBytes).indexOf(NEWLINE);
   return {
-    head: bytes.subarray(0, newline < 0 ? HEAD_BYTES : newline),
+    head: bytes.subarray(0, newline < 0 ? headBytes : newline),
     from: (position) => resumed(bytes.subarray(position), iterator),
     close: async () => iterator.return?.(),
   };

@@ -271,7 +271,7 @@ test('ingest takes keys and timestamps from nested fields, and warns of records 
   const expired = /^.*line 1: timestamp 2023-11-14T22:13:20.500Z is older than .*\n$/;
   assert.match(await notes('aged', '--max-age', '7d'), expired);
   assert.match(await notes('aged', '--expected-offset', '2'), expired);
-  assert.equal(await notes('aged', '--max-age', 'none'), '');
+  assert.match(await notes('aged', '--max-age', 'none'), expired);
   await script(
     2,
     ['ingest', 'timed', '--timestamp-unit', 's'],
