@@ -33,7 +33,7 @@ export type Warn = (warning: string) => void;
 export interface JsonForm {
   /** What the input is, and the option that reads it. */
   readonly advice: string;
-  /** `spanning`: only if the next lines go on with it. `whole`: only if none follows, as JSON lines have such values. */
+  /** `spanning`: only if the next lines go on with it. `whole`: only if none follows, as it is a line too. */
   readonly kind: 'spanning' | 'whole array' | 'whole object';
 }
 
@@ -75,7 +75,7 @@ export function jsonFormOf(line: Buffer, names: OptionNames): JsonForm | undefin
     // Such an array may also be cut off inside a string, or have too many values for a line.
     if (isList && error.position === Infinity) return { kind: 'spanning', advice: ofArray };
     const { position, isUnfinished } = error;
-    if (isUnfinished) return { kind: 'spanning', advice: `the input's JSON spans lines: ${generalAdvice(names)}` };
+    if (isUnfinished) return { kind: 'spanning', advice: `a value spans lines: ${generalAdvice(names)}` };
     const isListed =
       first === OPEN_BRACE && NEXT_ELEMENT.test(line.toString('latin1', position, position + HEAD_BYTES));
     const advice = `the input has several JSON values on a line: enclose them in [ and ], and use ${names.json}`;
@@ -100,7 +100,8 @@ export function gluedAdvice(line: Buffer, names: OptionNames): string | undefine
 
 /** For JSON of which only the beginning is known. */
 export function generalAdvice({ json, path }: OptionNames): string {
-  return `for JSON that is not one value per line, use ${json}, with ${path} if the records are in an array inside an object`;
+  const inner = `with ${path} if the records are in an array inside an object`;
+  return `for JSON that is not one value per line, use ${json}, ${inner}`;
 }
 
 /** For a first value that is doubted or refused as a record: the option that reads the records inside it, if any. */

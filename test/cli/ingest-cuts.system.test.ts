@@ -78,7 +78,7 @@ for (const keyField of [undefined, 'id']) {
     // The first grouping has each line alone.
     const examples: Parameters<typeof check>[] = keyField ? [] : LOOKALIKES.map((line) => [[line, 'next'], [1], 0]);
     const lines = fc.array(keyField ? keyedLine : plainLine, { minLength: 1, maxLength: 5 });
-    await fc.assert(fc.asyncProperty(lines, places, fc.nat(), check), {
+    await fc.assert(fc.property(lines, places, fc.nat(), check), {
       examples,
       numRuns: examples.length + shortOrLong(10, 200),
       endOnFailure: true,

@@ -118,7 +118,8 @@ test('preloads are found after the program has changed its working directory', (
       import { openObjectStore } from './objects.mjs';
       mkdirSync('home');
       process.chdir('home');
-      const descriptor = { module: import.meta.resolve('./objects.mjs'), options: { root: process.cwd() + '/objects' } };
+      const options = { root: process.cwd() + '/objects' };
+      const descriptor = { module: import.meta.resolve('./objects.mjs'), options };
       const objects = { descriptor, open: async () => openObjectStore(descriptor.options) };
       await using store = await open({ dir: 'data', objects });
       await (await store.stream('s')).append('a');

@@ -11,8 +11,8 @@ import type { Subcommand } from './subcommand.ts';
 export function withFormatOptions(command: Subcommand): Subcommand {
   const format = new Option(
     '--format <format>',
-    'lines: each line is a value, as by default, where a JSON document or binary data is refused; json: each element of an array, or each value of a sequence; records: ' +
-      'lines as read --json prints them, with keys, timestamps and headers',
+    'lines: each line is a value, as by default, but without refusing a JSON document; json: each element of an ' +
+      'array, or each value of a sequence; records: lines as read --json prints them, with all their fields',
   );
   return command
     .addOption(format.choices(LINE_FORMATS))

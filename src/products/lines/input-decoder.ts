@@ -14,9 +14,17 @@ const NEWLINE = 10;
 const LATER_MARK = /(?<=[\r\n])\ufeff/g;
 /** A bit for each control character but NUL that neither terminals nor separators of fields use. */
 const NOT_TEXT = 0b11_1111_1111_0000_0000_0111_0000;
-/** How the files of Parquet, SQLite, DuckDB, pg_dump, tar, zip, xz and bzip2 begin, in Latin-1. */
-const BINARY_FILE =
-  /^(PAR1\x15|SQLite format 3\0|.{8}DUCK.\0|PGDMP\x01|.{256}\0ustar|PK\x03\x04|\xfd7zXZ|BZh\d1AY&SY)/s;
+/** Those of Parquet, SQLite, DuckDB, pg_dump, tar, zip, xz and bzip2: each with its position, and in Latin-1. */
+const SIGNATURES: readonly (readonly [number, string])[] = [
+  [0, 'PAR1\x15'],
+  [0, 'SQLite format 3\0'],
+  [8, 'DUCK@\0'],
+  [0, 'PGDMP\x01'],
+  [256, '\0ustar'],
+  [0, 'PK\x03\x04'],
+  [0, '\xfd7zXZ'],
+  [4, '1AY&SY'],
+];
 const SAMPLE_BYTES: number = 8 * KIB;
 const STRAYS_MAX = 5;
 
@@ -36,11 +44,9 @@ export async function decoded(
   const expanded =
     compression && decompressed(outer.from(0), compression, bound !== undefined, orRaw('if it is other binary data'));
   const start = await startOf(expanded ? (bound?.(expanded) ?? expanded) : outer.from(0), SIGNATURE_BYTES);
-  const binary = (): Error =>
-    invalid(
-      `the input is binary, and not text in UTF-8: unpack it or convert it to text${orRaw('to cut its bytes at each LF')}`,
-    );
-  if (BINARY_FILE.test(start.head.toString('latin1'))) {
+  const remedy = `unpack it or convert it to text${orRaw('to cut its bytes at each LF')}`;
+  const binary = (): Error => invalid(`the input is binary, and not text in UTF-8: ${remedy}`);
+  if (SIGNATURES.some(([at, text]) => start.head.toString('latin1', at, at + text.length) === text)) {
     await start.close();
     throw binary();
   }

@@ -17,7 +17,7 @@ interface Listable {
   list(prefix: string, signal: AbortSignal | undefined): AsyncIterable<ObjectEntry>;
 }
 
-/** An outage rejects too, but a writer that may not list is let through. A store has no coordinator before it exists. */
+/** An outage rejects too, but a writer that may not list is let through. A new store may have no coordinator yet. */
 export async function refuseForeignSegments(
   objects: Listable,
   { module, options: { bucket, prefix = '', root } }: ObjectStoreDescriptor,
