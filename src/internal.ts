@@ -60,7 +60,6 @@ export { TOPIC_MARK_FORMAT } from './stream/stream-options.ts';
 export { TRANSIENT_PUBLISHER_PREFIX } from './record/tracking-eviction.ts';
 
 // A store's directory.
-export { directoryIdentityOf } from './store/directory/identity.ts';
 export { hasWal, holdsStore, refuseUnfinishedRestore } from './store/directory/facts.ts';
 
 // Objects and backups.

@@ -147,13 +147,14 @@ test('a follower resumes after a restart, but not in a feed that was declared ag
   await client.store.deleteFeed('orders');
   assert.match(String(await follower.next()), /^event: problem\n.*STREAM_NOT_FOUND/);
   await client.ask('PUT', FEED, DECLARATION);
-  assert.match(String(await (await follow(client, '', follower.lastId)).next()), /^event: problem\n.*declared again/);
+  const refused = await client.get(`${FEED}/follow`, { 'last-event-id': follower.lastId, accept: 'text/event-stream' });
+  assert.deepEqual([refused.status, /declared again/.test(refused.text)], [404, true]);
   assert.equal((await client.get(`${FEED}/records?from=1`, { 'millrace-history': token })).status, 404);
   for (const id of ['x', '1:x'])
     assert.equal((await client.get(`${FEED}/follow`, { 'last-event-id': id })).status, 400);
 });
 
-test('a follower resumes in an older copy of the store only behind a record that it has', async (t) => {
+test('a follower resumes in an older copy of the store unless its last record is missing or differs', async (t) => {
   const client = await shop(t);
   const copy = await another(t, client, { dir: client.folder.kill() });
   await append(client, 'lost');
@@ -161,9 +162,12 @@ test('a follower resumes in an older copy of the store only behind a record that
   const ids = [...text.matchAll(/^id: (.*)$/gm)].map(([, id]) => id);
   const resume = async (id?: string): Promise<number> =>
     (await copy.get(`${FEED}/follow?limit=0`, { 'last-event-id': id })).status;
-  assert.deepEqual(await Promise.all(ids.map(resume)), [409, 200, 409]);
+  assert.deepEqual(await Promise.all(ids.map(resume)), [200, 200, 409]);
   await append(copy, 'other');
-  assert.deepEqual(await Promise.all(ids.map(resume)), [409, 200, 409]);
+  assert.deepEqual(await Promise.all(ids.map(resume)), [200, 200, 409]);
+  await (await copy.store.stream('order-0')).trim(2);
+  await (await copy.store.stream('order-1')).trim(1);
+  assert.equal(await resume(ids[1]), 200);
 });
 
 for (const diskless of [false, true]) {

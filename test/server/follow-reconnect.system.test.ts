@@ -109,7 +109,7 @@ suite('a follower that reconnects before its first record', () => {
     const resumed = await again(client, query, await Follower.start(client, query), () =>
       orders.truncate({ after: 0 }),
     );
-    await expectPutOff(await again(client, '', checked, () => undefined), 'ERR_MILLRACE_STREAM_TRUNCATED');
+    assert.equal((await client.get(FOLLOW, { ...EVENTS, 'last-event-id': checked.lastId })).status, 409);
     await orders.append('new');
     assert.deepEqual(await resumed.values(1), ['new']);
   });
@@ -179,11 +179,9 @@ test('an EventSource does not resume inside a stream that was deleted and made a
   await (await client.store.stream('orders')).appendMany(numbered(3));
   const follower = await Follower.start(client, '?from=first', EVENTS);
   await follower.values(3);
-  const resumed = await again(client, '?from=first', follower, async () => {
-    await client.store.deleteStream('orders');
-    await (await client.store.stream('orders')).appendMany(numbered(5));
-  });
-  await expectPutOff(resumed, 'ERR_MILLRACE_STREAM_NOT_FOUND');
+  await client.store.deleteStream('orders');
+  await (await client.store.stream('orders')).appendMany(numbered(5));
+  assert.equal((await client.get(`${FOLLOW}?from=first`, { ...EVENTS, 'last-event-id': follower.lastId })).status, 404);
 });
 
 suite('an EventSource is told to come again, where other clients get a status', () => {

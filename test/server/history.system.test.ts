@@ -254,23 +254,24 @@ async function restoreOver(client: ServedStore, target: string): Promise<Stream>
   return client.store.stream('orders');
 }
 
-for (const appended of [['F'], ['F', 'G']]) {
-  test(`a follower whose last record was trimmed is refused by a restored store with ${appended.join()}`, async (t) => {
-    const { client, orders } = await followed(t);
-    const target = join(client.folder.parent, 'backup');
-    await client.store.backup(target);
-    await orders.appendMany(['f', 'g']);
-    const id = lastIdOf(await client.get(`${FOLLOW}?history=true&from=5&limit=1`));
-    await orders.trim(6);
-    await client.reopen();
-    assert.match((await resume(client, id)).text, /"value":"g"/);
-    const restored = await restoreOver(client, target);
-    await append(restored, ...appended);
-    await restored.trim(6);
-    const { status, code } = await resume(client, id);
-    assert.deepEqual([status, code], TRUNCATED);
-  });
-}
+test('a follower whose last record was trimmed goes on in a restored store, unless that ends before it', async (t) => {
+  const { client, orders } = await followed(t);
+  const [older, whole] = [join(client.folder.parent, 'older'), join(client.folder.parent, 'whole')];
+  await client.store.backup(older);
+  await orders.appendMany(['f', 'g']);
+  const id = lastIdOf(await client.get(`${FOLLOW}?history=true&from=5&limit=1`));
+  await orders.trim(6);
+  await client.store.backup(whole);
+  await restoreOver(client, whole);
+  assert.match((await resume(client, id)).text, /"value":"g"/);
+  await restoreOver(client, older);
+  await assertResumed(client, [id], TRUNCATED);
+});
+
+test('a follower goes on with an id from before an upgrade', async (t) => {
+  const { client, id } = await followed(t);
+  assert.match((await resume(client, id.replace(/\.0\./, '.0-1a2b3c4d.'))).text, /"value":"d"/);
+});
 
 test('a follower goes on in a restored store that has its last record, also after a later trim', async (t) => {
   const { client, id } = await followed(t);
@@ -282,16 +283,16 @@ test('a follower goes on in a restored store that has its last record, also afte
   assert.match((await resume(client, renewed)).text, /"value":"d"/);
 });
 
-test('an EventSource is told by an event, and keeps its id, also through an outage', async (t) => {
+test('an EventSource gets the status of a final error, and keeps its id through an outage', async (t) => {
   const { client, orders, id } = await followed(t);
   await orders.truncate({ after: 0 });
   await append(orders, 'B', 'C', 'D');
-  for (const code of ['STREAM_TRUNCATED', 'CLOSED']) {
-    const answer = await resume(client, id, { accept: 'text/event-stream' });
-    assert.match(answer.text, new RegExp(`event: problem\ndata: .*"ERR_MILLRACE_${code}"`));
-    assert.equal(lastIdOf(answer), id);
-    await client.store.close();
-  }
+  const { status, code } = await resume(client, id, { accept: 'text/event-stream' });
+  assert.deepEqual([status, code], TRUNCATED);
+  await client.store.close();
+  const answer = await resume(client, id, { accept: 'text/event-stream' });
+  assert.match(answer.text, /event: problem\ndata: .*"ERR_MILLRACE_CLOSED"/);
+  assert.equal(lastIdOf(answer), id);
 });
 
 test('a token that the server did not send is a 400', async (t) => {

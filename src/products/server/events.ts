@@ -12,7 +12,6 @@ const EVENTS_MEDIA_TYPE = 'text/event-stream';
 const HEARTBEAT = ': heartbeat\n\n';
 /** How long a failure to read the first records may take to get a status of its own. */
 const READ_WAIT = 20;
-const CHANGES: ReadonlySet<string> = new Set(['ERR_MILLRACE_STREAM_TRUNCATED', 'ERR_MILLRACE_STREAM_NOT_FOUND']);
 
 /** A reading whose first batch has been asked for. It keeps no batch that it has given. */
 export class Begun<Batch> {
@@ -61,12 +60,10 @@ export function serverStopping(): MillraceError {
 }
 
 /** Answers with the error as an event after the `opening`, or throws it where it is to get its own status. */
-export function refuse(exchange: Exchange, error: unknown, opening: () => string, hasToken: boolean): void {
+export function refuse(exchange: Exchange, error: unknown, opening: () => string): void {
   // An `EventSource` gives up for good at any status but 200: it is told by an event what passes, and comes again.
-  // It cannot see a status either, so a change of history is an event too.
   const { problem } = problemOf(error);
-  const isChange = hasToken && CHANGES.has(problem.code);
-  const isEvent = isEventSource(exchange) && (problem.retryable || problem.status === 503 || isChange);
+  const isEvent = isEventSource(exchange) && (problem.retryable || problem.status === 503);
   if (!isEvent || exchange.response.headersSent) throw error;
   exchange.send(200, EVENTS_MEDIA_TYPE, opening() + event('problem', problem));
   // The headers are sent: only the request metrics see this, and they count the refusal.

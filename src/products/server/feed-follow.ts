@@ -40,7 +40,7 @@ export async function followFeed(exchange: Exchange): Promise<void> {
   } catch (error) {
     // The client would take a 200 for being subscribed, and miss what is appended until it comes again.
     if (id === '' && asked === 'next') throw error;
-    refuse(exchange, error, opening, token !== undefined);
+    refuse(exchange, error, opening);
   } finally {
     metrics.followers -= 1;
   }

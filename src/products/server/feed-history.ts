@@ -1,6 +1,6 @@
 /**
  * Tells a reader that comes back whether its position is still one of the feed that it has read. It brings a token:
- * `<store>-<index id>.<copy>`, and then the fingerprint of its last record if it has one.
+ * `<store>-<index id>.0`, and then the fingerprint of its last record if it has one.
  */
 import { loadChecksum } from '../../codec/checksum.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -8,9 +8,10 @@ import type { Feed, FeedReadFrom } from '../../index.ts';
 import { feedLineOf } from '../lines/record-lines.ts';
 import { fingerprintOf } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
-import { copyOf, HISTORY_HEADER, NO_HISTORY, partsOfToken, replaced } from './history.ts';
+import { HISTORY_HEADER, NO_HISTORY, partsOfToken, replaced } from './history.ts';
 
-const TOKEN = /^(?<identity>[\da-f]+-\d+)\.(?<copy>[\da-f]+)(?:\.(?<last>-?\d{1,16}(?:\.[\da-f]{16})?))?$/;
+/** The part behind the identity is not looked at. It keeps the form of the tokens that clients hold. */
+const TOKEN = /^(?<identity>[\da-f]+-\d+)\.[\da-f]+(?:\.(?<last>-?\d{1,16}(?:\.[\da-f]{16})?))?$/;
 
 export interface FeedToken {
   /** Without a fingerprint. */
@@ -31,30 +32,25 @@ export async function checkedFeedToken(
 ): Promise<FeedToken> {
   const seen = partsOfToken(token, TOKEN);
   await loadChecksum();
-  const { store } = exchange.context;
-  const [identity, copy] = [`${store.id}-${feed.target.streamId}`, copyOf(store)];
+  const identity = `${exchange.context.store.id}-${feed.target.streamId}`;
   if (seen !== undefined && seen['identity'] !== identity) throw replaced('feed', feed.name);
   const resumes = seen !== undefined && typeof from === 'number' && from > 0;
   const last = resumes ? seen['last'] : undefined;
-  if (resumes && !((await endsWith(exchange, feed, from, last)) ?? seen['copy'] === copy)) {
+  if (resumes && last !== undefined && !(await mayEndWith(exchange, feed, from, last)))
     throw rolledBack(feed.name, from);
-  }
-  const plain = `${identity}.${copy}`;
+  const plain = `${identity}.0`;
   exchange.response.setHeader(HISTORY_HEADER, plain);
   return { plain, atStart: last === undefined ? plain : `${plain}.${last}` };
 }
 
-/** Whether the feed has the record `last` right before `to`; `undefined` if there is nothing to compare. */
-async function endsWith(exchange: Exchange, feed: Feed, to: number, last?: string): Promise<boolean | undefined> {
-  if (last === undefined) return undefined;
-  if (to > (await feed.info()).nextPosition) {
-    // A read-only store may not have seen yet what the writer's has shown.
-    return exchange.context.store.stats().appends === undefined ? undefined : false;
-  }
+/** Whether the record right before `to` is `last`, or has been removed. */
+async function mayEndWith(exchange: Exchange, feed: Feed, to: number, last: string): Promise<boolean> {
+  // A read-only store may not have seen yet what the writer's has shown.
+  if (to > (await feed.info()).nextPosition) return exchange.context.store.stats().appends === undefined;
   for await (const record of feed.read({ from: to - 1, to, signal: exchange.gone })) {
     return last === String(record.timestamp) || last === fingerprintOf(record.timestamp, feedLineOf(record));
   }
-  return undefined;
+  return true;
 }
 
 function rolledBack(feed: string, position: number): MillraceError {

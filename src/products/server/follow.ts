@@ -41,7 +41,7 @@ export async function follow(exchange: Exchange): Promise<void> {
     }
     await admit(exchange, { ...asked, limit }, position);
   } catch (error) {
-    refuse(exchange, error, () => position.tell(), (position.token ?? NO_HISTORY) !== NO_HISTORY);
+    refuse(exchange, error, () => position.tell());
   }
 }
 

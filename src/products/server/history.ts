@@ -1,13 +1,12 @@
 /**
  * Tells a reader that comes back whether the records before its offset are still those that it has read. It brings a
- * token: `<store>-<stream id>.<epoch>-<copy>`, and then its `Evidence` if it has any.
+ * token: `<store>-<stream id>.<epoch>`, and then its `Evidence` if it has any.
  */
-import { createHash } from 'node:crypto';
 import { loadChecksum } from '../../codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Store, Stream } from '../../index.ts';
-import { directoryIdentityOf, rangeOf, type ReadStart } from '../../internal.ts';
+import { rangeOf, type ReadStart } from '../../internal.ts';
 import { describes, type Evidence, evidenceBelow, firstRecord, GONE, isCeiling } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { badRequest } from './problem.ts';
@@ -16,16 +15,10 @@ export const HISTORY_HEADER = 'millrace-history';
 /** In place of a token, from a reader that wants one. */
 export const NO_HISTORY = 'new';
 
-const COPY_DIGITS = 8;
-const VERSION = /(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})-(?<copy>[\da-f]+)/;
+/** A client may hold a token across an upgrade, and earlier ones have a further part behind the epoch. */
+const VERSION = /(?<identity>[\da-f]+-\d+)\.(?<epoch>\d{1,16})(?:-[\da-f]+)?/;
 const EVIDENCE = /\.(?<last>gone|-?\d{1,16}(?:\.[\da-f]{16})?)(?:_(?<ceiling>-?\d{1,16}))?/;
 const TOKEN = new RegExp(`^${VERSION.source}(?:${EVIDENCE.source})?$`);
-
-/** As long as neither changes, no record is replaced. */
-interface Version {
-  readonly epoch: number;
-  readonly copy: string;
-}
 
 /** A stream as it was when a request looked. */
 export class History {
@@ -33,15 +26,15 @@ export class History {
   readonly seen: Evidence | undefined;
   readonly #stream: Stream;
   readonly #identity: string;
-  readonly #version: Version;
+  readonly #epoch: number;
   readonly #signal: AbortSignal;
 
-  constructor(stream: Stream, identity: string, version: Version, seen: Evidence | undefined, signal: AbortSignal) {
+  constructor(stream: Stream, identity: string, epoch: number, seen: Evidence | undefined, signal: AbortSignal) {
     this.#signal = signal;
     this.seen = seen;
     this.#stream = stream;
     this.#identity = identity;
-    this.#version = version;
+    this.#epoch = epoch;
   }
 
   get token(): string {
@@ -50,7 +43,7 @@ export class History {
 
   /** Behind a record of this epoch: a reader may have gone on past truncations that cut nothing which it had read. */
   tokenAt(epoch: number): string {
-    return `${this.#identity}.${Math.max(this.#version.epoch, epoch)}-${this.#version.copy}`;
+    return `${this.#identity}.${Math.max(this.#epoch, epoch)}`;
   }
 
   /** `undefined` where there is none, or it cannot be read now: a follower must start all the same. */
@@ -66,7 +59,7 @@ export class History {
 
   /** A reading notices truncations from its start on, so none may lie between the look and that. */
   checkStart({ epoch }: ReadStart): void {
-    if (epoch <= this.#version.epoch) return;
+    if (epoch <= this.#epoch) return;
     throw new MillraceError('ERR_MILLRACE_ABORTED', 'the stream was truncated as the read began: ask again');
   }
 }
@@ -90,17 +83,16 @@ export async function checkedHistory(
   await loadChecksum();
   const { store } = exchange.context;
   const identity = `${store.id}-${stream.streamId}`;
-  const { epoch, nextOffset } = await rangeOf(stream);
+  const now = await rangeOf(stream);
   if (seen !== undefined && seen['identity'] !== identity) throw replaced('stream', stream.name);
   const signal = endOf(exchange);
-  const now = { epoch, copy: copyOf(store), nextOffset };
   const evidence =
     seen?.['last'] === undefined ? undefined : { last: seen['last'], ceiling: Number(seen['ceiling'] ?? Infinity) };
   if (seen !== undefined && offset > 0) {
-    const place = { offset, epoch: Number(seen['epoch']), copy: String(seen['copy']), evidence };
+    const place = { offset, epoch: Number(seen['epoch']), evidence };
     if (!(await isUnchanged(store, stream, now, place, signal))) throw truncated(stream.name, offset);
   }
-  const history = new History(stream, identity, now, evidence, signal);
+  const history = new History(stream, identity, now.epoch, evidence, signal);
   exchange.response.setHeader(HISTORY_HEADER, history.token);
   return history;
 }
@@ -121,35 +113,28 @@ function endOf({ gone, response }: Exchange): AbortSignal {
   return AbortSignal.any([gone, answered.signal]);
 }
 
-/** Tells a store's directory from a restore or a copy of it, which have the same id. A restart or a rename keeps it. */
-export function copyOf({ directory }: Store): string {
-  const facts = directory === undefined ? {} : directoryIdentityOf(directory);
-  return createHash('sha256').update(JSON.stringify(facts)).digest('hex').slice(0, COPY_DIGITS);
-}
-
 /**
  * A record of the reader's epoch or an earlier one proves that no later truncation has reached it, or any before it.
- * A rollback, as by a restore, leaves the epoch as it is. The evidence gives it away, but is weaker without the
- * reader's last record, so then no other copy of the store is trusted.
+ * A rollback, as by a restore, leaves the epoch as it is. The evidence gives it away.
  */
 async function isUnchanged(
   store: Store,
   stream: Stream,
-  now: Version & { readonly nextOffset: number },
-  seen: Version & { readonly offset: number; readonly evidence: Evidence | undefined },
+  now: { readonly epoch: number; readonly nextOffset: number },
+  seen: { readonly epoch: number; readonly offset: number; readonly evidence: Evidence | undefined },
   signal: AbortSignal,
 ): Promise<boolean> {
   const { offset, evidence } = seen;
-  const [isSameCopy, isSameEpoch] = [now.copy === seen.copy, now.epoch === seen.epoch];
+  const isSameEpoch = now.epoch === seen.epoch;
   // A read-only store may not have seen an append or a trim yet that the writer's has shown.
   const mayLag = (): boolean => store.stats().appends === undefined;
-  if (isSameEpoch && evidence === undefined) return isSameCopy;
-  if (offset > now.nextOffset) return isSameCopy && isSameEpoch && mayLag();
+  if (isSameEpoch && evidence === undefined) return true;
+  if (offset > now.nextOffset) return isSameEpoch && mayLag();
   const batch = await firstRecord(stream, offset - 1, signal);
   if (!isSameEpoch && (batch === undefined || batch.epoch(0) > seen.epoch)) return false;
-  if (evidence === undefined || (evidence.last === GONE && mayLag())) return isSameCopy;
+  if (evidence === undefined || (evidence.last === GONE && mayLag())) return true;
   if (batch?.firstOffset === offset - 1) return describes(evidence.last, batch);
-  return isSameCopy && isCeiling(stream, offset, evidence.ceiling, signal);
+  return isCeiling(stream, offset, evidence.ceiling, signal);
 }
 
 export function replaced(kind: 'stream' | 'feed', name: string): MillraceError {

@@ -13,7 +13,6 @@ import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import { viewOf } from '../../base/bytes.ts';
 import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
-import { fileIdentity } from '../../base/node-file-system.ts';
 import { readFileAtSync, replaceFileSync } from '../../base/whole-file.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -85,9 +84,4 @@ export function writeIdentity(
   bytes.set(storeId, STORE_ID_AT);
   view.setBigUint64(CHECKED_BYTES, xxh64(bytes.subarray(0, CHECKED_BYTES)), true);
   replaceFileSync(fileSystem, join(directory, STORE_FILE), bytes);
-}
-
-/** Differs in a restore or a copy of the store. A restart or a rename keeps it. */
-export function directoryIdentityOf(dir: string): ReturnType<typeof fileIdentity> {
-  return fileIdentity(join(dir, STORE_FILE));
 }
