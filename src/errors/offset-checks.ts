@@ -27,6 +27,12 @@ export function beyondLast(stream: string, offset: number, last: number): Millra
   );
 }
 
+/** For a consumer's offset, when the record behind it has been removed. */
+export function belowStart(stream: string, offset: number, firstOffset: number): MillraceError {
+  const fix = `set ${firstOffset - 1} or more, or delete the offset (--delete, or DELETE) to replay all that is left`;
+  return withBound(stream, offset, firstOffset - 1, `would start the consumer at a removed record: ${fix}`);
+}
+
 function withBound(stream: string, offset: number, bound: number, problem: string): MillraceError {
   const { subject, place } = termsOf(stream);
   const message = `${subject}: ${place} ${offset} ${problem}`;

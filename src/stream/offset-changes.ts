@@ -4,7 +4,7 @@ import { termsOf } from '../errors/feed-names.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { runningConsumer } from '../tracking/offset-guards.ts';
 import { checkReference } from '../tracking/reference.ts';
-import { beyondLast, checkOffset } from '../errors/offset-checks.ts';
+import { belowStart, beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import { Feed } from './feed/feed.ts';
 import type { Stream } from './stream.ts';
 
@@ -21,11 +21,14 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
   const { subject, place } = termsOf(stream.name);
   const set = new Map(Object.entries(changes.set));
   const deleted = new Set(changes.delete);
-  const nextOffset = source instanceof Feed ? (await source.info()).nextPosition : (await source.info()).nextOffset;
+  // The consumer of a feed goes on behind removed records.
+  const { firstOffset, nextOffset } =
+    source instanceof Feed ? { firstOffset: 0, nextOffset: (await source.info()).nextPosition } : await source.info();
   for (const [reference, offset] of set) {
     checkReference(reference);
     checkOffset(offset, place);
     if (offset >= nextOffset) throw beyondLast(stream.name, offset, nextOffset - 1);
+    if (offset + 1 < firstOffset && !deleted.has(reference)) throw belowStart(stream.name, offset, firstOffset);
   }
   for (const reference of deleted) {
     if (set.delete(reference) || (await stream.hasOffset(reference))) continue;
