@@ -27,6 +27,16 @@ test('a Millrace header that the route does not take is refused', async (t) => {
   assert.deepEqual(await texts(stream.read()), ['b']);
 });
 
+test('a known Millrace header is passed over where it cannot change a write', async (t) => {
+  const client = await served(t);
+  const headers = { 'millrace-publisher': 'p' };
+  assert.equal((await client.ask('PUT', '/v1/streams/s', { headers })).status, 201);
+  for (const path of ['/v1/streams/s/publishers/p', RECORDS, '/healthz'])
+    assert.equal((await client.get(path, { ...headers, 'millrace-history': 'new' })).status, 200, path);
+  assert.equal((await client.get(RECORDS, { 'millrace-key': 'k' })).status, 400);
+  assert.equal((await client.ask('DELETE', '/v1/streams/s', { headers: { 'millrace-history': 'new' } })).status, 400);
+});
+
 test('a field of a record that has no effect is refused, but not the offset in the output of a read', async (t) => {
   const client = await served(t);
   const stream = await client.store.stream('s');

@@ -81,19 +81,55 @@ suite('settings in a body', () => {
     }
     assert.deepEqual(await client.store.streams(), []);
     assert.equal((await put({ maxAge: '30ms', maxBytes: '10B' })).status, 201);
-    for (const maxAge of [60_000, 3_600_000, 999_999_999]) assert.equal((await put({ maxAge })).status, 200);
+    for (const maxAge of [90_000, 3_600_000, 999_999_999]) assert.equal((await put({ maxAge })).status, 200);
   });
 
-  test('are merged by field, and only a PATCH may remove records', async (t) => {
+  test('are taken as the server has returned them', async (t) => {
+    const client = await served(t);
+    const ifNew = {
+      retention: { maxAge: 1_500, maxBytes: 10 },
+      keyCompaction: { maxLag: 7 },
+      deletionDeadline: 4_320_000,
+    };
+    await client.store.stream('s', { ifNew });
+    const { config } = (await client.get('/v1/streams/s')).json<{ config: object }>();
+    for (const method of ['PUT', 'PATCH'])
+      assert.deepEqual((await client.ask(method, '/v1/streams/s', { json: config })).json(), { name: 's', config });
+    const json = { ...config, retention: { maxAge: 604_800 } };
+    assert.equal((await client.ask('PATCH', '/v1/streams/s', { json })).status, 400);
+  });
+
+  test('may be a merge patch, which merges the metadata too', async (t) => {
+    const client = await served(t);
+    const stream = await client.store.stream('s', { metadata: { owner: { name: 'ann', team: 'a' }, tier: 1 } });
+    const headers = { 'content-type': 'application/merge-patch+json' };
+    const send = (method: string, metadata: unknown, compression = 'lz4') =>
+      client.ask(method, '/v1/streams/s', { headers, body: JSON.stringify({ compression, metadata }) });
+    const config = {
+      ...base,
+      compression: 'lz4',
+      retention: {},
+      metadata: { owner: { name: 'ann' }, tier: 1, tags: [1] },
+    };
+    assert.deepEqual((await send('PATCH', { owner: { team: null }, tags: [1] })).json(), { name: 's', config });
+    for (const wrong of ['text', [], { long: 'x'.repeat(16_360) }])
+      assert.equal((await send('PATCH', wrong, 'none')).status, 400);
+    assert.equal((await send('PUT', null)).status, 415);
+    assert.deepEqual({ ...stream.config }, config);
+    await send('PATCH', null);
+    assert.equal(stream.config.metadata, undefined);
+  });
+
+  test('are merged by field, and only a PATCH changes a limit', async (t) => {
     const client = await served(t);
     const send = (method: string, json: object) => client.ask(method, '/v1/streams/s', { json });
-    const stream = await client.store.stream('s', { ifNew: { retention: { maxAge: '90d' } } });
-    for (const json of [{ retention: { maxAge: '7d' } }, { cleanup: 'compact' }]) {
-      const { status, text } = await send('PUT', json);
-      assert.deepEqual([status, /send PATCH/.test(text)], [400, true], text);
-    }
-    assert.equal((await send('PATCH', { retention: {} })).status, 400);
-    assert.equal((await send('PUT', stream.config)).status, 200);
+    // A reader has come first.
+    const stream = await client.store.stream('s');
+    const config = { ...base, retention: { maxAge: 90 * 86_400_000 } };
+    const limits = [{ retention: { maxAge: '90d' } }, { retention: { maxAge: '7d' } }, { retention: null }];
+    for (const json of [...limits, { cleanup: 'compact' }, { deletionDeadline: '1d' }])
+      assert.deepEqual((await send('PUT', json)).json(), { name: 's', config });
+    assert.deepEqual((await send('PATCH', { retention: {} })).json(), { name: 's', config });
     await send('PATCH', { retention: { maxBytes: '1GB' } });
     assert.deepEqual(stream.config, { ...base, retention: { maxBytes: 1e9, maxAge: 90 * 86_400_000 } });
     await send('PATCH', { retention: { maxAge: null } });
@@ -125,7 +161,7 @@ test('deleteWhenEmpty is set and shown, and an append with create makes the stre
   await client.ask('PUT', path, { json: { retention: { maxAge: '1h', deleteWhenEmpty: true } } });
   const { config } = (await client.get(path)).json<{ config: { retention: object } }>();
   assert.deepEqual(config.retention, { maxAge: 3_600_000, deleteWhenEmpty: true });
-  await (await client.store.stream('order')).append('old', { timestamp: 1 });
+  await (await client.store.stream('order')).append('old', { timestamp: 1e11 });
   await client.store.flush();
   await client.store.compact();
   const record = { body: 'new', headers: { 'content-type': 'text/plain' } };

@@ -132,9 +132,13 @@ function parsedObject(exchange: Exchange, bytes: Buffer): Record<string, unknown
   throw invalid(`request body must be a JSON object in UTF-8${problem}`);
 }
 
+export const MERGE_PATCH = 'application/merge-patch+json';
+
 /** A page of another origin can send other types without being asked whether it may. */
 export function checkIsJson(exchange: Exchange): void {
-  if (mediaTypeOf(exchange) !== 'application/json') throw badRequest(415, 'content type must be application/json');
+  const type = mediaTypeOf(exchange);
+  if (type === MERGE_PATCH && exchange.request.method === 'PATCH') return;
+  if (type !== 'application/json') throw badRequest(415, 'content type must be application/json');
 }
 
 function tooLarge(bytes: number, maxBytes: number, unit: string): HttpError {

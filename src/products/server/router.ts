@@ -10,8 +10,8 @@ export interface Route {
   readonly operation: string;
   /** Names of query parameters that it takes. */
   readonly query: readonly string[];
-  /** Names of the `Millrace-` headers that it takes, in lower case. */
-  readonly headers?: readonly string[];
+  /** Names of the `Millrace-` headers that it takes or passes over, in lower case. */
+  readonly headers: readonly string[];
   /** Whether the handler evaluates `If-Match` and `If-None-Match` itself. */
   readonly checksPreconditions?: true;
   /** Whether the handler calls `checkBacklog` itself, because a publisher has to know of the refusal. */

@@ -28,7 +28,8 @@ const FEED_CONSUMER = `${FEED}/consumers/{consumer}`;
 const PLACE = ['from', 'to', 'since', 'until', 'key', 'where', 'consumer', 'onTrimmed', 'limit'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const LIST = ['prefix', 'after', 'contains', 'search', 'details', 'limit'];
-const HISTORY = [HISTORY_HEADER];
+/** A client may send these with every read, and those of its publisher with every write that needs no deduplication. */
+const READ_HEADERS = [HISTORY_HEADER, ...PUBLISHER_HEADERS];
 const FIELDS = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 const APPEND = [
   'create',
@@ -48,6 +49,7 @@ const open = (operation: string, path: string, handle: Route['handle']): Route =
   path,
   operation,
   query: [],
+  headers: READ_HEADERS,
   isOpen: true,
   handle,
 });
@@ -58,10 +60,9 @@ const guarded = (
   path: string,
   handle: Route['handle'],
   query: readonly string[] = [],
-): Route => ({ method, path, operation, query, handle });
+): Route => ({ method, path, operation, query, headers: method === 'GET' ? READ_HEADERS : PUBLISHER_HEADERS, handle });
 
 const checking = (route: Route): Route => ({ ...route, checksPreconditions: true });
-const taking = (headers: readonly string[], route: Route): Route => ({ ...route, headers });
 
 export const ROUTES: readonly Route[] = [
   open('getHealth', '/healthz', getHealth),
@@ -76,19 +77,19 @@ export const ROUTES: readonly Route[] = [
   guarded('getStreamOverview', 'GET', '/v1/overview/streams', getStreamOverview),
   guarded('getFeedOverview', 'GET', '/v1/overview/feeds', getFeedOverview, ['page']),
   guarded('listStreams', 'GET', '/v1/streams', listStreams, LIST),
-  taking(HISTORY, guarded('getStream', 'GET', STREAM, getStream)),
+  guarded('getStream', 'GET', STREAM, getStream),
   checking(guarded('putStream', 'PUT', STREAM, putStream)),
   guarded('patchStream', 'PATCH', STREAM, patchStream),
   guarded('deleteStream', 'DELETE', STREAM, deleteStream),
   checking(guarded('trimStream', 'POST', `${STREAM}/trim`, trimStream)),
   {
-    ...checking(taking(PUBLISHER_HEADERS, guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND))),
+    ...checking(guarded('appendRecords', 'POST', `${STREAM}/records`, append, APPEND)),
     checksBacklog: true,
   },
-  guarded('commitBatch', 'POST', '/v1/batch', commitBatch),
-  taking(HISTORY, guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE)),
+  { ...guarded('commitBatch', 'POST', '/v1/batch', commitBatch), headers: [] },
+  guarded('readRecords', 'GET', `${STREAM}/records`, readRange, RANGE),
   checking(guarded('readRecord', 'GET', `${STREAM}/records/{offset}`, readOne)),
-  taking(HISTORY, guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history', 'preview'])),
+  guarded('followStream', 'GET', `${STREAM}/follow`, follow, [...PLACE, 'history', 'preview']),
   guarded('listAllConsumers', 'GET', '/v1/consumers', listAllConsumers, ['all']),
   guarded('listConsumers', 'GET', `${STREAM}/consumers`, listConsumers),
   guarded('patchConsumers', 'PATCH', `${STREAM}/consumers`, patchConsumers),
@@ -97,11 +98,11 @@ export const ROUTES: readonly Route[] = [
   checking(guarded('deleteConsumer', 'DELETE', CONSUMER, deleteConsumer, ['durable'])),
   guarded('getPublisher', 'GET', `${STREAM}/publishers/{publisher}`, getPublisher),
   guarded('listFeeds', 'GET', '/v1/feeds', listFeeds),
-  taking(HISTORY, guarded('getFeed', 'GET', FEED, getFeed)),
+  guarded('getFeed', 'GET', FEED, getFeed),
   checking(guarded('putFeed', 'PUT', FEED, putFeed)),
   guarded('deleteFeed', 'DELETE', FEED, deleteFeed),
-  taking(HISTORY, guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, PLACE)),
-  taking(HISTORY, guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, PLACE)),
+  guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, PLACE),
+  guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, PLACE),
   guarded('listFeedConsumers', 'GET', `${FEED}/consumers`, listConsumers),
   guarded('patchFeedConsumers', 'PATCH', `${FEED}/consumers`, patchConsumers),
   checking(guarded('getFeedConsumer', 'GET', FEED_CONSUMER, getConsumer)),

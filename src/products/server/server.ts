@@ -176,7 +176,7 @@ async function handle(
     }
     const given = parametersOf(query);
     checkQuery(given, route.query);
-    checkHeaders(request, route.headers ?? []);
+    checkHeaders(request, route.headers);
     const exchange = new Exchange(request, response, context, parameters, given);
     if (route.method === 'GET') await carryOut(exchange, route);
     else await context.connections.writing(request.socket, () => writeInOrder(exchange, route));

@@ -2,16 +2,16 @@
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import type { Stream, StreamDescription, StreamOptions } from '../../index.ts';
-import { namingWayOut, streamPages } from '../../internal.ts';
+import { metadataText, namingWayOut, streamPages } from '../../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { invalid } from '../../errors/argument-checks.ts';
-import { objectOf } from './body.ts';
+import { mediaTypeOf, MERGE_PATCH, objectOf } from './body.ts';
 import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
 import { conditionally, routePasses } from './preconditions.ts';
 import { HttpError } from './problem.ts';
-import { settingsOf } from './stream-settings.ts';
+import { patched, settingsOf } from './stream-settings.ts';
 
 const LIST_DEFAULT = 100;
 const LIST_MAX = 1_000;
@@ -83,7 +83,10 @@ export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
   const body = await objectOf(exchange);
-  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(body);
+  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(
+    body,
+    (await findNamed(store, name))?.config,
+  );
   const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
   if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
     throw new MillraceError(
@@ -98,10 +101,20 @@ export async function putStream(exchange: Exchange): Promise<void> {
   });
 }
 
+/** As a merge patch, `metadata` changes only the fields that it names. */
 export async function patchStream(exchange: Exchange): Promise<void> {
-  const options = settingsOf(await objectOf(exchange));
-  const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  await stream.configure(options);
+  const { store } = exchange.context;
+  const body = await objectOf(exchange);
+  const stream = await streamOf(store, exchange.parameter('stream'));
+  const options = settingsOf(body, stream.config);
+  const { metadata, ...others } = options;
+  if (mediaTypeOf(exchange) === MERGE_PATCH && metadata !== undefined && metadata !== null) {
+    // Both are checked before anything changes.
+    metadataText(metadata);
+    metadataText(patched(stream.config.metadata, metadata));
+    await stream.configure(others);
+    await store.catalogue.change(stream, (config) => ({ metadata: patched(config.metadata, metadata) }));
+  } else await stream.configure(options);
   answerConfig(exchange, stream, 200);
 }
 
