@@ -1,6 +1,7 @@
 /** A line that is a record as reads give it, so that what was read can be appended again. */
 import { quote } from '../errors/quote.ts';
 import { HEADERS_MAX } from '../limits/limits.ts';
+import { instantOf, textOf } from './event-time.ts';
 import { contentOrProblem, headersOrProblem, type LineHeaders } from './json-content.ts';
 import { refuse, scanLine, type Where } from './json-line.ts';
 import { JsonProblem, QUOTE, scanJson } from './json-scanner.ts';
@@ -96,14 +97,6 @@ function idOrProblem(json: Buffer, start: number, end: number): number | string 
 /** Text is read as `JSON.stringify` writes a `Date` or a time of `Temporal`. */
 function timestampOrProblem(json: Buffer, start: number, end: number): number | string {
   const text = scalarText(json, start, end);
-  const timestamp = json[start] === QUOTE ? instantOf(text) : Number.parseFloat(text);
+  const timestamp = json[start] === QUOTE ? instantOf(textOf(json, start, end)) : Number.parseFloat(text);
   return Number.isSafeInteger(timestamp) ? timestamp : TIME_FORMS;
-}
-
-function instantOf(string: string): number {
-  try {
-    return Temporal.Instant.from(JSON.parse(string) as string).epochMilliseconds;
-  } catch {
-    return NaN;
-  }
 }

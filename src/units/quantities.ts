@@ -46,6 +46,11 @@ const DURATION_HELP = 'use a positive number with the unit ms, s, m, h, d or w, 
 const MONTHS_HELP = 'months and years vary in length: use days, such as 30d or 365d';
 /** A number and the letters behind it. */
 const TERM = /(\d*\.\d+|\d+)\s*([a-z]*)\s*/giy;
+const AMOUNT = String.raw`(\d+(?:[.,]\d+)?)`;
+const ISO_DURATION = new RegExp(
+  String.raw`^p(?=.)(?:(\d+)y)?(?:(\d+)m)?(?:(\d+)w)?(?:(\d+)d)?(?:t(?=.)(?:${AMOUNT}h)?(?:${AMOUNT}m)?(?:${AMOUNT}s)?)?$`,
+  'i',
+);
 const LENGTH_MAX = 100;
 /** As bytes, less is hardly a retention; as megabytes or gigabytes it is. */
 const BARE_BYTES_MIN = 1e6;
@@ -69,7 +74,7 @@ export function readSize(text: string): number {
 /** `7d`, `1.5h`, `90 min`, `1h30m` or `P7D`, in milliseconds: at least `least`. Only 0 needs no unit. */
 export function readDuration(text: string, least: number = 1): number {
   if (text === '0') return inRange(0, least, DURATION_HELP);
-  if (/^\s*p/i.test(text)) return inRange(millisecondsOf(isoDuration(text.trim())), least, DURATION_HELP);
+  if (/^\s*p/i.test(text)) return inRange(isoDuration(text.trim()), least, DURATION_HELP);
   let total = 0;
   let previous = Infinity;
   for (const term of termsOf(text, DURATION_HELP)) {
@@ -86,18 +91,14 @@ export function readDuration(text: string, least: number = 1): number {
   return inRange(total, least, DURATION_HELP);
 }
 
-/** In whole milliseconds. */
-export function millisecondsOf(duration: Temporal.Duration): number {
-  if (duration.years !== 0 || duration.months !== 0) throw invalid(MONTHS_HELP);
-  return Math.trunc(duration.with({ weeks: 0 }).total('milliseconds')) + duration.weeks * 7 * DAY;
-}
-
-function isoDuration(text: string): Temporal.Duration {
-  try {
-    return Temporal.Duration.from(text);
-  } catch {
-    throw invalid(DURATION_HELP);
-  }
+function isoDuration(text: string): number {
+  const [, years, months, ...amounts] = (text.length <= LENGTH_MAX && ISO_DURATION.exec(text)) || [];
+  if (amounts.length === 0) throw invalid(DURATION_HELP);
+  if (Number(years) > 0 || Number(months) > 0) throw invalid(MONTHS_HELP);
+  return [7 * DAY, DAY, HOUR, MINUTE, SECOND].reduce((total, length, index) => {
+    const term = { amount: amounts[index]?.replace(',', '.') ?? '0', unit: 'ms' };
+    return total + product(term, length, DURATION_HELP);
+  }, 0);
 }
 
 /** A value of at least 1 as options take it, in the largest of `units` that leaves no rest: `90s`, `10GiB`. */

@@ -7,7 +7,7 @@ import { isDate } from 'node:util/types';
 
 import { messageOf } from '../base/any-error.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
-import { millisecondsOf, readDuration, readSize } from './quantities.ts';
+import { readDuration, readSize } from './quantities.ts';
 
 /** Milliseconds since the epoch, a `Date`, a `Temporal.Instant` or a `Temporal.ZonedDateTime`. */
 export type TimeInput =
@@ -53,9 +53,8 @@ export function timestampOf(timestamp: unknown, name: string = 'timestamp'): num
 
 /** In whole milliseconds. `name` is the option's. */
 export function toMilliseconds<T>(name: string, value: T): Converted<T, DurationInput, number> {
-  if (typeof value === 'string') return read(name, value, (text) => readDuration(text, 0));
-  if (Object.prototype.toString.call(value) !== '[object Temporal.Duration]') return value as number;
-  return read(name, String(value), () => millisecondsOf(value as Temporal.Duration));
+  const isText = typeof value === 'string' || Object.prototype.toString.call(value) === '[object Temporal.Duration]';
+  return isText ? read(name, String(value), (text) => readDuration(text, 0)) : (value as number);
 }
 
 /** In bytes. `name` is the option's. */

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 
 import { attachProducer, open } from '../../src/index.ts';
 import { CachingObjectStore, MemoryObjectStore, RetryingObjectStore } from '../../src/objects.ts';
@@ -46,7 +48,26 @@ test('a duration may be the text that Temporal prints', () => {
   assert.equal(toMilliseconds('maxAge', 'P1W1D'), 691_200_000);
   assert.equal(toMilliseconds('maxAge', 'PT1M0.5S'), 60_500);
   assert.throws(() => toMilliseconds('maxAge', 'P1M'), refused(/vary in length/));
-  for (const text of ['P', 'P7', '-P7D']) assert.throws(() => toMilliseconds('maxAge', text), refused(/such as 7d/));
+  for (const text of ['P', 'PT', 'P1DT', 'P7', 'P1D1W', '-P7D'])
+    assert.throws(() => toMilliseconds('maxAge', text), refused(/such as 7d/));
+});
+
+test('ISO times and durations are read on a Node without Temporal', async () => {
+  const source = (path: string): string => JSON.stringify(import.meta.resolve(`../../src/${path}`));
+  const program = `
+    import { instantOf } from ${source('text/event-time.ts')};
+    import { readDate } from ${source('units/dates.ts')};
+    import { readDuration } from ${source('units/quantities.ts')};
+    console.log(typeof Temporal, readDuration('P7DT0,5H'), instantOf('1970-01-01T01:00:00.25+01:00[Europe/Paris]'));
+    console.log(instantOf('1970-01-01T01:00:00'), readDate('1970-01-01T01:00:01+01:00[Europe/Paris]'));
+    try { readDate('1970-01-01T01:00[Europe/Paris]'); } catch (error) { console.log(error.code, error.message); }`;
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    '--no-harmony-temporal',
+    '--input-type=module',
+    '-e',
+    program,
+  ]);
+  assert.match(stdout, /^undefined 606600000 250\nNaN 1000\nERR_MILLRACE_INVALID_ARGUMENT .*lacks Temporal/);
 });
 
 test('a batch finds any form of a time, and refuses what is none', async (t) => {
