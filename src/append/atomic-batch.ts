@@ -59,7 +59,7 @@ export class AtomicBatch {
   constructor(appends: readonly BatchAppend[], judge: BatchJudge, producer: RingProducer, context: GroupContext) {
     let bytes = judge.trackingBytes;
     this.appends = appends.map(({ stream, records }) => {
-      const exact = exactGroup(records, { ...context, maxAge: stream.maxAge });
+      const exact = exactGroup(records, context);
       bytes += exact.bytes;
       return { stream, group: exact.group, oldest: exact.oldest };
     });

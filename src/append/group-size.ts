@@ -14,7 +14,7 @@ import {
   recordTooLarge,
   valueRoom,
 } from '../record/record-input.ts';
-import { checkTimestampUnit } from '../record/timestamp-units.ts';
+import { checkTimestampUnit, EARLY_BEFORE } from '../record/timestamp-units.ts';
 import { timeOf } from './frame-appender.ts';
 import type { StagedRecords } from './staged-records.ts';
 import { contentBytes } from './staging-arena.ts';
@@ -26,8 +26,6 @@ export interface GroupContext {
   readonly maxRecordBytes: number;
   /** The timestamp of records that set none. */
   readonly now: number;
-  /** The `retention.maxAge` of the stream. */
-  readonly maxAge?: number | undefined;
   /** Bytes of the extension that each frame of the group carries. */
   readonly extensionBytes: number;
 }
@@ -38,7 +36,7 @@ export interface GroupSize {
   readonly bytes: number;
   /** Of keys, headers and values alone. */
   readonly userBytes: number;
-  /** The smallest timestamp, where records can set one. */
+  /** The smallest timestamp that retention goes by, where records can set one. */
   readonly oldest?: number | undefined;
 }
 
@@ -50,7 +48,7 @@ class TimeStretches {
   #latest = -Infinity;
 
   add(timestamp: number): void {
-    if (timestamp < this.oldest) this.oldest = timestamp;
+    if (timestamp < this.oldest && timestamp >= EARLY_BEFORE) this.oldest = timestamp;
     if (timestamp < this.#earliest) this.#earliest = timestamp;
     if (timestamp > this.#latest) this.#latest = timestamp;
     if (this.#latest - this.#earliest <= TIMESTAMP_SPREAD_MAX) return;
@@ -83,7 +81,7 @@ export function measureGroup(
     const timestamp = isBare ? undefined : record.timestamp;
     if (timestamp !== undefined) {
       checkTimestamp(timestamp);
-      checkTimestampUnit(timestamp, context.maxAge, context.now);
+      checkTimestampUnit(timestamp);
     }
     stretches.add(timestamp ?? context.now);
   }
@@ -112,10 +110,9 @@ export function measureStaged(records: StagedRecords, context: GroupContext): Gr
   const { length, bytes, userBytes, times } = records;
   records.checkSizes(context.maxRecordBytes);
   const stretches = new TimeStretches();
-  const { maxAge, now } = context;
   for (let index = 0; times !== undefined && index < length; index += 1) {
-    const timestamp = timeOf(times, index, now);
-    checkTimestampUnit(timestamp, maxAge, now);
+    const timestamp = timeOf(times, index, context.now);
+    checkTimestampUnit(timestamp);
     stretches.add(timestamp);
   }
   const eachInAFrame = bytes + length * frameOverhead(context);

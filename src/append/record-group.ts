@@ -238,10 +238,9 @@ export function groupRoom(
   published: Publishing | undefined,
   { maxRecordBytes, geometry }: Pick<LaneOptions, 'maxRecordBytes' | 'geometry'>,
   now: number,
-  maxAge?: number,
 ): GroupRoom {
   const extensionBytes = published === undefined ? 0 : publisherExtensionBytes(published.tag.reference.length);
-  return group.measure({ maxRecordBytes, now, maxAge, extensionBytes }, blockPayloadMax(geometry, BLOCK_HEADER_BYTES));
+  return group.measure({ maxRecordBytes, now, extensionBytes }, blockPayloadMax(geometry, BLOCK_HEADER_BYTES));
 }
 
 /** With text counted exactly, for a limit that callers can work out. Throws when a record cannot be taken. */

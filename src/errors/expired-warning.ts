@@ -1,5 +1,6 @@
 /** Retention by age goes by a record's timestamp, not by its arrival, which surprises those who import history. */
 import { systemClock } from '../base/clock.ts';
+import { EARLY_BEFORE } from '../record/timestamp-units.ts';
 
 /** For a record that has expired when it arrives. `maxAge` is that of its stream. */
 export function expiredWarning(
@@ -7,15 +8,10 @@ export function expiredWarning(
   maxAge: number = Infinity,
   now?: number,
 ): string | undefined {
-  if (timestamp === undefined || maxAge === Infinity || timestamp >= (now ?? systemClock.now()) - maxAge)
-    return undefined;
+  if (timestamp === undefined || maxAge === Infinity || timestamp < EARLY_BEFORE) return undefined;
+  if (timestamp >= (now ?? systemClock.now()) - maxAge) return undefined;
   return (
-    `timestamp ${shown(timestamp)} is older than the stream's retention by age allows, so records like this one ` +
+    `timestamp ${new Date(timestamp).toISOString()} is older than the stream's retention by age allows, so records like this one ` +
     'may be deleted at once: to keep them, raise or remove the maximum age before appending them'
   );
-}
-
-function shown(timestamp: number): string {
-  const date = new Date(timestamp);
-  return Number.isNaN(date.getTime()) ? String(timestamp) : date.toISOString();
 }

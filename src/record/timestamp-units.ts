@@ -1,10 +1,15 @@
-/** Timestamps in another unit than milliseconds, which retention would remove at once or never. */
+/** Timestamps that cannot be the present in milliseconds, which retention would remove at once or never. */
 import { MillraceError } from '../errors/millrace-error.ts';
 
 /** The end of the year 9999. The present in microseconds is far beyond it. */
 const TIMESTAMP_MAX: number = Date.UTC(10_000, 0) - 1;
-/** How far ahead a timestamp in seconds is still recognized. */
-const LEAD_MAX: number = 366 * 86_400_000;
+/** The present in seconds lies before it, and so does the time of a clock that was never set. */
+export const EARLY_BEFORE: number = Date.UTC(1973, 0);
+
+/** Whether a record with this timestamp ages from when it was stored. None does while the store's clock is early. */
+export function isEarly(timestamp: number, now: number): boolean {
+  return timestamp < EARLY_BEFORE && now >= EARLY_BEFORE;
+}
 
 /** Whether it is valid and has not expired. Such a timestamp needs no other check. */
 export function isUsualTimestamp(timestamp: number, maxAge: number | undefined, now: number): boolean {
@@ -13,18 +18,9 @@ export function isUsualTimestamp(timestamp: number, maxAge: number | undefined, 
   );
 }
 
-/**
- * Throws for an integer that is plainly no time in milliseconds. `maxAge` is that of its stream. Other expired records
- * are taken, because one refusal would block a forwarder for good.
- */
-export function checkTimestampUnit(timestamp: number, maxAge: number | undefined, now: number): void {
-  if (timestamp > TIMESTAMP_MAX) throw wrongUnit(timestamp, 'is beyond the year 9999');
-  if (maxAge === undefined || timestamp >= now - maxAge) return;
-  if (timestamp * 1_000 >= now - maxAge && timestamp * 1_000 <= now + LEAD_MAX)
-    throw wrongUnit(timestamp, "looks like seconds, and the stream's maxAge would remove its record at once");
-}
-
-function wrongUnit(timestamp: number, problem: string): MillraceError {
-  const message = `timestamp ${timestamp} ${problem}: pass milliseconds since the epoch`;
-  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details: { reason: 'timestamp', timestamp } });
+/** Throws for an integer that is plainly no time in milliseconds. */
+export function checkTimestampUnit(timestamp: number): void {
+  if (timestamp <= TIMESTAMP_MAX) return;
+  const message = `timestamp ${timestamp} is beyond the year 9999: pass milliseconds since the epoch`;
+  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details: { reason: 'timestamp', timestamp } });
 }

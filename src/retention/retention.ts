@@ -207,7 +207,7 @@ export class Retention {
       let young: StoredPrefix | undefined;
       let start: RetainedFrom | undefined;
       // A trim up to a corrupt chunk would make a rewrite due that cannot succeed, and `compact` would reject.
-      for await (const prefix of expiredPrefixes(this.#parts, streamId, cutoff, now, (future) => (young = future)))
+      for await (const prefix of expiredPrefixes(this.#parts, streamId, cutoff, now, (held) => (young = held)))
         start = prefix;
       trimTo(start);
       if (young !== undefined) await dates.ensure({ streamId, config }, young.epoch, young.endOffset, this.#clock);

@@ -2,6 +2,7 @@
 import { Slicer } from '../base/slices.ts';
 import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
+import { isEarly } from '../record/timestamp-units.ts';
 import type { Trim } from './retained.ts';
 
 /** Of one request. The trims that follow from it share a sync. */
@@ -21,7 +22,7 @@ export function firstKept(front: FoundRuns, userBytes: number, config: StreamCon
   let restBytes = userBytes;
   for (const run of front.runs) {
     restBytes -= run.userBytes;
-    const isExpired = run.records > 0 && run.lastTimestamp < now - maxAge;
+    const isExpired = run.records > 0 && run.lastTimestamp < now - maxAge && !isEarly(run.firstTimestamp, now);
     // Age takes the newest run too: nothing may ever follow it. Bytes do not, or a tiny limit would keep nothing.
     const isExcess = run.endOffset < front.nextOffset && (run.records === 0 || restBytes >= maxBytes);
     if (!isExpired && !isExcess) break;

@@ -29,16 +29,13 @@ export const POWERS: Readonly<Record<TimestampUnit, number>> = { s: 3, ms: 0, us
 const TEXT_BYTES_MAX = 200;
 const EARLIEST: number = Date.parse('0000-01-01T00:00:00Z');
 const LATEST: number = Date.parse('9999-12-31T23:59:59.999Z');
-/** Too small a unit puts every time of this century into 1970. */
-const END_OF_1970: number = Date.UTC(1971, 0);
-/** As seconds, September 2001. A smaller number may count from the start of a measurement. */
-const EPOCH_NUMBER_MIN = 1e9;
 const DIGITS = /^(\d{8})(?:(\d\d)(?:(\d\d)(?:(\d\d)(?:\.?(\d{3})|\.(\d+))?)?)?)?$/;
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d{1,3}))?$/i;
 const CLOCK = String.raw`(\d\d):?([0-5]\d)(?::?([0-5]\d|60)(?:[.,](\d+))?)?`;
 /** Java and Temporal add the name of the zone in brackets. */
 const ZONE = String.raw`(z|utc|gmt|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)(?:\[[\w/+-]+\])?`;
 const ISO = new RegExp(String.raw`^(\d{4})-?(\d\d)-?(\d\d)(?:[t ]${CLOCK}(?: ?${ZONE})?)?$`, 'i');
+const INSTANT = /^([\d-]+[t ][\d:.,]+(?:z|[+-][\d:]+))(?:\[[^[\]]+\])*$/i;
 /** A time without seconds, and a minus before what may be a later time. */
 const PERIOD = /([ t])(\d\d?):(\d\d) ?-(\d\d):(\d\d)$/i;
 const ZONE_WEST_MINUTES_MAX: number = 12 * 60;
@@ -74,11 +71,8 @@ function timeOfNumber(parts: RegExpExecArray, { timestampUnit, dateOrder, names 
     return `is ${text}: add ${order} if that is ${instant}, or set ${units} if it counts from 1970`;
   }
   const time = epochTime(parts, timestampUnit);
-  if (time < EARLIEST || time > LATEST) {
-    return `is ${text} ${timestampUnit}, which is outside the years 0 to 9999: check ${names.unit}`;
-  }
-  if (time >= END_OF_1970 || time < EPOCH_NUMBER_MIN / 10 ** -POWERS[timestampUnit]) return time;
-  return `is ${text} ${timestampUnit}, which is ${new Date(time).toISOString()}: set ${names.unit} to a larger unit`;
+  if (time >= EARLIEST && time <= LATEST) return time;
+  return `is ${text} ${timestampUnit}, which is outside the years 0 to 9999: check ${names.unit}`;
 }
 
 /** Of year, month and day, with hours, minutes, seconds and their fraction as far as they go. */
@@ -116,6 +110,12 @@ function dateOrProblem(text: string, order: DateOrder | undefined): number | str
     const reason = reasonOf(error);
     return `${FORMS}, not ${quote(text)}${reason === undefined ? '' : `: ${reason}`}`;
   }
+}
+
+/** Of an ISO 8601 time with `Z` or an offset. `NaN` for any other text. */
+export function instantOf(text: string): number {
+  const parts = ISO.exec(INSTANT.exec(text)?.[1] ?? '');
+  return (parts && isoTime(parts)) ?? NaN;
 }
 
 export function textOf(json: Buffer, start: number, end: number): string {

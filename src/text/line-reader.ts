@@ -1,5 +1,4 @@
 /** How lines that are parsed become records. */
-import { systemClock } from '../base/clock.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { expiredWarning } from '../errors/expired-warning.ts';
 import { checkRecordLimits } from '../record/header-input.ts';
@@ -81,7 +80,7 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
     const record: LineRecord =
       format === 'records' ? recordOf(bytes, line, advice, checkId !== undefined) : fieldRecord(bytes, line);
-    checkUnit(record.timestamp, line, maxAge);
+    checkUnit(record.timestamp, line);
     checkId?.(record, line);
     if (expired === undefined) {
       expired = expiredWarning(record.timestamp, maxAge);
@@ -92,9 +91,9 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
 }
 
 /** As for `checkLimits`, the store's own refusal would name no line. */
-function checkUnit(timestamp: number | undefined, line: number, maxAge: number | undefined): void {
+function checkUnit(timestamp: number | undefined, line: number): void {
   try {
-    if (timestamp !== undefined) checkTimestampUnit(timestamp, maxAge, systemClock.now());
+    if (timestamp !== undefined) checkTimestampUnit(timestamp);
   } catch (error) {
     throw isMillraceError(error) ? refuse(line, error.message, error.code, error.details) : error;
   }

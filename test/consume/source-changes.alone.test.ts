@@ -198,7 +198,7 @@ test('the waiting records of a deleted stream of a feed are reported, even if it
 test('a state that has outlived its source is deleted later, and an emptied stream once nothing waits', async (t) => {
   const store = await openStore(t);
   const streams = [await store.stream('crashed'), await store.stream('emptied')] as const;
-  for (const stream of streams) await stream.append('x', { timestamp: 1 }).then(() => leaveWaiting(t, stream, 1));
+  for (const stream of streams) await stream.append('x', { timestamp: 1e11 }).then(() => leaveWaiting(t, stream, 1));
   await store.flush();
   await streams[0].readParts().context.coordinator.deleteStream(streams[0].streamId);
   await streams[1].configure({ retention: { maxAge: 1, deleteWhenEmpty: true } });

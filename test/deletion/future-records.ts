@@ -1,4 +1,4 @@
-/** Records that are stamped ahead of the clock, with an expired record behind them. */
+/** Records that age from when they were stored, because they are stamped before 1973 or ahead of the clock. */
 import assert from 'node:assert/strict';
 import type { Store, Stream } from '../../src/index.ts';
 import { texts } from '../support/test-store.ts';
@@ -100,6 +100,25 @@ const SCENES: Record<string, (scene: Scene) => Promise<void>> = {
     assert.deepEqual(await scene.left(), ['ahead 2', 'behind 2']);
     await scene.reopen(DAY - 2 * HOUR);
     assert.deepEqual(await scene.left(), ['ahead 2', 'behind 2']);
+    await scene.reopen(2 * HOUR);
+    assert.deepEqual(await scene.left(), []);
+  },
+  'early records age from when each was stored, through merges and restarts': async (scene) => {
+    const times = [-YEAR, 0, 21 * DAY, Math.floor(scene.machine.time.now() / 1_000)];
+    for (let day = 0; day < 8; day += 1) {
+      if (day < times.length) await scene.append(String(day), times[day]! - scene.machine.time.now());
+      const kept = ['0', '1', '2', '3'].slice(Math.max(0, day - 3), day + 1);
+      assert.deepEqual(await scene.left(), kept, `day ${day}`);
+      await scene.reopen(DAY + HOUR);
+    }
+  },
+  'an early record in the run of expired ones holds up only those behind it': async (scene) => {
+    const { stream, machine } = scene;
+    const times = { old: machine.time.now() - YEAR, early: DAY, late: machine.time.now() - YEAR };
+    await machine.finish(stream.appendMany(Object.entries(times).map(([value, timestamp]) => ({ value, timestamp }))));
+    assert.deepEqual(await scene.left(), ['early', 'late']);
+    await scene.reopen(MAX_AGE - HOUR);
+    assert.deepEqual(await scene.left(), ['early', 'late']);
     await scene.reopen(2 * HOUR);
     assert.deepEqual(await scene.left(), []);
   },

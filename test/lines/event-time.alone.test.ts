@@ -76,11 +76,9 @@ test('numbers are scaled exactly and rounded down', () => {
   assert.deepEqual(timesOf([`${NOON}999999`], 'ns'), [NOON]);
 });
 
-test('a unit that is too small is refused, but a small number counts from 1970', () => {
-  for (const unit of ['ms', 'us', 'ns'] as const) {
-    assert.throws(() => timesOf(['1769860800'], unit), /which is 1970-01-.*set UNIT to a larger unit$/);
-  }
-  assert.throws(() => timesOf([String(NOON)], 'us'), /set UNIT to a larger unit$/);
+test('a unit is believed, also for a time in 1970', () => {
+  const times = (['ms', 'us', 'ns'] as const).flatMap((unit) => timesOf(['1769860800'], unit));
+  assert.deepEqual(times, [1_769_860_800, 1_769_860, 1_769]);
   assert.deepEqual([...timesOf(['999999999'], 'us'), ...timesOf(['30000000'], 's')], [999_999, 3e10]);
 });
 

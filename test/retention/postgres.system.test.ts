@@ -10,7 +10,7 @@ import { newSchema, openForContract, openOn } from '../support/postgres-coordina
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { trimRuns } from '../support/retention.ts';
 import { until } from '../support/child-processes.ts';
-import { CHANGES, PASSES, race } from './races.ts';
+import { CHANGES, EXPIRED, PASSES, race } from './races.ts';
 import { wholeRunsCases } from './whole-runs-cases.ts';
 
 const postgres = findPostgres();
@@ -53,7 +53,7 @@ describe('retention on PostgreSQL', { skip: 'missing' in postgres && postgres.mi
     const ids = await Promise.all(names.map((name) => makeStream(coordinator, name, { retention: { maxAge: 1 } })));
     await commitRuns(
       coordinator,
-      ids.map((streamId) => sampleRun(streamId, 0, 1)),
+      ids.map((streamId) => sampleRun(streamId, 0, 1, EXPIRED)),
     );
     const { mock } = t.mock.method(Client.prototype, 'query');
     assert.equal((await trimRuns(coordinator)).length, ids.length);

@@ -29,6 +29,8 @@ export const PASSES: Record<string, (retention: Retention) => Promise<unknown>> 
   records: (retention) => retention.pass(true),
 };
 
+export const EXPIRED = { firstTimestamp: 1e11, lastTimestamp: 1e11 };
+
 function young() {
   return { firstTimestamp: Date.now(), lastTimestamp: Date.now() };
 }
@@ -42,7 +44,7 @@ export async function race(
   const config = { retention: { maxAge: 3_600_000 } };
   const raced = await makeStream(coordinator, 'raced', config);
   const other = await makeStream(coordinator, 'other', config);
-  await commitRuns(coordinator, [sampleRun(raced, 0, 20), sampleRun(other, 0, 20)]);
+  await commitRuns(coordinator, [sampleRun(raced, 0, 20, EXPIRED), sampleRun(other, 0, 20, EXPIRED)]);
   let changes = 0;
   const trim: Coordinator['trim'] = async (streamId, ...rest) => {
     if (streamId === raced) await change(streamId).then(() => (changes += 1));

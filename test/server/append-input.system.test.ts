@@ -189,7 +189,7 @@ test('every form of append warns of a record that has expired already', async (t
   for (const [timestamp, count] of [
     [Date.now(), 0],
     [1e12, 1],
-    [-9e15, 1],
+    [-9e15, 0],
   ] as const) {
     const lines = [
       { value: 'a', timestamp },

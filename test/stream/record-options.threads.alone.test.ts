@@ -48,20 +48,19 @@ for (const [name, append] of Object.entries(WAYS)) {
       await assert.rejects(append(stream, invalid, store), coded('ERR_MILLRACE_INVALID_ARGUMENT'));
   });
 
-  test(`${name} refuses seconds, microseconds and half a character in a key, but takes old records`, async (t) => {
+  test(`${name} refuses microseconds and half a character in a key, but takes old records`, async (t) => {
     warningsOf(t, 'MILLRACE_EXPIRED_TIMESTAMP');
     const store = await openStore(t);
     const stream = await store.stream(name, { ifNew: { retention: { maxAge: '30d' } } });
-    for (const timestamp of [seconds(), seconds() + 3_600, Date.now() * 1_000])
-      await assert.rejects(append(stream, { timestamp }, store), WRONG_UNIT);
+    await assert.rejects(append(stream, { timestamp: Date.now() * 1_000 }, store), WRONG_UNIT);
     for (const key of ['ada \ud83c', `${'k'.repeat(200)}\udf3e`, `${'k'.repeat(30_000)}\ud83c`])
       await assert.rejects(append(stream, { key }, store), coded(WRONG_UNIT.code, 'toWellFormed'));
     assert.equal((await stream.info()).nextOffset, 0);
     const instant = Temporal.Instant.from('2001-02-03T04:05:06Z');
     await append(stream, { timestamp: instant, key: 'ada 🌾' }, store);
     assert.equal((await stream.get(0))?.timestamp, instant.epochMilliseconds);
-    for (const timestamp of [0, -1, Date.parse('9999-12-31T23:59:59.999Z')]) await append(stream, { timestamp }, store);
-    await append(await store.stream('unlimited'), { timestamp: seconds() }, store);
+    for (const timestamp of [0, -1, seconds(), Date.parse('9999-12-31T23:59:59.999Z')])
+      await append(stream, { timestamp }, store);
   });
 }
 
@@ -76,30 +75,29 @@ test('the error for an object leads to the JSON view, and the view back to its s
 
 test('a wrong timestamp or key is found behind good ones, also in a burst and in lines', async (t) => {
   const stream = await (await openStore(t)).stream('s', { ifNew: { retention: { maxAge: '1d' } } });
-  await assert.rejects(stream.appendMany([0, seconds()].map((timestamp) => ({ value: 'v', timestamp }))), WRONG_UNIT);
-  for (const time of [seconds(), Date.now() * 1_000]) {
-    const lines = `{"at":${Date.now()}}\n{"at":${time}}\n`;
-    await assert.rejects(
-      stream.appendLines(lines, { timestampField: 'at', timestampUnit: 'ms' }),
-      coded(WRONG_UNIT.code),
-    );
-  }
+  const times = [Date.now(), Date.now() * 1_000];
+  await assert.rejects(stream.appendMany(times.map((timestamp) => ({ value: 'v', timestamp }))), WRONG_UNIT);
+  const lines = times.map((time) => `{"at":${time}}\n`).join('');
+  await assert.rejects(
+    stream.appendLines(lines, { timestampField: 'at', timestampUnit: 'ms' }),
+    coded(WRONG_UNIT.code),
+  );
   const burst = ['a', 'b', 'c', '\ud83c', 'd'].map((key) => stream.append('\udf3e', { key }).catch(() => 'refused'));
   assert.deepEqual(await Promise.all(burst), [0, 1, 2, 'refused', 3]);
 });
 
-test('a producer checks timestamps against the retention that is set while it has the stream', async (t) => {
+test('a producer warns by the retention that is set while it has the stream, but not of early timestamps', async (t) => {
+  const warnings = warningsOf(t, 'MILLRACE_EXPIRED_TIMESTAMP');
   const store = await openStore(t);
   const stream = await store.stream('s');
   await using producer = await attachProducer(await store.producer());
   const held = await producer.stream('s');
-  for (const maxAge of ['1d', null]) {
-    await stream.configure({ retention: { maxAge } });
-    // Its answer comes through the same port as the news.
-    await producer.stream(`other ${maxAge}`);
-    const appended = held.appendMany([{ value: 'v', timestamp: seconds() }]);
-    await (maxAge === null ? appended : assert.rejects(appended, WRONG_UNIT));
-  }
+  await stream.configure({ retention: { maxAge: '1d' } });
+  // Its answer comes through the same port as the news.
+  await producer.stream('other');
+  await held.append('v', { timestamp: seconds() });
+  await held.appendMany([seconds(), 1e12].map((timestamp) => ({ value: 'v', timestamp })));
+  assert.match(String(warnings()), /stream s: timestamp 2001-/);
 });
 
 test('a value may be an ArrayBuffer or any view, of which only its own bytes are stored', async (t) => {

@@ -1,4 +1,5 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
+import { EARLY_BEFORE } from '../../record/timestamp-units.ts';
 import type { OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../../coordinator/oversized.ts';
 import { BLOCK, blockOf } from './change-notes.ts';
@@ -27,7 +28,8 @@ const RULES = {
       WHEN oldest.end_offset < stream.next_offset
         AND coalesce(${RUNS_MAX_BYTES}, ${MAX_AGE}) IS NOT NULL
         AND (oldest.records = 0 OR stream.user_bytes - oldest.user_bytes >= ${RUNS_MAX_BYTES}) THEN 0
-      WHEN oldest.records > 0 THEN last_timestamp + ${MAX_AGE} END`,
+      WHEN oldest.records > 0 AND (first_timestamp >= ${EARLY_BEFORE} OR $1::bigint < ${EARLY_BEFORE})
+        THEN last_timestamp + ${MAX_AGE} END`,
   },
   records: {
     candidates: 'run.records > 0',

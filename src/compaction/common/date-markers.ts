@@ -1,5 +1,5 @@
 /**
- * Keeps the age of records whose timestamps lie in the future and so tell nothing.
+ * Keeps the age of records whose timestamps are early or lie in the future, and so tell nothing.
  *
  * The commit time of a segment proves how long its records have been stored, but a rewrite renews it. So a job first
  * saves it in a **date marker** among the coordinator's consumer offsets, which says that the stream's records up to
@@ -12,6 +12,7 @@ import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coor
 import type { Job } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
+import { isEarly } from '../../record/timestamp-units.ts';
 import { DATE_MARKER_PREFIX, isDateMarker } from '../../record/tracking-eviction.ts';
 
 /** A time further ahead than this tells nothing about age. */
@@ -28,7 +29,7 @@ export interface DateMarker {
 
 type DatedStream = Pick<StreamDescription, 'streamId' | 'config'>;
 
-/** The runs of one stream that hold future timestamps. */
+/** The runs of one stream that hold early or future timestamps. */
 export interface FutureRuns {
   readonly config: StreamConfig;
   readonly runs: FoundRun[];
@@ -39,7 +40,7 @@ export function* futureRunsOf({ inputs, streams }: Job, now: number): Sliced<Fut
   const byStream = new Map<number, FoundRun[]>();
   for (const { runs } of inputs) {
     yield* visit(runs, 0.05, (run) => {
-      if (run.records === 0 || run.lastTimestamp <= now + FUTURE_MAX) return;
+      if (run.records === 0 || (run.lastTimestamp <= now + FUTURE_MAX && !isEarly(run.firstTimestamp, now))) return;
       if (!byStream.has(run.streamId)) byStream.set(run.streamId, []);
       byStream.get(run.streamId)?.push(run);
     });
@@ -67,9 +68,12 @@ function thinOut(markers: readonly DateMarker[], config: StreamConfig, now: numb
   return [...byPeriod.values()];
 }
 
-/** Whether the records below `endOffset` were certainly stored before `time`. */
-export function provesStored(markers: readonly DateMarker[], epoch: number, endOffset: number, time: number): boolean {
-  return markers.some((marker) => marker.time < time && marker.epoch === epoch && marker.offset >= endOffset - 1);
+/** The offset below which the records were certainly stored before `time`. */
+export function storedEnd(markers: readonly DateMarker[], epoch: number, time: number): number {
+  return Math.max(
+    0,
+    ...markers.map((marker) => (marker.time < time && marker.epoch === epoch ? marker.offset + 1 : 0)),
+  );
 }
 
 /** For one job, or one look at a stream. */
@@ -125,7 +129,7 @@ export class DateMarkers {
 
   /** Dates all records of the stream now, unless those below `endOffset` have a marker: commit times may be ahead. */
   async ensure(stream: DatedStream, epoch: number, endOffset: number, clock: Clock): Promise<void> {
-    if (provesStored(await this.read(stream.streamId), epoch, endOffset, clock.now() + FUTURE_MAX)) return;
+    if (storedEnd(await this.read(stream.streamId), epoch, clock.now() + FUTURE_MAX) >= endOffset) return;
     const { nextOffset } = await this.#coordinator.streamTotals(stream.streamId);
     const now = clock.now();
     await this.#add(stream, epoch, [{ time: Math.ceil(now), epoch, offset: nextOffset - 1 }], now);

@@ -1,6 +1,7 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
+import { isEarly } from '../../record/timestamp-units.ts';
 import { mayBeDue, SHORT_DEADLINE } from '../../coordinator/object-deadline.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { isCompacted } from '../common/generation.ts';
@@ -21,7 +22,8 @@ export class DeadDates {
   shortestDeadline: number = Number.POSITIVE_INFINITY;
   /** Under `retention.maxAge`: the earliest expiry plus deadline. */
   expiredBy: number = Number.POSITIVE_INFINITY;
-  /** Under `retention.maxAge`, and of keyed streams: the latest first timestamp. */
+  /** Under `retention.maxAge`, and of keyed streams: the earliest and the latest first timestamp. */
+  earliestTimestamp: number = Number.POSITIVE_INFINITY;
   latestTimestamp: number = -Infinity;
   /** Of keyed streams: the earliest first timestamp plus deadline. */
   replacedBy: number = Number.POSITIVE_INFINITY;
@@ -35,6 +37,7 @@ export class DeadDates {
     if (cleanup === 'compact') this.replacedBy = Math.min(this.replacedBy, firstTimestamp + deletionDeadline);
     else if (retention.maxAge === undefined) return;
     this.expiredBy = Math.min(this.expiredBy, firstTimestamp + (retention.maxAge ?? Infinity) + deletionDeadline);
+    this.earliestTimestamp = Math.min(this.earliestTimestamp, firstTimestamp);
     this.latestTimestamp = Math.max(this.latestTimestamp, firstTimestamp);
   }
 }
@@ -58,7 +61,12 @@ export function rewriteByOf(
     // A record from the future has expired with a later one, and any keyed record may have been replaced at once.
     if (dates.latestTimestamp > now) due = Math.min(due, startingNow);
     const storedBy = dates.replacedBy < Infinity ? committedAt + dates.shortestDeadline : Infinity;
-    due = Math.min(due, dates.expiredBy, Math.max(startingNow, Math.min(dates.replacedBy, storedBy)));
+    const hasEarly = dates.expiredBy < Infinity && isEarly(dates.earliestTimestamp, now);
+    due = Math.min(
+      due,
+      hasEarly ? startingNow : dates.expiredBy,
+      Math.max(startingNow, Math.min(dates.replacedBy, storedBy)),
+    );
     const isDated = (rewriteBy ?? Infinity) <= now + dates.shortestDeadline;
     if (!isDated) due = Math.min(due, committedAt + dates.shortestDeadline, startingNow);
   }

@@ -1,6 +1,7 @@
 /** What timers ask about all streams. Each answer costs its size. */
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { haveSameSettings, isPlain, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
+import { isEarly } from '../../record/timestamp-units.ts';
 import type { StreamRules } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
 import type { StreamRow } from '../state/rows.ts';
@@ -82,7 +83,8 @@ function firstExcess(state: State, stream: StreamRow): number {
   const isExcess = !hasRecords || stream.userBytes - runs.get(oldest, RUN.userBytes) >= maxBytes;
   // The newest run goes by age only.
   if (isExcess && runs.get(oldest, RUN.endOffset) < stream.nextOffset) return -Infinity;
-  return hasRecords ? runs.get(oldest, RUN.lastTimestamp) + maxAge : Infinity;
+  const isDated = hasRecords && !isEarly(runs.get(oldest, RUN.firstTimestamp), state.now);
+  return isDated ? runs.get(oldest, RUN.lastTimestamp) + maxAge : Infinity;
 }
 
 /** Streams whose oldest records may be past `retention.maxAge`. */

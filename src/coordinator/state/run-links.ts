@@ -2,6 +2,7 @@
  * The life of a run row: made, linked to its object, counted in its stream, and unlinked when it dies. The death of an
  * object's last run makes the object deleting in the same step.
  */
+import { isEarly } from '../../record/timestamp-units.ts';
 import { assert } from '../../base/assert.ts';
 import type { CommitRun } from '../coordinator.ts';
 import { settleObject } from './object-changes.ts';
@@ -81,7 +82,8 @@ export function countVisible(state: State, stream: StreamRow, row: number, sign:
   stream.records += records;
   state.records += records;
   if (sign < 0 && stream.config.retention.deleteWhenEmpty === true && recordsOf(state, row) > 0) {
-    const time = Math.min(runs.get(row, RUN.lastTimestamp), state.now);
+    const last = runs.get(row, RUN.lastTimestamp);
+    const time = isEarly(last, state.now) ? state.now : Math.min(last, state.now);
     stream.lastRecordAt = Math.max(stream.lastRecordAt ?? 0, time);
   }
   stream.userBytes += sign * runs.get(row, RUN.userBytes);

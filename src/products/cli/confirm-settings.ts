@@ -6,6 +6,7 @@ import type { Cleanup, ReadFrom, StreamInfo, StreamRecord } from '../../index.ts
 import type { FilterOptions } from '../../internal.ts';
 import { COMPACTION_OPTIONS } from '../../limits/compaction-options.ts';
 import { MIB } from '../../limits/limits.ts';
+import { isEarly } from '../../record/timestamp-units.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
 
 /** The settings that can remove records. */
@@ -83,8 +84,9 @@ async function ageLoss({ maxAge }: Limits, info: StreamInfo, read: ReadRecords):
   const horizon = now + DURATION_UNITS.d;
   if (kept !== undefined && kept.timestamp > horizon) kept = await keptDespiteFuture(read, kept, cutoff, horizon);
   const records = Math.min((kept?.offset ?? Infinity) - oldest.offset, info.records);
-  // Key compaction leaves offsets without a record.
-  const isExact = kept === undefined || info.records === info.durableOffset - info.firstOffset;
+  // Key compaction leaves offsets without a record, and an early timestamp does not tell a record's age.
+  const isWhole = kept === undefined || info.records === info.durableOffset - info.firstOffset;
+  const isExact = isWhole && !isEarly(info.firstTimestamp ?? now, now);
   return { setting: `--max-age ${duration(maxAge)}`, records, precision: isExact ? '' : 'up to ' };
 }
 

@@ -17,16 +17,14 @@ async function started(t: TestContext) {
 
 for (const producer of [-1, 7]) {
   const who = producer < 0 ? 'a plain producer' : 'an idempotent producer';
-  it(`refuses seconds and microseconds from ${who} for good, stores none of the batch, and goes on`, async (t) => {
+  it(`refuses microseconds from ${who} for good, stores none of the batch, and goes on`, async (t) => {
     const { stream, client } = await started(t);
     const now = Date.now();
     await produce(client, batchOf(['first'], { producer, timestamp: now }));
     // The second is too large for a slot, and would be stored in parts.
     for (const before of [['a'], numbered(40, 'v'.repeat(10_000))]) {
-      for (const wrong of [Math.floor(now / 1_000), now * 1_000]) {
-        const batch = batchOf([...before, { timestampDelta: wrong - now }], { producer, sequence: 1, timestamp: now });
-        assert.equal((await produce(client, batch)).errorCode, CODES.INVALID_TIMESTAMP);
-      }
+      const batch = batchOf([...before, { timestampDelta: 999 * now }], { producer, sequence: 1, timestamp: now });
+      assert.equal((await produce(client, batch)).errorCode, CODES.INVALID_TIMESTAMP);
     }
     const { errorCode } = await produce(client, batchOf(['next'], { producer, sequence: 1, timestamp: now }));
     assert.deepEqual([errorCode, await texts(stream.read())], [CODES.NONE, ['first', 'next']]);
@@ -37,7 +35,10 @@ it('takes the records of an ordinary producer, and expired ones of a forwarder',
   const { stream, kafka, errors } = await started(t);
   const producer = kafka.producer({ idempotent: true });
   await producer.connect();
-  const old = [0, Date.UTC(2015, 0), Date.now() - 30 * DAY].map((time) => ({ value: 'old', timestamp: String(time) }));
+  const old = [Math.floor(Date.now() / 1_000), Date.UTC(2015, 0), Date.now() - 30 * DAY].map((time) => ({
+    value: 'old',
+    timestamp: String(time),
+  }));
   try {
     for (const topic of ['t', 'created-on-first-use']) {
       for (const messages of [[{ value: 'new' }], old]) await producer.send({ topic, messages });

@@ -126,7 +126,7 @@ for (const [mode, options] of Object.entries({ WAL: {}, diskless: { wal: false a
     test('an opening with other options outlasts a deletion that begins meanwhile', async (t) => {
       const { store } = await simulated(t, options);
       const stream = await dueStream(store);
-      const opening = store.stream('order', { ifNew: { ...ENDING, metadata: { state: 'reopened' } } });
+      const opening = store.stream('order', { ifNew: ENDING, metadata: { state: 'reopened' } });
       const [anew] = await Promise.all([opening, openStreamsOf(store).deleteEmptied([stream])]);
       assert.notEqual(anew.streamId, stream.streamId);
       assert.deepEqual(anew.config.metadata, { state: 'reopened' });
@@ -203,6 +203,17 @@ test('an append that waits for room keeps the stream', async (t) => {
   assert.deepEqual(await texts(stream.read()), ['new']);
 });
 
+test('a stream whose trimmed record has an early timestamp stays for maxAge', async (t) => {
+  const { store, pass } = await simulated(t);
+  const stream = await store.stream('order', { ifNew: ENDING });
+  await Promise.all([stream.append('unset clock', { timestamp: 5 }), store.flush()]);
+  await stream.trim(1);
+  await pass(DAY / 2);
+  assert.deepEqual(await namesIn(store), ['order']);
+  await pass(DAY);
+  assert.deepEqual(await namesIn(store), []);
+});
+
 test('a stream stays while a producer holds it', async (t) => {
   useThreads(t);
   const store = await openStore(t);
@@ -210,7 +221,7 @@ test('a stream stays while a producer holds it', async (t) => {
   const stream = await dueStream(store);
   const held = await producer.stream('order');
   await store.compact();
-  await held.append('new', { timestamp: 1 });
+  await held.append('new', { timestamp: 1e11 });
   assert.deepEqual(await texts(stream.read()), ['new']);
   await producer.close();
   await store.compact();
@@ -253,7 +264,7 @@ test('deletions go in steps that share a write, and describe no idle stream', as
   const { store, disk } = await simulated(t, { wal: { ...SMALL_WAL, slotBytes: 1 << 20 } });
   await Promise.all(numbered(1_000, 'idle').map((name) => store.stream(name, { ifNew: ENDING })));
   const streams = await Promise.all(numbered(4_200, 'order').map((name) => store.stream(name, { ifNew: ENDING })));
-  await Promise.all(streams.map((stream) => stream.append('old', { timestamp: 1 })));
+  await Promise.all(streams.map((stream) => stream.append('old', { timestamp: 1e11 })));
   await store.flush();
   const steps = t.mock.method(openStreamsOf(store), 'deleteEmptied');
   let writes = 0;

@@ -156,7 +156,7 @@ test('limits can be changed and lifted, and survive openings', async (t) => {
   stream = await store.stream('a');
   assert.deepEqual(stream.config.retention, { maxAge: 5 });
   await stream.configure({ retention: null });
-  await fill(store, stream, 3, 1_000);
+  await fill(store, stream, 3, 1e11);
   await store.compact();
   assert.equal(await firstOffset(stream), 0);
 });
@@ -169,7 +169,7 @@ test('a stream of tracking alone neither stops retention nor loses its tracking'
   await empty.append('x');
   await empty.storeOffset('a', 0);
   await empty.truncate({ after: -1 });
-  await fill(store, full, 3, 1_000);
+  await fill(store, full, 3, 1e11);
   await empty.append('y');
   for (let round = 0; round < 3; round += 1) {
     await empty.storeOffset('a', 0, { durable: true });

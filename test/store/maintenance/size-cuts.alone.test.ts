@@ -143,7 +143,7 @@ for (const name of ['maxAge', 'maxBytes']) {
   test(`a ${name} that is raised while its run is read removes nothing`, async (t) => {
     const store = await new SimulatedHost(t).open();
     const log = await store.stream('log');
-    await merge(store, [log], [{ value: 'old', timestamp: 1 }], records(50));
+    await merge(store, [log], [{ value: 'old', timestamp: 1e11 }], records(50));
     await flushOneMore(store, [log]);
     await log.configure({ retention: { [name]: 1_000 } });
     const read = t.mock.method(

@@ -18,6 +18,8 @@ enum { VALUES, FIELDS, RECORDS, CSV };
 enum { UNSURE, BLANK, RECORD };
 /* What the caller warns of, once for each input. */
 enum { EXPIRED = 1 };
+/* An earlier record ages from when it is stored. */
+#define YEAR_1973 (1096 * DAY)
 
 static struct {
   u32 form, record_bytes_max, is_published, header_count, header_bytes, doubts;
@@ -72,9 +74,8 @@ INLINE u32 end_record(u8 *out, i32 value_bytes) {
   draft.end = draft.start + ((out - draft.start + 7) & ~7);
   draft.user_bytes += draft.value_bytes = value_bytes < 0 ? 0 : value_bytes;
   /* What `timestamp-units.ts` may refuse. */
-  int may_be_seconds = draft.time < settings.expired && 1000 * draft.time >= settings.expired && draft.time < 1e11;
-  if (may_be_seconds || draft.time >= YEAR_10000) return UNSURE;
-  if (draft.time < settings.expired) draft.doubts |= EXPIRED;
+  if (draft.time >= YEAR_10000) return UNSURE;
+  if (draft.time < settings.expired && draft.time >= YEAR_1973) draft.doubts |= EXPIRED;
   return draft.user_bytes > settings.record_bytes_max ? UNSURE : RECORD;
 }
 
@@ -89,9 +90,6 @@ static int take_time(const u8 *at, const u8 *end) {
     if (settings.power == NO_UNIT) return 0;
     time = scaled_number(at, end, settings.power);
     if (time < YEAR_0 || time >= YEAR_10000) return 0;
-    /* A number of ten digits or more that lies in 1970 has too small a unit. */
-    if (time < 365 * DAY && time >= (settings.power < -3 ? 1e3 : settings.power < 0 ? 1e6 : 1e9) && settings.power <= 0)
-      return 0;
   }
   draft.time = time;
   return 1;
