@@ -14,7 +14,8 @@ import {
   recordTooLarge,
   valueRoom,
 } from '../record/record-input.ts';
-import { checkTimestampUnit, EARLY_BEFORE } from '../record/timestamp-units.ts';
+import { EARLY_BEFORE } from '../base/early-time.ts';
+import { checkTimestampUnit } from '../record/timestamp-units.ts';
 import { timeOf } from './frame-appender.ts';
 import type { StagedRecords } from './staged-records.ts';
 import { contentBytes } from './staging-arena.ts';

@@ -1,6 +1,6 @@
 /** Retention by age goes by a record's timestamp, not by its arrival, which surprises those who import history. */
 import { systemClock } from '../base/clock.ts';
-import { EARLY_BEFORE } from '../record/timestamp-units.ts';
+import { EARLY_BEFORE } from '../base/early-time.ts';
 
 /** For a record that has expired when it arrives. `maxAge` is that of its stream. */
 export function expiredWarning(

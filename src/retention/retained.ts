@@ -3,7 +3,7 @@ import { type DateMarker, DateMarkers, FUTURE_MAX, storedEnd } from '../compacti
 import { type Coordinator, type FoundRun, ONE_RUN } from '../coordinator/coordinator.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
-import { isEarly } from '../record/timestamp-units.ts';
+import { isEarly } from '../base/early-time.ts';
 
 const MORE_RUNS = { maxRuns: 64, maxBytes: Number.MAX_SAFE_INTEGER };
 const READ_BYTES = 128 * 1024;
@@ -35,8 +35,8 @@ export interface Trim extends Pick<RetainedFrom, 'offset' | 'epoch'> {
 }
 
 /**
- * Ever longer prefixes of records that are older than `cutoff`. Those stamped early or in the far future count from when
- * they were stored, and the latter go only to make way for an expired record behind them.
+ * Ever longer prefixes of records that are older than `cutoff`. Those stamped early or in the far future count from
+ * when they were stored, and the latter go only to make way for an expired record behind them.
  */
 export async function* expiredPrefixes(
   source: RecordSource,

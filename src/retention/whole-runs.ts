@@ -2,7 +2,7 @@
 import { Slicer } from '../base/slices.ts';
 import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
 import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
-import { isEarly } from '../record/timestamp-units.ts';
+import { isEarly } from '../base/early-time.ts';
 import type { Trim } from './retained.ts';
 
 /** Of one request. The trims that follow from it share a sync. */

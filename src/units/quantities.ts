@@ -46,11 +46,9 @@ const DURATION_HELP = 'use a positive number with the unit ms, s, m, h, d or w, 
 const MONTHS_HELP = 'months and years vary in length: use days, such as 30d or 365d';
 /** A number and the letters behind it. */
 const TERM = /(\d*\.\d+|\d+)\s*([a-z]*)\s*/giy;
-const AMOUNT = String.raw`(\d+(?:[.,]\d+)?)`;
-const ISO_DURATION = new RegExp(
-  String.raw`^p(?=.)(?:(\d+)y)?(?:(\d+)m)?(?:(\d+)w)?(?:(\d+)d)?(?:t(?=.)(?:${AMOUNT}h)?(?:${AMOUNT}m)?(?:${AMOUNT}s)?)?$`,
-  'i',
-);
+const ISO_TIME = ['h', 'm', 's'].map((unit) => String.raw`(?:(\d+(?:[.,]\d+)?)${unit})?`).join('');
+const ISO_DATE = ['y', 'm', 'w', 'd'].map((unit) => String.raw`(?:(\d+)${unit})?`).join('');
+const ISO_DURATION = new RegExp(`^p(?=.)${ISO_DATE}(?:t(?=.)${ISO_TIME})?$`, 'i');
 const LENGTH_MAX = 100;
 /** As bytes, less is hardly a retention; as megabytes or gigabytes it is. */
 const BARE_BYTES_MIN = 1e6;

@@ -19,6 +19,8 @@ const RUN_MS_MAX = 300_000;
 const FRAGMENT_PAGES = ['docs/reference/kafka.md'];
 /** Its comments say exactly what it prints. */
 const CHECKED_PAGE = 'docs/reference/api.md';
+/** TypeScript's errors for a member or an option that a type does not have. */
+const UNKNOWN_NAME_CODES = [2339, 2353, 2551, 2559, 2561];
 /** Runs each program in the directory given with it. */
 const RUNNER = `
 const { log } = console;
@@ -50,10 +52,12 @@ function writeTypedModules(folder: string, pages: readonly Page[]): string[] {
   });
 }
 
-function typeErrorsOf(folder: string, files: readonly string[]): string[] {
+/** With `codes`, JavaScript is checked too, but only for these errors. */
+function typeErrorsOf(folder: string, files: readonly string[], codes?: readonly number[]): string[] {
   const program = ts.createProgram(files, {
     noEmit: true,
     allowJs: true,
+    checkJs: codes !== undefined,
     strict: true,
     skipLibCheck: true,
     target: ts.ScriptTarget.ESNext,
@@ -64,7 +68,8 @@ function typeErrorsOf(folder: string, files: readonly string[]): string[] {
     types: ['node'],
     typeRoots: [join(ROOT, 'node_modules/@types')],
   });
-  return ts.getPreEmitDiagnostics(program).map(({ file, start = 0, messageText }) => {
+  const errors = ts.getPreEmitDiagnostics(program).filter(({ code }) => codes?.includes(code) ?? true);
+  return errors.map(({ file, start = 0, messageText }) => {
     const line = file === undefined ? '' : `:${String(file.getLineAndCharacterOfPosition(start).line + 1)}`;
     return `${basename(file?.fileName ?? '')}${line}: ${ts.flattenDiagnosticMessageText(messageText, '\n')}`;
   });
@@ -139,6 +144,18 @@ suite('documentation', { concurrency: true }, () => {
   test('fragments, and what is written as TypeScript, pass the type checker', () => {
     const checked = [...pages, ...FRAGMENT_PAGES.map(pageAt)];
     assert.deepEqual(typeErrorsOf(folder, writeTypedModules(folder, checked)), []);
+  });
+
+  test('the programs use only members and options that the published types show', () => {
+    const files = pages.map((page) => {
+      const file = join(folder, `${basename(page.path, '.md')}.members.mjs`);
+      const typed = `/** @type {import('millrace').Store} */ store`;
+      writeFileSync(file, `${programOf(page).replaceAll(/(?<=function \w+\()store\b/g, typed)}\nexport {};\n`);
+      return file;
+    });
+    // Node types a response's JSON as `unknown`.
+    const errors = typeErrorsOf(folder, files, UNKNOWN_NAME_CODES).filter((error) => !error.endsWith("'unknown'."));
+    assert.deepEqual(errors, []);
   });
 
   test('pages that do not run hold fragments only', () => {

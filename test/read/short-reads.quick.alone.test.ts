@@ -58,18 +58,14 @@ test('a lookup with options configures its stream only if they differ from what 
   const store = await openInThread(t);
   const configurations = () => store.stats().coordinator['configureStream']?.durations.count ?? 0;
   const changes = [
-    { retention: { maxAge: 60_000, maxBytes: 1e9, deleteWhenEmpty: true }, deletionDeadline: 2e9 },
-    { retention: { maxAge: 90_000, maxBytes: 1e9, deleteWhenEmpty: true } },
-    { retention: { maxAge: 90_000, maxBytes: 2e9, deleteWhenEmpty: true } },
     { metadata: { owner: 'a' } },
     { metadata: { owner: 'b' } },
     { compression: 'none' },
-    { keyCompaction: { maxLag: 5 } },
-    { deletionDeadline: 1e9 },
+    { cleanup: 'compact' },
   ] as const;
   for (const [index, options] of changes.entries()) {
-    await store.stream('a', { ifNew: options });
-    await store.stream('a', { ifNew: options });
+    await store.stream('a', options);
+    await store.stream('a', options);
     const { config } = (await store.streams())[0]!;
     assert.deepEqual([configurations(), { ...config }], [index, { ...config, ...options }]);
   }
@@ -77,11 +73,11 @@ test('a lookup with options configures its stream only if they differ from what 
 
 test('a lookup applies a config that its caller has changed in place, and may be followed by close()', async (t) => {
   const store = await openInThread(t);
-  const stream = await store.stream('a', { ifNew: { retention: { maxAge: 60_000 } } });
-  const retention = Object.assign(stream.config.retention, { maxAge: 90_000 });
-  await store.stream('a', { ifNew: { retention } });
-  assert.deepEqual((await store.streams())[0]!.config.retention, { maxAge: 90_000 });
-  assert.equal((await Promise.all([store.stream('a', { ifNew: { retention } }), store.close()]))[0], stream);
+  const stream = await store.stream('a');
+  const { compression } = Object.assign(stream.config, { compression: 'none' } as const);
+  await store.stream('a', { compression });
+  assert.equal((await store.streams())[0]!.config.compression, 'none');
+  assert.equal((await Promise.all([store.stream('a', { compression }), store.close()]))[0], stream);
 });
 
 test('lookups of an open stream resolve in call order, whatever their kind', async (t) => {

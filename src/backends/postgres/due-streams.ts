@@ -1,5 +1,5 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
-import { EARLY_BEFORE } from '../../record/timestamp-units.ts';
+import { EARLY_BEFORE } from '../../base/early-time.ts';
 import type { OversizedStream } from '../../coordinator/coordinator.ts';
 import { CUT_ABOVE, ESTIMATE_MAX } from '../../coordinator/oversized.ts';
 import { BLOCK, blockOf } from './change-notes.ts';

@@ -12,7 +12,7 @@ import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coor
 import type { Job } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
-import { isEarly } from '../../record/timestamp-units.ts';
+import { isEarly } from '../../base/early-time.ts';
 import { DATE_MARKER_PREFIX, isDateMarker } from '../../record/tracking-eviction.ts';
 
 /** A time further ahead than this tells nothing about age. */

@@ -1,7 +1,7 @@
 /** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
-import { isEarly } from '../../record/timestamp-units.ts';
+import { isEarly } from '../../base/early-time.ts';
 import { mayBeDue, SHORT_DEADLINE } from '../../coordinator/object-deadline.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { isCompacted } from '../common/generation.ts';

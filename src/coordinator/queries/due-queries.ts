@@ -1,7 +1,7 @@
 /** What timers ask about all streams. Each answer costs its size. */
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { haveSameSettings, isPlain, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../record/stream-config.ts';
-import { isEarly } from '../../record/timestamp-units.ts';
+import { isEarly } from '../../base/early-time.ts';
 import type { StreamRules } from '../coordinator.ts';
 import { isConfigured } from '../select-streams.ts';
 import type { StreamRow } from '../state/rows.ts';

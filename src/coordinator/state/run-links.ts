@@ -2,7 +2,7 @@
  * The life of a run row: made, linked to its object, counted in its stream, and unlinked when it dies. The death of an
  * object's last run makes the object deleting in the same step.
  */
-import { isEarly } from '../../record/timestamp-units.ts';
+import { isEarly } from '../../base/early-time.ts';
 import { assert } from '../../base/assert.ts';
 import type { CommitRun } from '../coordinator.ts';
 import { settleObject } from './object-changes.ts';

@@ -6,7 +6,7 @@ import type { Cleanup, ReadFrom, StreamInfo, StreamRecord } from '../../index.ts
 import type { FilterOptions } from '../../internal.ts';
 import { COMPACTION_OPTIONS } from '../../limits/compaction-options.ts';
 import { MIB } from '../../limits/limits.ts';
-import { isEarly } from '../../record/timestamp-units.ts';
+import { isEarly } from '../../base/early-time.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
 
 /** The settings that can remove records. */

@@ -104,14 +104,14 @@ suite('the automatic flush interval', () => {
     const after = t.mock.method(systemTimers, 'after', timers.after.bind(timers));
     const producer = await attachProducer(await store.producer());
     const held = await Promise.all(NAMES.map((name) => producer.stream(name)));
-    await Promise.all(held.map((stream) => stream.append('reading', { timestamp: 5 })));
+    await Promise.all(held.map((stream) => stream.append('reading', { timestamp: 1e11 })));
     time.passAtOnce(10_000);
     assert.equal(after.mock.calls.at(-1)?.arguments[0], 30_000);
     await until('the slot is checked', async () => store.stats().background['flushes']?.lastSuccessAt !== undefined);
     const stream = await store.stream('device-0');
     await stream.configure({ retention: { maxAge: DAY } });
     const { lastTimestamp, runs } = await stream.info();
-    assert.deepEqual([lastTimestamp, runs], [5, 0]);
+    assert.deepEqual([lastTimestamp, runs], [1e11, 0]);
     time.passAtOnce(10_000);
     await until('the record expires', async () => (await stream.info()).firstOffset === 1, 30_000);
     await producer.close();
