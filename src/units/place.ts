@@ -15,6 +15,8 @@ export interface End {
 /** A bound of a time filter. */
 export interface Time {
   readonly timestamp: number;
+  /** It was given as a duration before now. */
+  readonly isRelative?: true;
 }
 
 const TIME_HELP = 'use milliseconds since the epoch, or a time such as 2026-01-31T12:00:00Z';
@@ -61,8 +63,13 @@ export function readBound(text: string, mended: string = text): Time {
     if (text.startsWith('-') && DURATION.test(text.slice(1)))
       throw invalid('write a duration without a sign, such as 1h for an hour ago');
     if (!DURATION.test(text)) throw error;
-    return { timestamp: systemClock.now() - readDuration(text, 0) };
+    return { timestamp: systemClock.now() - readDuration(text, 0), isRelative: true };
   }
+}
+
+/** Whether the bounds are in the wrong order on every day. A relative bound passes a fixed one as time goes on. */
+export function areSwapped(since: Time | undefined, until: Time | undefined): boolean {
+  return since?.isRelative === until?.isRelative && (since?.timestamp ?? -Infinity) > (until?.timestamp ?? Infinity);
 }
 
 /** The text that `readTime` reads as `timestamp`. */

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { basename, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { promisify } from 'node:util';
+import { loadChecksum } from '../../src/codec/checksum.ts';
 import { open, restore, type Store, type Stream, type StreamOptions } from '../../src/index.ts';
 import { hasWal } from '../../src/internal.ts';
 import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
@@ -75,6 +76,7 @@ suite('the programs of the manual run again', () => {
   }
 
   before(async () => {
+    await loadChecksum();
     workplace = temporaryDirectory();
     mkdirSync(join(ROOT, '.data'), { recursive: true });
     folder = mkdtempSync(join(ROOT, '.data/restarts-'));

@@ -74,6 +74,22 @@ test('read and export filter, and warn of times as places, with and without a se
   }
 });
 
+test('a relative bound that has passed a fixed one selects nothing, and swapped bounds are refused', async (t) => {
+  const client = await served(t);
+  await (await client.store.stream('s')).append('a');
+  for (const [since, until, status] of [
+    ['1h', '2020-01-01', 200],
+    ['2999-01-01', '1h', 200],
+    ['1h', '2h', 400],
+    ['2021-01-01', '2020-01-01', 400],
+  ] as const) {
+    const answer = await client.get(`/v1/streams/s/records?since=${since}&until=${until}`);
+    const { code, stdout } = await host.run(['read', client.server.url, 's', '--since', since, '--until', until]);
+    assert.deepEqual([answer.status, code === 0, stdout], [status, status === 200, '']);
+    if (status === 200) assert.equal(answer.text, '');
+  }
+});
+
 test('a page that finds nothing for long says where to go on, and the command line does', async (t) => {
   const client = await served(t, {}, { compaction: false, wal: { slots: 2, slotBytes: 8 * MIB } });
   const stream = await client.store.stream('s');

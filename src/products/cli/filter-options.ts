@@ -2,7 +2,7 @@
 import type { Where } from '../../index.ts';
 import type { FilterOptions } from '../../internal.ts';
 import { readWhere } from '../../text/where-text.ts';
-import { type End, type Place, readBound, type Time } from '../../units/place.ts';
+import { areSwapped, type End, type Place, readBound, type Time } from '../../units/place.ts';
 import { usageError } from '../command/usage.ts';
 import { checked } from './arguments.ts';
 import type { Subcommand } from './subcommand.ts';
@@ -44,9 +44,7 @@ function addWhere(text: string, before: readonly Where[] = []): Where[] {
 
 /** Equal bounds are an empty range. */
 function checkRange({ from, to, since, until, reverse }: FilterFlags): void {
-  if (since !== undefined && until !== undefined && since.timestamp > until.timestamp) {
-    throw usageError('--since must not be after --until: swap them');
-  }
+  if (areSwapped(since, until)) throw usageError('--since must not be after --until: swap them');
   if (reverse !== true && typeof from?.from === 'number' && to !== undefined && from.from > to.to) {
     throw usageError('--from must not be after --to: swap them, or add --reverse');
   }
@@ -54,7 +52,7 @@ function checkRange({ from, to, since, until, reverse }: FilterFlags): void {
 
 export function filterOptionsOf({ since, until, key, where }: FilterFlags): FilterOptions & Pick<FilterFlags, 'key'> {
   return {
-    ...(since && { since: since.timestamp }),
+    ...(since && { since: Math.min(since.timestamp, until?.timestamp ?? Infinity) }),
     ...(until && { until: until.timestamp }),
     ...(key !== undefined && { key }),
     ...(where && { where: where.at(-1) }),
