@@ -76,10 +76,10 @@ suite('dates', () => {
   test('an ISO date alone is UTC, and anything else needs a zone where local time is not UTC', () => {
     inZone('Europe/London', () => {
       assert.equal(iso('2026-07-01'), '2026-07-01T00:00:00.000Z');
-      assert.equal(iso('2026-12-01T10:00'), '2026-12-01T10:00:00.000Z');
-      for (const text of ['2026-07-01T10:00', '2026/07/01'])
+      for (const text of ['2026-07-01T10:00', '2026-12-01T10:00', '2026/07/01'])
         assert.throws(() => readDate(text), refusal('add Z'), text);
     });
+    inZone('UTC', () => assert.equal(iso('2026-12-01T10:00'), '2026-12-01T10:00:00.000Z'));
   });
 
   test('digits that could be seconds or a date are refused, and every time has a text that is not', () => {
