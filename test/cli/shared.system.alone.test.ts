@@ -238,7 +238,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.equal(await versionOf('upgraded'), SCHEMA_VERSION);
     await database.script(turnBack('upgraded', 3));
     const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'astray'))], 'lost\n');
-    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);
+    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: .* holds none of the .*--objects/);
     assert.equal(await host.succeed(['read', 's', ...place]), 'a\n');
   });
 
@@ -281,7 +281,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     }
     assert.equal((await runCli(['ingest', 's', '--expected-offset', '2', ...place], 'late\n')).code, 3);
     const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'mistyped'))], 'lost\n');
-    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);
+    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: .* holds none of the .*--objects/);
     await output('offsets s --set billing=1');
     await output('configure s --metadata {"a":1}');
     assert.match(await output('offsets s'), /billing +1 +1/);

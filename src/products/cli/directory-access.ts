@@ -1,6 +1,5 @@
 /** A store that the command opens itself. */
 import { open } from '../command/engine.ts';
-import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
@@ -50,7 +49,6 @@ export async function openSharedFor(mode: AccessMode, options: StoreOptions, mor
 /** The commands that create a store may run for long and be its only process, so they compact. */
 async function openInMode(mode: AccessMode, options: StoreOptions, more: OpenOptions): Promise<Store> {
   if (mode === 'read') return openShared(options, { readOnly: true });
-  await refuseMisplaced(options);
   const diskless = { inline: options.inline === true };
   if (mode !== 'create') return openShared(options, { diskless, ...(mode === 'write' && { compaction: false }) });
   return openShared(options, { diskless, ...more }, (schema) => {

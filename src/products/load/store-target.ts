@@ -1,7 +1,6 @@
 /** A store that this process opens: in a directory, or shared. */
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { systemTimers } from '../../base/timers.ts';
-import { refuseMisplaced } from '../command/misplaced-objects.ts';
 import { openOrMake } from '../command/open-existing.ts';
 import { openShared, type PlaceOptions } from '../command/open-place.ts';
 import { usageError } from '../command/usage.ts';
@@ -40,7 +39,6 @@ export async function openDirectoryTarget(dir: string, settings: LoadSettings, i
 }
 
 export async function openSharedTarget(place: PlaceOptions, inline: boolean, warn: Warn): Promise<Target> {
-  await refuseMisplaced(place);
   const made = (schema: string): void => warn(`there was no store in schema ${schema}: created a new one`);
   const store = await openShared(place, { diskless: { inline } }, made);
   // A diskless store waits for the end of an outage, which must not hold back the result.
