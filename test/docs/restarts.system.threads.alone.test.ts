@@ -5,11 +5,10 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync 
 import { basename, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { promisify } from 'node:util';
-import { loadChecksum } from '../../src/codec/checksum.ts';
 import { open, restore, type Store, type Stream, type StreamOptions } from '../../src/index.ts';
 import { hasWal } from '../../src/internal.ts';
 import { temporaryDirectory, type TemporaryDirectory } from '../support/temporary-directory.ts';
-import { type Page, programOf, ROOT, runnablePages } from './snippets.ts';
+import { type Page, programOf, ROOT, runnablePages, storesIn } from './snippets.ts';
 
 /** Their programs name fixed offsets from 1 on. */
 const FIXED_OFFSETS = ['api.md', 'getting-started.md', 'raft-log.md'];
@@ -17,6 +16,8 @@ const FIXED_OFFSETS = ['api.md', 'getting-started.md', 'raft-log.md'];
 const CONFIGURING = ['retention.md', 'getting-started.md'];
 /** `restore` needs an empty directory. */
 const RESTORED = '-restored';
+/** Making so many logs of the default size would take long. */
+const SMALL_WAL = { slots: 3, slotBytes: 1024 * 1024 };
 const RUNNER = `
 console.log = () => undefined;
 for (const [file, directory] of JSON.parse(process.argv[2])) {
@@ -34,8 +35,9 @@ async function withStreams<T>(dir: string, work: (stream: Stream) => Promise<T>)
   return await Promise.all((await store.streams()).map(async ({ name }) => work(await store.stream(name))));
 }
 
-/** Removes what every consumer of the stream has handled. */
+/** Removes what every consumer of the stream has handled. A compacted stream holds a program's state. */
 async function trim(stream: Stream, page: Page): Promise<void> {
+  if (stream.config.cleanup === 'compact') return;
   const handled = (await stream.offsets()).map(({ offset }) => offset + 1);
   const most = FIXED_OFFSETS.includes(basename(page.path)) ? 1 : Infinity;
   await stream.trim(Math.min((await stream.info()).nextOffset, most, ...handled));
@@ -76,7 +78,6 @@ suite('the programs of the manual run again', () => {
   }
 
   before(async () => {
-    await loadChecksum();
     workplace = temporaryDirectory();
     mkdirSync(join(ROOT, '.data'), { recursive: true });
     folder = mkdtempSync(join(ROOT, '.data/restarts-'));
@@ -84,6 +85,7 @@ suite('the programs of the manual run again', () => {
     for (const page of pages) {
       mkdirSync(directoryOf(page));
       writeFileSync(fileOf(page), programOf(page));
+      for (const name of storesIn(programOf(page))) await (await open({ dir: join(directoryOf(page), name), wal: SMALL_WAL })).close();
     }
     await runAll();
   });
