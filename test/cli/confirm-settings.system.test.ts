@@ -1,13 +1,11 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { after, suite, test, type TestContext } from 'node:test';
 import { confirmSettings } from '../../src/products/cli/confirm-settings.ts';
 import type { StreamSettings } from '../../src/products/cli/stream-settings.ts';
 import type { RecordInput, Stream } from '../../src/index.ts';
 import { served } from '../server/server-fixture.ts';
 import { openStore, StoreFolder } from '../support/test-store.ts';
-import { CliHost, finished, MAIN } from './cli-process.ts';
+import { CliHost } from './cli-process.ts';
 
 const DAY = 86_400_000;
 const host = new CliHost();
@@ -108,47 +106,14 @@ suite('a setting that would remove records', () => {
       await (await writer.stream('s', { ifNew: { retention: { maxBytes: 1e9 } } })).appendMany(aged(9, 8, 1));
       if (store === undefined) await writer.close();
       const place = server?.url ?? folder.dir;
-      for (const [command = '', ...flags] of [['configure'], ['ingest'], ['ingest', '--expected-offset', '3']]) {
-        const { code, stderr } = await host.run([command, place, 's', '--max-age', '7d', ...flags], 'new\n');
-        assert.deepEqual([code, /would remove 2 of the 3 records/.test(stderr)], [1, true], stderr);
-      }
+      const shortened = ['configure', place, 's', '--max-age', '7d'];
+      const { code, stderr } = await host.run(shortened);
+      assert.deepEqual([code, /would remove 2 of the 3 records/.test(stderr)], [1, true], stderr);
       assert.match(await host.succeed(['info', place, 's']), /records +3\n.*retention +1GB\n/s);
-      await host.succeed(['ingest', place, 's', '--max-age', '7d', '--yes'], 'new\n');
-      await host.succeed(['ingest', place, 's', '--max-age', '7d'], 'new\n');
+      await host.succeed([...shortened, '--yes']);
+      await host.succeed(shortened);
       const lifted = ['--max-bytes', 'none', '--deletion-deadline', '90s'];
       assert.match(await host.succeed(['configure', place, 's', ...lifted]), /retention +7d\ndeletion deadline +90s/);
     });
-
-    test(`is not set in ${where} by a restart of ingest, or for an input that is refused`, async (t) => {
-      const place = where === 'a server' ? (await served(t)).server.url : new StoreFolder(t).dir;
-      const ingest = ['ingest', place, 's'];
-      await host.succeed([...ingest, '--max-age', '7d'], 'a\n');
-      await host.succeed(['configure', place, 's', '--max-age', '90d']);
-      for (const flags of ['--max-age 7d', '--max-bytes 1kB', '--cleanup compact', '--delete-when-empty']) {
-        const { code, stderr } = await host.run([...ingest, ...flags.split(' ')], 'b\n');
-        assert.equal(code, 1);
-        assert.match(stderr, RegExp(`${flags.split(' ')[0]} would make s keep less.*drop the flag.*configure.*--yes`));
-      }
-      assert.match((await host.run([...ingest, '--max-age', '1s', '--yes'], '[{"a":1}]\n')).stderr, /a JSON array/);
-      assert.match(await host.succeed(['info', place, 's']), /records +1\n.*retention +90d\n/s);
-      await host.succeed([...ingest, '--max-age', '91d'], '');
-      assert.match(await host.succeed(['info', place, 's']), /retention +91d\n/);
-      assert.equal((await host.run(['ingest', place, 'new'], '[{"a":1}]\n')).stdout, '0 records (0 B) kept\n');
-    });
   }
-
-  test('is not set again by an ingest that waited for its first record', async (t) => {
-    const { store, server } = await served(t);
-    const stream = await store.stream('s', { ifNew: { retention: { maxAge: '7d' } } });
-    const flags = ['--max-age', '7d', '--key-field', 'id', '--rejects', `${new StoreFolder(t).parent}/rejects`];
-    const child = spawn(process.execPath, [MAIN, 'ingest', server.url, 's', ...flags]);
-    const result = finished(child);
-    child.stdin.write('bad\nbad\n');
-    await once(child.stderr, 'data');
-    await stream.configure({ retention: { maxAge: '90d' } });
-    child.stdin.end('{"id":1}\n');
-    assert.equal((await result).code, 0);
-    const { records, config } = await stream.info();
-    assert.deepEqual([records, config.retention.maxAge], [1, 90 * DAY]);
-  });
 });

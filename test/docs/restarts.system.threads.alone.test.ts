@@ -85,7 +85,8 @@ suite('the programs of the manual run again', () => {
     for (const page of pages) {
       mkdirSync(directoryOf(page));
       writeFileSync(fileOf(page), programOf(page));
-      for (const name of storesIn(programOf(page))) await (await open({ dir: join(directoryOf(page), name), wal: SMALL_WAL })).close();
+      for (const name of storesIn(programOf(page)))
+        await (await open({ dir: join(directoryOf(page), name), wal: SMALL_WAL })).close();
     }
     await runAll();
   });

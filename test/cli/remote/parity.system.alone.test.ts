@@ -191,16 +191,16 @@ test('repeated --set and --delete all apply, or none does', async () => {
 test('trim and configure', async () => {
   await script(
     0,
+    ['offsets', 'long', '--set', 'overtaken=3'],
     ['trim', 'long', '10'],
     ['trim', 'long', '15', '--no-wait'],
     ['trim', 'long', '20', '--json'],
-    ['offsets', 'long', '--set', 'overtaken=3'],
     ['offsets', 'long', '--delete', 'overtaken'],
     ['configure', 'long', '--max-bytes', '10GiB', '--deletion-deadline', '24h'],
     ['configure', 'long', '--max-age', '7d', '--cleanup', 'compact', '--json'],
     ['configure', 'long', '--max-bytes', 'none', '--deletion-deadline', 'none', '--compression', 'none'],
   );
-  await script(1, ['offsets', 'long', '--delete', 'overtaken']);
+  await script(1, ['offsets', 'long', '--delete', 'overtaken'], ['offsets', 'long', '--set', 'overtaken=18']);
   assert.equal((await both(['read', 'long', '--reverse', '--from', '3'])).stdout, '');
   const oldest = await both(['read', 'long', '--reverse', '--from', '21']);
   assert.deepEqual(oldest, { code: 0, stdout: 'record 21\nrecord 20\n', stderr: '' });

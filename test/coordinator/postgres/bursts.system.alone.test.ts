@@ -162,7 +162,7 @@ describe('PostgreSQL coordinator under pressure', { skip: 'missing' in found && 
     const { mock } = t.mock.method(Session.prototype, 'commit');
     await Promise.all(numbered(40).map((name) => store.stream(name, { ifNew: { retention: { maxBytes: 7 } } })));
     assert.ok(mock.callCount() < 10);
-    await Promise.all([6, 7].map((maxBytes) => store.stream('twice', { ifNew: { retention: { maxBytes } } })));
+    await Promise.all([7, 6].map((maxBytes) => store.stream('twice', { ifNew: { retention: { maxBytes } } })));
     assert.deepEqual(
       (await store.streams()).map(({ config }) => config.retention.maxBytes),
       Array(41).fill(7),

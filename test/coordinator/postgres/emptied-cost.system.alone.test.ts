@@ -11,7 +11,7 @@ import { trimRuns } from '../../support/retention.ts';
 
 const found = findPostgres();
 const skip = 'missing' in found && found.missing;
-const OLD = { firstTimestamp: 5, lastTimestamp: 5 };
+const OLD = { firstTimestamp: 1e11, lastTimestamp: 1e11 };
 
 test('emptied streams are found by an index, and share transactions', { skip }, async (t) => {
   assert.ok('bin' in found);
