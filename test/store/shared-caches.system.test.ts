@@ -150,7 +150,7 @@ suite('settings in a shared store', { skip }, () => {
   });
 
   test('a change elsewhere at the last moment is neither undone by an opening nor lost by a merge', async (t) => {
-    const { here, held, theirs } = await knownStream(t, { retention: { maxAge: '7d' } });
+    const { here, held, theirs } = await knownStream(t);
     const { coordinator } = held.readParts().context;
     const configure = coordinator.configureStream.bind(coordinator);
     let next: StreamOptions = {};
@@ -159,7 +159,8 @@ suite('settings in a shared store', { skip }, () => {
       return configure(...given);
     });
     next = { retention: { maxAge: 8e9 } };
-    await assert.rejects(here.stream('s', { ifNew: { retention: { maxAge: '7d' } } }), /ifNew/);
+    await here.stream('s', { ifNew: { retention: { maxAge: '7d' } } });
+    assert.deepEqual(held.config.retention, { maxAge: 8e9 });
     next = { retention: { maxAge: 9e9 } };
     await held.configure({ retention: { maxBytes: 1e9 } });
     assert.deepEqual((await theirs.info()).config.retention, { maxBytes: 1e9, maxAge: 9e9 });
