@@ -49,7 +49,10 @@ export function beginOpening(environment: StoreEnvironment, settings: Settings, 
 }
 
 /** A shared store's `dir` holds objects at most, and is not locked. */
-export function sharedPaths({ environment: { fileSystem }, settings }: Opening): StorePaths | undefined {
+export function sharedPaths({
+  environment: { fileSystem },
+  settings,
+}: Pick<Opening, 'environment' | 'settings'>): StorePaths | undefined {
   if (settings.dir === undefined) return undefined;
   const { paths } = prepareDirectory(fileSystem, resolve(settings.dir));
   if (settings.objects === undefined) fileSystem.makeDirectorySync(paths.objects);

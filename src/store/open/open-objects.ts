@@ -5,7 +5,7 @@ import { CachingObjectStore } from '../../object/caching-object-store.ts';
 import { describeDirectoryStore, DirectoryObjectStore } from '../../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
-import { systemEnvironment } from '../config/environment.ts';
+import { type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
 import type { StorePaths } from '../directory/paths.ts';
@@ -86,10 +86,15 @@ function openComponent(component: NonNullable<Settings['objects']>): Promise<Obj
 }
 
 /** For a shared store that does not exist yet, so that a refusal leaves nothing in its database. */
-export async function refuseUsedLocation({ objects: component, signal }: Settings): Promise<void> {
-  if (component === undefined) return;
-  const objects = await openComponent(component);
-  await refuseForeignSegments(objects, component.descriptor, undefined, signal).finally(() => objects.close());
+export async function refuseUsedLocation(
+  { fileSystem }: StoreEnvironment,
+  { objects: component, signal }: Settings,
+  paths: StorePaths | undefined,
+): Promise<void> {
+  const root = paths?.objects ?? '';
+  const objects = component ? await openComponent(component) : new DirectoryObjectStore({ root, fileSystem });
+  const descriptor = component?.descriptor ?? describeDirectoryStore({ root });
+  await refuseForeignSegments(objects, descriptor, undefined, signal).finally(() => objects.close());
 }
 
 /** Any process of a shared store may begin to write inline objects. */

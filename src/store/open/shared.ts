@@ -27,7 +27,9 @@ export function openShared(
   return closingOnFailure(async (opened) => {
     let writer: StoreWriter | undefined = undefined;
     const onOutage = (error: unknown): void => writer?.flush.noteOutage(error);
-    const use = { onOutage, beforeCreation: () => refuseUsedLocation(given) };
+    const beforeCreation = async (): Promise<void> =>
+      refuseUsedLocation(environment, given, sharedPaths({ environment, settings: given }));
+    const use = { onOutage, beforeCreation };
     const { settings, coordinator: service, timings } = await connect(environment, given, component, opened, use);
     const opening = beginOpening(environment, settings, opened);
 
