@@ -150,7 +150,8 @@ suite('settings in a shared store', { skip }, () => {
   });
 
   test('a change elsewhere at the last moment is neither undone by an opening nor lost by a merge', async (t) => {
-    const { here, held, theirs } = await knownStream(t);
+    const { here, there } = await twoStores(t);
+    const [held, theirs] = [await here.stream('s'), await there.stream('s')];
     const { coordinator } = held.readParts().context;
     const configure = coordinator.configureStream.bind(coordinator);
     let next: StreamOptions = {};
