@@ -78,7 +78,7 @@ async function* leadingStretches(
   cutoff: number,
   now: number,
   oldEnd: (epoch: number, objectKey: string) => Promise<number>,
-): AsyncGenerator<StoredPrefix & { readonly kind: 'expired' | 'future' | 'young' }> {
+): AsyncGenerator<StoredPrefix & { readonly kind: 'expired' | 'future' | 'young' }, void, void> {
   const horizon = now + FUTURE_MAX;
   for await (const { run, from, epoch } of runsOf(coordinator, streamId)) {
     if (run.records === 0) continue;

@@ -58,8 +58,8 @@ export async function confirmSettings(
   // Retention by size removes whole runs, and never the newest.
   const when = losses.some(({ precision }) => precision === 'about ') ? ', now or as more are appended' : '';
   const problem = `${removals.join(' and ')} of the ${counted(info.records, 'record')} in ${info.name}${when}`;
-  const advice = 'add --yes to remove them for good';
-  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', `${problem}: nothing was changed; ${advice}`, {
+  const message = `${problem}: nothing was changed; add --yes to remove them for good`;
+  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, {
     details: { stream: info.name, records: Math.max(0, ...losses.map(({ records }) => records)) },
   });
 }

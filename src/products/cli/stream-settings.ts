@@ -86,12 +86,6 @@ export async function checkSettings(settings: StreamSettings, known?: StreamAcce
   await confirmSettings(settings, await known.info(), (range) => known.read(range), tombstones);
 }
 
-/** Changes the stream by the settings that are given. Call `checkSettings` first. */
-export async function applySettings(settings: StreamSettings, stream: StreamAccess): Promise<void> {
-  const options = streamOptionsOf(settings);
-  if (Object.keys(options).length > 0) await stream.configure(options);
-}
-
 export function describeConfig(config: StreamConfig): readonly (readonly [string, Cell])[] {
   const { maxBytes, maxAge, deleteWhenEmpty } = config.retention;
   const limits = [
