@@ -33,7 +33,6 @@ export { checkedRecord } from './record/record-snapshot.ts';
 export { NO_HEADERS } from './record/header-format.ts';
 export { offsetConflict } from './append/expected-offset.ts';
 export { configOf } from './stream/stream-options.ts';
-export { lossOf } from './stream/opening-rule.ts';
 export { metadataText } from './record/stream-metadata.ts';
 export { KEY_TIMES } from './record/key-compaction.ts';
 export { replicaSettings } from './store/config/replica-options.ts';
@@ -61,7 +60,6 @@ export { TOPIC_MARK_FORMAT } from './stream/stream-options.ts';
 export { TRANSIENT_PUBLISHER_PREFIX } from './record/tracking-eviction.ts';
 
 // A store's directory.
-export { directoryIdentityOf } from './store/directory/identity.ts';
 export { hasWal, holdsStore, refuseUnfinishedRestore } from './store/directory/facts.ts';
 
 // Objects and backups.

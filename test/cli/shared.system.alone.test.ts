@@ -73,12 +73,14 @@ test('wrong uses of --coordinator are explained, without its password', async (t
   await refused(/'false': --inline takes no value/, 'ingest', 's', '--inline', 'false', ...place);
   await refused(/too many arguments \('data', \.\.\.\).*millrace restore/, 'ls', 'data', url, ...place);
   const withQuery = (query: string): string[] => place.with(0, `--coordinator=${url}?${query}`);
-  await refused(/unknown parameter shema: write schema/, 'ls', ...withQuery('shema=a'));
-  await refused(/unknown parameter pgbouncer: remove it/, 'ls', ...withQuery('pgbouncer=true'));
+  await refused(/unknown parameter "shema": write schema/, 'ls', ...withQuery('shema=a'));
+  await refused(/unknown parameter "sslMode": write sslmode/, 'ls', ...withQuery('sslMode=require'));
+  const others = withQuery('pgbouncer=true&connect_timeout=15&connection_limit=1');
+  assert.match((await host.run(['ls', ...others])).stderr, /ERR_MILLRACE_UNAVAILABLE/);
   await refused(/schema of --coordinator must be given only once/, 'ls', ...withQuery('schema=a&schema=b'));
   const invalid = withQuery('schema=Bad-x&sslmode=disable&channel_binding=prefer');
   await refused(/schema must be/, 'ls', ...invalid);
-  assert.equal((await host.run(['verify', ...invalid])).code, 1);
+  await refused(/schema must be/, 'verify', ...invalid);
 });
 
 test('each kind of failure is noted once a minute', (t) => {
@@ -236,7 +238,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.equal(await versionOf('upgraded'), SCHEMA_VERSION);
     await database.script(turnBack('upgraded', 3));
     const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'astray'))], 'lost\n');
-    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);
+    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: .* holds none of the .*--objects/);
     assert.equal(await host.succeed(['read', 's', ...place]), 'a\n');
   });
 
@@ -279,7 +281,7 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     }
     assert.equal((await runCli(['ingest', 's', '--expected-offset', '2', ...place], 'late\n')).code, 3);
     const mistyped = await runCli(['ingest', 's', ...place.with(-1, join(objects.path, 'mistyped'))], 'lost\n');
-    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: --objects must be/);
+    assert.match(mistyped.stderr, /OBJECT_NOT_FOUND: .* holds none of the .*--objects/);
     await output('offsets s --set billing=1');
     await output('configure s --metadata {"a":1}');
     assert.match(await output('offsets s'), /billing +1 +1/);

@@ -37,7 +37,7 @@ function setDeadlineAlone(store: Store, stream: Stream): Promise<unknown> {
 for (const kind of ['stream', 'feed']) {
   const setUp = async (folder: StoreFolder, values: string[], options = {}) => {
     const store = await folder.open();
-    const stream = await store.stream('s', options);
+    const stream = await store.stream('s', { ifNew: options });
     const source = kind === 'feed' ? await store.feed('f', { prefix: 's' }) : stream;
     await stream.appendMany(keyed(...values));
     return { store, stream, source };
@@ -112,7 +112,7 @@ for (const kind of ['stream', 'feed']) {
   test(`${kind}: the deadline of a stream without copies erases none`, async (t) => {
     const folder = new StoreFolder(t);
     const { store: first, stream, source } = await setUp(folder, ['a0']);
-    await (await first.stream('s2', { deletionDeadline: 1 })).append('b0');
+    await (await first.stream('s2', { ifNew: { deletionDeadline: 1 } })).append('b0');
     await leaveWaiting(t, source, kind === 'feed' ? 2 : 1);
     await stream.trim(1);
     await first.close();
@@ -198,7 +198,7 @@ test('the waiting records of a deleted stream of a feed are reported, even if it
 test('a state that has outlived its source is deleted later, and an emptied stream once nothing waits', async (t) => {
   const store = await openStore(t);
   const streams = [await store.stream('crashed'), await store.stream('emptied')] as const;
-  for (const stream of streams) await stream.append('x', { timestamp: 1 }).then(() => leaveWaiting(t, stream, 1));
+  for (const stream of streams) await stream.append('x', { timestamp: 1e11 }).then(() => leaveWaiting(t, stream, 1));
   await store.flush();
   await streams[0].readParts().context.coordinator.deleteStream(streams[0].streamId);
   await streams[1].configure({ retention: { maxAge: 1, deleteWhenEmpty: true } });
