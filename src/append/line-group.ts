@@ -3,6 +3,7 @@
  * once to be measured and once to be placed, so a group that waits for room holds nothing but its bytes.
  */
 import { isSharedArrayBuffer } from 'node:util/types';
+import { flat } from '../base/write-text.ts';
 import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { KIB } from '../limits/limits.ts';
@@ -100,7 +101,7 @@ function* pieces(bytes: Buffer): Generator<PackedValues, void> {
 }
 
 function bytesOf(chunk: unknown): Buffer {
-  if (typeof chunk === 'string') return Buffer.from(chunk);
+  if (typeof chunk === 'string') return Buffer.from(flat(chunk));
   const bytes = snapshotValue(chunk);
   if (!isBytes(bytes)) throw invalid(`appendLines expects a Uint8Array or a string, not ${shown(chunk)}`);
   checkAttached(bytes);

@@ -10,6 +10,7 @@ import { nameOf } from './target/catalogue.ts';
 import { checksumOf } from './target/point-format.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { readSmallFileSync } from '../base/whole-file.ts';
+import { flat } from '../base/write-text.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { REPLICA_FILE } from '../store/directory/paths.ts';
 
@@ -36,7 +37,7 @@ export class Lineage {
   #next = 0;
 
   constructor(fileSystem: FileSystem, root: string, target: ObjectStoreDescriptor) {
-    this.#target = checksumOf(Buffer.from(nameOf(target)));
+    this.#target = checksumOf(Buffer.from(flat(nameOf(target))));
     this.#fileSystem = fileSystem;
     this.path = join(root, REPLICA_FILE);
   }
@@ -56,7 +57,7 @@ export class Lineage {
 
   /** Forgets all other points but those in the sections of `others` that fit. */
   begin(point: string, others: Uint8Array = new Uint8Array(0)): Promise<void> {
-    const section = Buffer.concat([Buffer.from(this.#target + point, 'hex')], SECTION_BYTES);
+    const section = Buffer.concat([Buffer.from(flat(this.#target + point), 'hex')], SECTION_BYTES);
     const bytes = Buffer.concat([section, others]).subarray(0, FILE_BYTES_MAX);
     return changeFile(this.#fileSystem, { type: 'replace', path: this.path, bytes });
   }
@@ -70,7 +71,7 @@ export class Lineage {
     const keptAt = kept === undefined ? -1 : bytes.indexOf(kept, 0, 'hex');
     do this.#next = (this.#next + CHECKSUM_BYTES) % SECTION_BYTES;
     while (this.#next === 0 || this.#next === keptAt);
-    bytes.write(point, this.#next, 'hex');
+    bytes.write(flat(point), this.#next, 'hex');
     const file = await this.#fileSystem.open(this.path, { access: 'write', isHandedOver: true });
     try {
       await commitTo(this.#fileSystem, file, bytes, position);

@@ -1,5 +1,6 @@
 /** How far the streams of an image have come. They are kept off the heap, which may have no room for a second copy. */
 import { required } from '../base/assert.ts';
+import { flat } from '../base/write-text.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import type { RunSnapshotRow, SnapshotRow, StreamFacts } from '../coordinator/manifest/snapshot-rows.ts';
@@ -83,5 +84,5 @@ export class Outline {
 }
 
 function hashOf(text: string): number {
-  return Number(xxh64(Buffer.from(text)));
+  return Number(xxh64(Buffer.from(flat(text))));
 }

@@ -9,6 +9,7 @@ import { checksumOf } from './target/point-format.ts';
 import type { Facts } from '../base/facts.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { readFileAtSync } from '../base/whole-file.ts';
+import { flat } from '../base/write-text.ts';
 import type { State } from '../coordinator/state/state.ts';
 import { SENT_FILE } from '../store/directory/paths.ts';
 
@@ -62,8 +63,8 @@ export function readSentMark(fileSystem: FileSystem, root: string): SentMark | u
 /** A mark without a `writer` is synced, because it is also the right to take the store's objects over. */
 export function writeSentMark(fileSystem: FileSystem, root: string, mark: SentMark): Promise<void> {
   const path = join(root, SENT_FILE);
-  const body = Buffer.from(JSON.stringify(mark).padEnd(FILE_BYTES - CHECKSUM_DIGITS));
-  const bytes = Buffer.concat([Buffer.from(checksumOf(body)), body]);
+  const body = Buffer.from(flat(JSON.stringify(mark).padEnd(FILE_BYTES - CHECKSUM_DIGITS)));
+  const bytes = Buffer.concat([Buffer.from(flat(checksumOf(body))), body]);
   return changeFile(fileSystem, { type: 'overwrite', path, bytes, syncs: mark.writer === undefined });
 }
 

@@ -2,6 +2,7 @@
  * Keeps the manifest writable on a full disk, where one failed write would stop it. Changes that free room, or finish
  * what is under way, borrow from the reserve. Those that could be repeated without end are refused before any write.
  */
+import { textBytes } from '../base/write-text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { ROOM_REMEDY } from '../errors/write-failure.ts';
 import type { Change, Ledger } from './ledger.ts';
@@ -61,7 +62,7 @@ export class Rations {
       if (metadata === undefined) return;
       // A change may be judged twice.
       this.#metadataBytes -= bytes;
-      bytes = Buffer.byteLength(metadata);
+      bytes = textBytes(metadata);
       this.#metadataBytes += bytes;
       if (this.#reserve.isFull(this.#metadataBytes)) throw this.#full(ROOM_REMEDY);
     };

@@ -4,6 +4,7 @@
  */
 import { crypto } from '../base/built-ins.ts';
 import { SINGLE_VERSIONS } from '../base/format-versions.ts';
+import { textBytes } from '../base/write-text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 import type { StreamDescription } from './stream-config.ts';
@@ -63,7 +64,7 @@ export function deadLetterNameOf(source: string, reference: string): string {
   // With dots in the reference, consumers of different sources could get the same name.
   const encoded = reference.replace(/[%/\\]/g, encodeURIComponent).replaceAll('.', '%2E');
   const name = `${DEAD_LETTER_PREFIX}${source}.${encoded}`;
-  if (Buffer.byteLength(name) <= STREAM_NAME_BYTES_MAX) return name;
+  if (textBytes(name) <= STREAM_NAME_BYTES_MAX) return name;
   return DEAD_LETTER_PREFIX + crypto().createHash('sha256').update(name).digest('hex');
 }
 

@@ -3,6 +3,7 @@
  * so they may append, close the store or throw.
  */
 import { isAnyArrayBuffer, isProxy, isStringObject } from 'node:util/types';
+import { flat } from '../base/write-text.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { type TimeInput, toTimestamp } from '../units/values.ts';
 import { headersIn, type KeyField, keyIn } from './header-format.ts';
@@ -150,7 +151,7 @@ export function checkedRecord(given: GivenRecord): AppendOptions & { readonly va
   const field = keyField(encoded, undefined);
   const [key, headers] = [keyIn(field), headersIn(field)];
   return {
-    value: value === null ? null : Buffer.from(value),
+    value: value === null ? null : Buffer.from(flat(value)),
     ...(key !== null && { key: Buffer.from(key) }),
     ...(timestamp !== undefined && { timestamp }),
     ...(headers.length > 0 && { headers }),

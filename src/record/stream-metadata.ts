@@ -1,4 +1,5 @@
 /** The JSON object that a user keeps with a stream. It is stored as its text. */
+import { textBytes } from '../base/write-text.ts';
 import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { METADATA_BYTES_MAX, METADATA_DEPTH_MAX } from '../limits/limits.ts';
 
@@ -75,7 +76,7 @@ class JsonWriter {
   }
 
   #add(part: string): void {
-    this.#bytes += Buffer.byteLength(part);
+    this.#bytes += textBytes(part);
     if (this.#bytes > METADATA_BYTES_MAX) {
       throw invalid(`option metadata must be at most ${METADATA_BYTES_MAX} bytes as JSON text`);
     }

@@ -18,6 +18,7 @@
  */
 import { assert } from '../base/assert.ts';
 import { readUint64, writeUint64 } from '../base/bytes.ts';
+import { flat, textBytes } from '../base/write-text.ts';
 import { REFERENCE_BYTES_MAX } from '../limits/limits.ts';
 
 export const TRACKING_ENTRY = { offset: 1, publisher: 2, offsetRemoved: 3, publisherRemoved: 4, cut: 5 } as const;
@@ -40,7 +41,7 @@ const VALUE_BYTES = 8;
 
 /** Bytes that an entry takes. */
 export function trackingEntryBytes(entry: TrackingEntry): number {
-  return ENTRY_HEADER_BYTES + Buffer.byteLength(referenceOf(entry)) + valueBytes(entry.type);
+  return ENTRY_HEADER_BYTES + textBytes(referenceOf(entry)) + valueBytes(entry.type);
 }
 
 /** Bytes that entries take. */
@@ -66,7 +67,7 @@ export function encodeTracking(entries: readonly TrackingEntry[]): Uint8Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   let at = 0;
   for (const entry of entries) {
-    const referenceBytes = bytes.write(referenceOf(entry), at + ENTRY_HEADER_BYTES);
+    const referenceBytes = bytes.write(flat(referenceOf(entry)), at + ENTRY_HEADER_BYTES);
     assert(referenceBytes <= REFERENCE_BYTES_MAX, 'a reference was checked before it was taken');
     bytes[at] = entry.type;
     bytes[at + 1] = referenceBytes;

@@ -3,6 +3,7 @@
  * slow stream's oldest records to its newest.
  */
 import { inSlices, Slicer, visit } from '../base/slices.ts';
+import { textBytes } from '../base/write-text.ts';
 import type { FoundRun, OversizedStream } from '../coordinator/coordinator.ts';
 import { CUT_ABOVE } from '../coordinator/oversized.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
@@ -80,6 +81,6 @@ export class SizeCuts {
 
 export function userBytesOf(batch: RecordBatch, index: number): number {
   let bytes = (batch.key(index)?.length ?? 0) + (batch.value(index)?.length ?? 0);
-  for (const [name, value] of batch.headers(index)) bytes += Buffer.byteLength(name) + (value?.length ?? 0);
+  for (const [name, value] of batch.headers(index)) bytes += textBytes(name) + (value?.length ?? 0);
   return bytes;
 }

@@ -44,6 +44,7 @@
  * ```
  */
 import { SEGMENT_VERSIONS } from '../base/format-versions.ts';
+import { flat } from '../base/write-text.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import type { SegmentRun } from '../record/run.ts';
 
@@ -181,5 +182,5 @@ export interface ExpectedSegment {
 
 /** The object key as the header and footer keep it: enough to notice an object under the wrong key. */
 export function objectKeyHash(objectKey: string): bigint {
-  return xxh64(Buffer.from(objectKey, 'utf8'));
+  return xxh64(Buffer.from(flat(objectKey), 'utf8'));
 }

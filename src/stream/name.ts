@@ -1,4 +1,5 @@
 /** Which names a stream may have. Names never become file names, but they appear in URLs, logs and shells. */
+import { textBytes } from '../base/write-text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 
@@ -21,8 +22,8 @@ export function checkName(name: unknown, subject: string, maxBytes: number): ass
   if (name.length <= maxBytes && PLAIN.test(name)) return;
   if (name === '') throw invalid(`${subject} must not be empty`);
   // A UTF-16 unit is at least one byte: a cheap bound before counting what may be megabytes.
-  if (name.length > maxBytes || Buffer.byteLength(name) > maxBytes) {
-    throw invalid(`${subject} must be at most ${maxBytes} bytes, not ${Buffer.byteLength(name)}`);
+  if (name.length > maxBytes || textBytes(name) > maxBytes) {
+    throw invalid(`${subject} must be at most ${maxBytes} bytes, not ${textBytes(name)}`);
   }
   if (name.includes('/') || name.includes('\\'))
     throw invalid(`${subject} must not contain a slash: ${JSON.stringify(name)}`);

@@ -1,5 +1,6 @@
 /** A stream as a `Writable` of records. */
 import { Writable } from 'node:stream';
+import { flat } from '../base/write-text.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MIB } from '../limits/limits.ts';
 import type { RecordInput } from '../record/record-input.ts';
@@ -128,6 +129,6 @@ export class RecordWritable extends Writable {
 /** In object mode, Node leaves the encoding of text to us. */
 function decoded(text: string, encoding: string): string | Buffer {
   if (UTF8.test(encoding)) return text;
-  if (Buffer.isEncoding(encoding)) return Buffer.from(text, encoding);
+  if (Buffer.isEncoding(encoding)) return Buffer.from(flat(text), encoding);
   throw invalid(`the encoding of text must be one of Node's, such as 'base64', not ${shown(encoding)}`);
 }

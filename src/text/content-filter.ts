@@ -1,5 +1,6 @@
 /** The option `where` of a read. It is judged on stored bytes, so only matches are parsed. */
 import { isUtf8 } from 'node:buffer';
+import { flat } from '../base/write-text.ts';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { quote } from '../errors/quote.ts';
@@ -38,7 +39,7 @@ export class FieldConditions {
       ...values.map((value) => (typeof value === 'string' ? `"${value}"` : String(value))),
     ]);
     const all = names.flat();
-    const bytes = all.length <= KERNEL_NAMES_MAX ? Buffer.from(all.join('\n')) : undefined;
+    const bytes = all.length <= KERNEL_NAMES_MAX ? Buffer.from(flat(all.join('\n'))) : undefined;
     // The replacement character may stand for bytes that are not UTF-8, or for an unpaired surrogate.
     if (bytes?.includes('\ufffd') === false && bytes.length <= (textMemory()?.names.length ?? -1)) this.#names = names;
   }
@@ -90,7 +91,7 @@ export class FieldConditions {
     let count = 0;
     let end = 0;
     for (const [field, names] of this.#names?.entries() ?? []) {
-      for (const name of names) memory.nameEnds[count++] = end += memory.names.write(name, end);
+      for (const name of names) memory.nameEnds[count++] = end += memory.names.write(flat(name), end);
       memory.paths[field + 1] = count;
     }
     this.#filling = memory.fillings += 1;
@@ -100,7 +101,7 @@ export class FieldConditions {
   #scan(value: Buffer | null): boolean {
     if (value === null || value[afterSpace(value, 0)] !== OPEN_BRACE) return false;
     // As a JSON view reads it.
-    const json = isUtf8(value) ? value : Buffer.from(value.toString());
+    const json = isUtf8(value) ? value : Buffer.from(flat(value.toString()));
     const fields = this.#fields;
     for (const field of fields) field.reset();
     try {

@@ -2,6 +2,7 @@
  * The key in a field of a JSON line. Two keys are equal only where the fields say the same: what reading JSON would
  * round or replace is refused, or one record would take the place of another.
  */
+import { flat } from '../base/write-text.ts';
 import { isExactNumber } from './exact-number.ts';
 import { OPEN_BRACE, OPEN_BRACKET, QUOTE } from './json-scanner.ts';
 import { scalarText, stringBytes } from './json-values.ts';
@@ -21,5 +22,5 @@ export function keyOrProblem(json: Buffer, start: number, end: number): Buffer |
   // Also those beyond 2^53 that happen to be exact: their neighbours are not.
   const isExact = (Number.isSafeInteger(number) || !Number.isInteger(number)) && isExactNumber(text);
   if (!isExact) return 'is a number that would be rounded: make it a string, or an integer in digits';
-  return String(number) === text ? json.subarray(start, end) : Buffer.from(String(number));
+  return String(number) === text ? json.subarray(start, end) : Buffer.from(flat(String(number)));
 }

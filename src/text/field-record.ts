@@ -1,4 +1,5 @@
 /** A record whose value is a JSON object, and whose key or timestamp is a field of that object. */
+import { flat } from '../base/write-text.ts';
 import { quote } from '../errors/quote.ts';
 import { eventTimeReader, type EventTimeOptions, textOf } from './event-time.ts';
 import { keyOrProblem } from './field-key.ts';
@@ -60,7 +61,7 @@ function joinedTime(field: string, readTime: ValueReader<number>): (value: Buffe
   return (value, line) => {
     for (const part of parts) part.reset();
     scanLine(value, line, (...member) => parts.forEach((part) => part.see(value, ...member)), '');
-    const json = Buffer.from(JSON.stringify(parts.flatMap((part) => part.valueIn(value, line)).join(' ')));
+    const json = Buffer.from(flat(JSON.stringify(parts.flatMap((part) => part.valueIn(value, line)).join(' '))));
     const time = readTime(json, 0, json.length);
     if (typeof time === 'string') throw refuse(line, `field ${quote(field)} ${time}`);
     return time;

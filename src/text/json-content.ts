@@ -1,4 +1,5 @@
 /** Keys, values and headers as JSON has them. Each function returns what it read, or what is wrong with it. */
+import { flat } from '../base/write-text.ts';
 import { elementsOf, OPEN_BRACE, OPEN_BRACKET, QUOTE, scanJson } from './json-scanner.ts';
 import { isString, scalarText, stringBytes } from './json-values.ts';
 
@@ -47,5 +48,7 @@ function base64Of(object: Buffer): Buffer | undefined {
   if (hasOthers) return undefined;
   // Node keeps a long Latin-1 string outside the heap.
   const text = object[start] === QUOTE ? stringBytes(object, start, end)?.toString('latin1') : undefined;
-  return text !== undefined && text.length % 4 === 0 && BASE64.test(text) ? Buffer.from(text, 'base64') : undefined;
+  return text !== undefined && text.length % 4 === 0 && BASE64.test(text)
+    ? Buffer.from(flat(text), 'base64')
+    : undefined;
 }

@@ -2,6 +2,7 @@
  * A field of JSON lines, by a path such as `user.id` or `items.0.sku`. Names may hold dots themselves: in each object,
  * the longest name that the rest of the path begins with counts, and the last of equal ones, as for `JSON.parse`.
  */
+import { flat } from '../base/write-text.ts';
 import { quote } from '../errors/quote.ts';
 import { refuse } from './json-line.ts';
 import { BACKSLASH, scanJson } from './json-scanner.ts';
@@ -25,7 +26,7 @@ export class JsonField<T> {
   #end = 0;
 
   constructor(path: string, read: ValueReader<T>) {
-    this.#path = Buffer.from(path);
+    this.#path = Buffer.from(flat(path));
     this.#read = read;
   }
 

@@ -2,6 +2,7 @@
  * Checks JSON from outside where it lies, and finds the members of an object. `JSON.parse` would build a tree of up to
  * fifty times the size of its text on the heap, and cannot be stopped at a limit.
  */
+import { flat } from '../base/write-text.ts';
 import { quote } from '../errors/quote.ts';
 import { JSON_DEPTH_MAX, JSON_VALUES_MAX } from '../limits/limits.ts';
 
@@ -14,7 +15,7 @@ export const TO_CLOSING = 2;
 const [SPACE, TAB, NEWLINE, CARRIAGE_RETURN] = [0x20, 0x09, 0x0a, 0x0d];
 const [COMMA, COLON, MINUS, PLUS, POINT, ZERO, NINE] = [0x2c, 0x3a, 0x2d, 0x2b, 0x2e, 0x30, 0x39];
 const [LOWER_CASE_BIT, LETTER_A, LETTER_E, LETTER_F, LETTER_U] = [0x20, 0x61, 0x65, 0x66, 0x75];
-const LITERALS: readonly Buffer[] = ['true', 'false', 'null'].map((word) => Buffer.from(word));
+const LITERALS: readonly Buffer[] = ['true', 'false', 'null'].map((word) => Buffer.from(flat(word)));
 const SHORT_ESCAPES: ReadonlySet<number | undefined> = new Set(Buffer.from('"\\/bfnrt'));
 const EXCERPT_BYTES = 24;
 /** Behind so many bytes without an escape, a string is worth a view that reads four at a time. */

@@ -5,6 +5,7 @@
  */
 import type { StagedRecords } from '../append/staged-records.ts';
 import { systemClock } from '../base/clock.ts';
+import { flat, textBytes } from '../base/write-text.ts';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { type EncodedKey, KEY_PREFIX_BYTES } from '../record/header-format.ts';
@@ -62,7 +63,7 @@ export class KernelReader {
     const headers = memory && encodedHeaders(options.headers ?? []);
     if (memory === undefined || headers === undefined || headers.length > memory.commonHeaders.length) return undefined;
     const paths = [options.keyField ?? '', options.timestampField ?? ''];
-    if (paths.some((path) => Buffer.byteLength(path) > memory.keyPath.length)) return undefined;
+    if (paths.some((path) => textBytes(path) > memory.keyPath.length)) return undefined;
     return new KernelReader(memory, options, lastId, headers);
   }
 
@@ -126,7 +127,7 @@ export class KernelReader {
     const { format, timestampUnit, headers = [] } = options;
     const place = (path: string | undefined, area: Buffer): number => {
       if (path === undefined) return -1;
-      return table === undefined ? area.write(path) : table.columns.lastIndexOf(path);
+      return table === undefined ? area.write(flat(path)) : table.columns.lastIndexOf(path);
     };
     table?.load(memory);
     memory.commonHeaders.set(this.#headers);

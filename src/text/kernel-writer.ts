@@ -1,4 +1,5 @@
 /** Records as lines, a batch at a time. A record that the kernel is not sure of goes to the code that makes strings. */
+import { flat } from '../base/write-text.ts';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { RecordCursor } from '../record/record-cursor.ts';
@@ -27,7 +28,7 @@ export function writeLines(
   inRows(
     batch,
     (memory, first, count) => {
-      const prefixBytes = memory.names.write(prefix);
+      const prefixBytes = memory.names.write(flat(prefix));
       for (let row = 0; row < count;) {
         const end = memory.kernel.format(LINE_FORM[form], row, count, prefixBytes);
         write(end === row ? lineOf(first + row) : memory.written, end === row);

@@ -1,4 +1,5 @@
 /** A line that is a record as reads give it, so that what was read can be appended again. */
+import { flat } from '../base/write-text.ts';
 import { quote } from '../errors/quote.ts';
 import { HEADERS_MAX } from '../limits/limits.ts';
 import { instantOf, textOf } from './event-time.ts';
@@ -19,7 +20,7 @@ type FieldReader<T> = (json: Buffer, start: number, end: number) => T | string;
 
 const [VALUE, KEY, TIMESTAMP, OFFSET, HEADERS, PUBLISHING_ID] = [0, 1, 2, 3, 4, 5];
 const NAMES: readonly Buffer[] = ['value', 'key', 'timestamp', 'offset', 'headers', 'publishingId'].map((name) =>
-  Buffer.from(name),
+  Buffer.from(flat(name)),
 );
 /** A record has at most four values per header and eight others, yet may be long enough for seconds of scanning. */
 const LIMITS = { maxValues: 5 * HEADERS_MAX };
@@ -70,7 +71,7 @@ export function recordOf(json: Buffer, line: Where, advice: string, isPublished:
 
 /** Headers as a line has them, by themselves. `where` says what the text is, for errors. */
 export function headersOfText(text: string, where: string): LineHeaders {
-  const json = Buffer.from(text.trim());
+  const json = Buffer.from(flat(text.trim()));
   try {
     scanJson(json);
   } catch (error) {

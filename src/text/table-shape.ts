@@ -1,4 +1,5 @@
 /** What the kernel needs of a CSV header: the JSON in front of each cell, and how to tell data from a later header. */
+import { flat, textBytes } from '../base/write-text.ts';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 
 /** All that `trim` removes, and the letters that are not the upper case of their own lower case. */
@@ -42,10 +43,10 @@ export function tableShape(
 ): TableShape | undefined {
   const room = textMemory();
   if (room === undefined || columns.length > room.nameEnds.length) return undefined;
-  const members = columns.map((name) => Buffer.from(name === undefined ? '' : `,${JSON.stringify(name)}:`));
+  const members = columns.map((name) => Buffer.from(flat(name === undefined ? '' : `,${JSON.stringify(name)}:`)));
   const names = Buffer.concat(members);
   if (names.length > room.names.length) return undefined;
-  if (Buffer.byteLength(separator) !== 1 || (later.length > 0 && later.length !== columns.length)) return undefined;
+  if (textBytes(separator) !== 1 || (later.length > 0 && later.length !== columns.length)) return undefined;
   if (fields.some((field) => field !== undefined && !columns.includes(field))) return undefined;
   let end = 0;
   const nameEnds = members.map(({ length }) => (end += length));
@@ -74,7 +75,7 @@ export function tableShape(
 
 /** As the kernel's `is_proof`: the same in any case, and with any space. */
 function hashOf(name: string): number {
-  return Buffer.from(name).reduce(
+  return Buffer.from(flat(name)).reduce(
     (hash, byte) => (byte <= SPACE ? hash : (Math.imul(31, hash) + (byte | SPACE)) >>> 0),
     0,
   );

@@ -1,4 +1,5 @@
 /** One call of a publisher, and the ids that it claims. */
+import { flat } from '../base/write-text.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { RefusedIds } from '../append/refused-ids.ts';
 import { StagedRecords } from '../append/staged-records.ts';
@@ -99,7 +100,7 @@ function contentOf(snapshot: RecordInput): readonly [key: RecordValue, value: Re
 
 /** A duplicate is not checked, so it may hold anything. */
 function copied(content: unknown): Buffer<ArrayBuffer> | null {
-  if (typeof content === 'string') return Buffer.from(content);
+  if (typeof content === 'string') return Buffer.from(flat(content));
   return isBytes(content) ? Buffer.from(content.length > 0 ? content : []) : null;
 }
 

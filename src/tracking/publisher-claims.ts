@@ -6,6 +6,7 @@ import { type GroupInput, groupOf, groupRoom, type PublishedBatch, type Publishi
 import type { RefusedIds } from '../append/refused-ids.ts';
 import type { AckWatcher, SharedAck } from '../append/shared-ack.ts';
 import { onAbort } from '../base/abort-listeners.ts';
+import { flat } from '../base/write-text.ts';
 import type { PublisherMark } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendKey } from '../record/text-key.ts';
@@ -105,7 +106,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
 
   constructor(publisher: Claimant, stream: WritableStreamState) {
     // A slice of Node's buffer pool would keep all of the pool.
-    this.reference = new Uint8Array(Buffer.from(publisher.reference));
+    this.reference = new Uint8Array(Buffer.from(flat(publisher.reference)));
     this.#publisher = publisher;
     this.#stream = stream;
   }

@@ -1,4 +1,5 @@
 /** Names of consumers and publishers. */
+import { flat, textBytes } from '../base/write-text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { REFERENCE_BYTES_MAX } from '../limits/limits.ts';
 
@@ -8,12 +9,12 @@ const CONTROL = /\p{Cc}/u;
 export function checkReference(reference: unknown): asserts reference is string {
   if (typeof reference !== 'string') throw invalid(`reference must be a string, not ${typeof reference}`);
   if (reference === '') throw invalid('reference must not be empty');
-  if (reference.length > REFERENCE_BYTES_MAX || Buffer.byteLength(reference) > REFERENCE_BYTES_MAX) {
-    throw invalid(`reference must be at most ${REFERENCE_BYTES_MAX} bytes, not ${Buffer.byteLength(reference)}`);
+  if (reference.length > REFERENCE_BYTES_MAX || textBytes(reference) > REFERENCE_BYTES_MAX) {
+    throw invalid(`reference must be at most ${REFERENCE_BYTES_MAX} bytes, not ${textBytes(reference)}`);
   }
   if (CONTROL.test(reference))
     throw invalid(`reference must not contain control characters: ${JSON.stringify(reference)}`);
-  if (Buffer.from(reference).toString() !== reference) throw invalid('reference must be well-formed Unicode');
+  if (Buffer.from(flat(reference)).toString() !== reference) throw invalid('reference must be well-formed Unicode');
 }
 
 function invalid(message: string): MillraceError {

@@ -3,6 +3,7 @@
  * run the last entry of each reference. Decides when a snapshot is the shorter way to say it.
  */
 import { assert } from '../base/assert.ts';
+import { textBytes } from '../base/write-text.ts';
 import { TRACKING_RUNS_MAX } from '../limits/limits.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../record/tracking-format.ts';
 import type { TrackingDebt } from './tracking-loader.ts';
@@ -48,8 +49,8 @@ export class UnsnapshottedTracking {
 
   #count(): void {
     let bytes = 0;
-    for (const reference of this.#consumers ?? []) bytes += CONSUMER_BYTES + Buffer.byteLength(reference);
-    for (const reference of this.#publishers ?? []) bytes += PUBLISHER_BYTES + Buffer.byteLength(reference);
+    for (const reference of this.#consumers ?? []) bytes += CONSUMER_BYTES + textBytes(reference);
+    for (const reference of this.#publishers ?? []) bytes += PUBLISHER_BYTES + textBytes(reference);
     this.#consumers = undefined;
     this.#publishers = undefined;
     this.#bytes += bytes;

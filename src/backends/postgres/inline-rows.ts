@@ -1,4 +1,5 @@
 /** The bytes of inline objects. A row leaves out the zeros that pad its segment to whole pages. */
+import { flat } from '../../base/write-text.ts';
 import type { ObjectCommit } from '../../coordinator/coordinator.ts';
 import type { InlineEntry } from '../../coordinator/coordinator.ts';
 import type { InlineTotals, WithContent } from '../../coordinator/inline-objects.ts';
@@ -94,7 +95,7 @@ function numberOf(key: string): number | undefined {
 }
 
 function padded({ content, padding_at, padding }: InlineRecord): Uint8Array {
-  const kept = Buffer.from(content, 'hex');
+  const kept = Buffer.from(flat(content), 'hex');
   const head = kept.subarray(0, padding_at);
   const bytes = new Uint8Array(kept.length + padding);
   bytes.set(head);

@@ -1,5 +1,6 @@
 /** A `StreamFilter` as one statement. */
 import { inSlices } from '../../base/slices.ts';
+import { flat } from '../../base/write-text.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamDescription } from '../../record/stream-config.ts';
 import type { StreamFilter } from '../../coordinator/coordinator.ts';
@@ -21,7 +22,7 @@ const NAME_KEY = String.raw`decode(replace(replace(replace(encode(convert_to(nam
 const DEFAULT_SETTINGS: string = JSON.stringify(STREAM_CONFIG_DEFAULT);
 
 function nameKeyOf(name: string): Buffer {
-  return Buffer.from(Buffer.from(name).map((byte) => (byte === 0xee || byte === 0xef ? byte + 0x10 : byte)));
+  return Buffer.from(Buffer.from(flat(name)).map((byte) => (byte === 0xee || byte === 0xef ? byte + 0x10 : byte)));
 }
 
 export async function listStreams(database: Database, filter: StreamFilter): Promise<StreamDescription[]> {

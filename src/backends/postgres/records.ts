@@ -9,6 +9,7 @@ import { RUN } from '../../coordinator/state/run-table.ts';
 import { keyOf, type State } from '../../coordinator/state/state.ts';
 import { small } from '../../record/run-columns.ts';
 import { assert, required } from '../../base/assert.ts';
+import { flat } from '../../base/write-text.ts';
 import { settingsOf, type StoredConfig, storedConfig } from './stored-config.ts';
 
 export interface StreamRecord {
@@ -112,7 +113,7 @@ export interface JobInputRecord {
 
 /** PostgreSQL stores every well-formed text but for one character. */
 export function isStorable(text: string): boolean {
-  return !text.includes('\0') && Buffer.from(text).toString() === text;
+  return !text.includes('\0') && Buffer.from(flat(text)).toString() === text;
 }
 
 export function addStreamRow(state: State, record: StreamRecord): StreamRow {

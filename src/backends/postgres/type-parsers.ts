@@ -1,5 +1,6 @@
 /** How results are read. The driver's own parsers are global, and the application may have replaced any of them. */
 import { assert } from '../../base/assert.ts';
+import { flat } from '../../base/write-text.ts';
 
 type Parser = (text: string) => unknown;
 
@@ -29,9 +30,9 @@ function parseInteger(text: string): number {
 
 /** In either form of the server's `bytea_output`. */
 function parseBytes(text: string): Buffer {
-  if (text.startsWith('\\x')) return Buffer.from(text.slice(2), 'hex');
+  if (text.startsWith('\\x')) return Buffer.from(flat(text.slice(2)), 'hex');
   const plain = text.replace(/\\(\\|[0-7]{3})/g, (_, escaped: string) => {
     return escaped === '\\' ? escaped : String.fromCharCode(Number.parseInt(escaped, 8));
   });
-  return Buffer.from(plain, 'latin1');
+  return Buffer.from(flat(plain), 'latin1');
 }

@@ -2,6 +2,7 @@
  * Makes one listing of a server's pages. A page may be empty, unsorted or repeat keys, and a server may lack
  * continuation tokens or ignore them: no key is dropped, and a listing that cannot go on fails.
  */
+import { flat } from '../../base/write-text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 
 /** Where a page starts; the first has neither. */
@@ -80,7 +81,8 @@ class KeyOrder<Entry extends { readonly key: string }> {
       const { key } = entry;
       if (this.#held.has(key) || this.#taken.has(key)) continue;
       // S3 sorts by UTF-8 bytes, which differs from the order of strings beyond U+FFFF.
-      if (key < this.last && Buffer.compare(Buffer.from(key), Buffer.from(this.last)) < 0) this.isAscending = false;
+      if (key < this.last && Buffer.compare(Buffer.from(flat(key)), Buffer.from(flat(this.last))) < 0)
+        this.isAscending = false;
       this.last = key;
       this.#held.set(key, entry);
     }

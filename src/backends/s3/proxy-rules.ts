@@ -1,6 +1,7 @@
 /** Which forward proxy a request takes. The environment is read by Node's rules. */
 import { isIPv4 } from 'node:net';
 import { unescape } from 'node:querystring';
+import { flat } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 
 /** Plain data, so that worker threads get what the application's thread has read. */
@@ -54,5 +55,7 @@ function addressNumber(text: string): number {
 
 export function proxyHeaders({ username, password }: URL): Record<string, string> {
   if (username === '' && password === '') return {};
-  return { 'proxy-authorization': `Basic ${Buffer.from(unescape(`${username}:${password}`)).toString('base64')}` };
+  return {
+    'proxy-authorization': `Basic ${Buffer.from(flat(unescape(`${username}:${password}`))).toString('base64')}`,
+  };
 }

@@ -5,6 +5,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { onAbort } from '../../base/abort-listeners.ts';
+import { flat } from '../../base/write-text.ts';
 import { KIB } from '../../limits/limits.ts';
 import type { ProxyRules } from './proxy-rules.ts';
 import { Routes } from './routes.ts';
@@ -51,7 +52,7 @@ export class Transport {
 
   handle(request: SignedRequest, options: { readonly abortSignal?: object | undefined } = {}): Promise<Handled> {
     const { method, headers } = request;
-    const body = typeof request.body === 'string' ? Buffer.from(request.body) : (request.body ?? Buffer.alloc(0));
+    const body = typeof request.body === 'string' ? Buffer.from(flat(request.body)) : (request.body ?? Buffer.alloc(0));
     const watch = Watch.of(options.abortSignal);
     if (watch !== undefined) {
       watch.isSigned = true;

@@ -4,6 +4,7 @@
  */
 import { messageOf } from '../../base/any-error.ts';
 import { isSystemError } from '../../base/system-error.ts';
+import { flat } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
@@ -39,7 +40,7 @@ export async function noteOptions(target: ObjectStore, source: { storedOptions()
   const { number, content } = await latestNote(target);
   if (content === options + END) return;
   const key = `${PREFIX}${String(number + 1).padStart(16, '0')}.options`;
-  await repeatIfLost(() => writeObject(target, key, [Buffer.from(options + END)]));
+  await repeatIfLost(() => writeObject(target, key, [Buffer.from(flat(options + END))]));
 }
 
 async function latestNote(target: ObjectStore): Promise<{ number: number; content: string }> {

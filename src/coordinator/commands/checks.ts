@@ -1,5 +1,6 @@
 /** Arguments of commands, checked before they meet the state: what passes here can be written and read back exactly. */
 import { type Sliced, visit } from '../../base/slices.ts';
+import { flat, textBytes } from '../../base/write-text.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OBJECT_BYTES_MAX, REFERENCE_BYTES_MAX, STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
@@ -30,9 +31,9 @@ export function checkEpoch(epoch: number): void {
  * string may be a slice that holds a much larger one in memory.
  */
 export function checkStreamName(name: string): string {
-  const copy = nameBytes.toString('utf8', 0, nameBytes.write(name));
+  const copy = nameBytes.toString('utf8', 0, nameBytes.write(flat(name)));
   if (copy === '' || copy !== name) {
-    const bytes = Buffer.byteLength(name);
+    const bytes = textBytes(name);
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_STREAM_NAME',
       `stream name must be 1 to ${STREAM_NAME_BYTES_MAX} bytes of well-formed text, got ${bytes} bytes`,
@@ -42,14 +43,14 @@ export function checkStreamName(name: string): string {
 }
 
 export function checkLabel(label: string, what: string): void {
-  const bytes = Buffer.byteLength(label);
+  const bytes = textBytes(label);
   if (bytes === 0 || bytes > LABEL_BYTES_MAX) throw invalid(`${what} is 1 to ${LABEL_BYTES_MAX} bytes, got ${bytes}`);
 }
 
 /** What every backend can store; what else a reference may not hold is for the public interface to judge. */
 export function checkTrackingReference(reference: string): void {
-  const bytes = Buffer.byteLength(reference);
-  const survives = Buffer.from(reference).toString() === reference && !reference.includes('\0');
+  const bytes = textBytes(reference);
+  const survives = Buffer.from(flat(reference)).toString() === reference && !reference.includes('\0');
   if (bytes === 0 || bytes > REFERENCE_BYTES_MAX || !survives) {
     throw new MillraceError(
       'ERR_MILLRACE_INVALID_REFERENCE',

@@ -1,6 +1,7 @@
 /** Builds the payload of a block in place, behind room for its header. */
 import { assert } from '../../base/assert.ts';
 import { viewOf } from '../../base/bytes.ts';
+import { flat, textBytes } from '../../base/write-text.ts';
 
 const CAPACITY_MIN = 4096;
 /** A buffer that one large payload made larger than this is given back. */
@@ -94,13 +95,13 @@ export class ByteWriter {
 
   /** Length and UTF-8 bytes. */
   text(value: string): void {
-    const length = Buffer.byteLength(value);
+    const length = textBytes(value);
     this.unsigned(length);
     this.#ensure(length);
     if (length === value.length) {
       for (let index = 0; index < length; index += 1) this.#bytes[this.#position + index] = value.charCodeAt(index);
     } else {
-      this.#bytes.set(Buffer.from(value), this.#position);
+      this.#bytes.set(Buffer.from(flat(value)), this.#position);
     }
     this.#position += length;
   }

@@ -1,5 +1,6 @@
 /** Arguments as typed values. What cannot be one is a usage error that says what can. */
 import { InvalidArgumentError } from 'commander';
+import { flat } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Compression, StreamMetadata } from '../../index.ts';
 import { checkRecordLimits, checkReference, checkStreamName, metadataText } from '../../internal.ts';
@@ -42,7 +43,7 @@ export function parseHeader(text: string, before: LineHeaders = []): LineHeaders
   const equals = text.indexOf('=');
   if (text === '' || equals === 0) throw new InvalidArgumentError('Use name=value, such as source=import.');
   const header: LineHeaders[number] =
-    equals < 0 ? [text, null] : [text.slice(0, equals), Buffer.from(text.slice(equals + 1))];
+    equals < 0 ? [text, null] : [text.slice(0, equals), Buffer.from(flat(text.slice(equals + 1)))];
   const headers = [...before, header];
   checked(() => checkRecordLimits({ value: null, headers }, Infinity));
   return headers;

@@ -7,6 +7,7 @@ import type { FilterOptions } from '../../internal.ts';
 import { COMPACTION_OPTIONS } from '../../limits/compaction-options.ts';
 import { MIB } from '../../limits/limits.ts';
 import { isEarly } from '../../base/early-time.ts';
+import { textBytes } from '../../base/write-text.ts';
 import { DURATION_UNITS } from '../../units/quantities.ts';
 
 /** The settings that can remove records. */
@@ -122,7 +123,7 @@ async function sizeLoss(settings: Limits, info: StreamInfo, read: ReadRecords): 
   const keys = new Set<string>();
   let [kept, bytes, room] = [0, 0, maxBytes];
   for await (const { key, value, headers } of read({ from: 'last', reverse: true, limit: SEARCH_RECORDS_MAX })) {
-    const headerBytes = headers.reduce((sum, [name, data]) => sum + Buffer.byteLength(name) + (data?.length ?? 0), 0);
+    const headerBytes = headers.reduce((sum, [name, data]) => sum + textBytes(name) + (data?.length ?? 0), 0);
     const userBytes = (key?.length ?? 0) + (value?.length ?? 0) + headerBytes;
     const isDead = isTable && key !== null && (keys.size === keys.add(digest(key)).size || value === null);
     [kept, bytes, room] = [kept + 1, bytes + userBytes, isDead ? room : room - userBytes];

@@ -1,5 +1,6 @@
 /** Standard output: every write waits for the reader, and a reader that has gone ends the command quietly. */
 import { isSystemError } from '../../base/system-error.ts';
+import { flat } from '../../base/write-text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { printable } from '../../errors/quote.ts';
 
@@ -33,7 +34,7 @@ export function printableLines(text: string): string {
  */
 export function printRaw(text: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
-    process.stdout.write(process.stdout.isTTY ? printableLines(Buffer.from(text).toString()) : text, (error) => {
+    process.stdout.write(process.stdout.isTTY ? printableLines(Buffer.from(flat(text)).toString()) : text, (error) => {
       if (error === null || error === undefined) resolve();
       else reject(isGone(error) ? new BrokenPipe() : outputFailure(error));
     });

@@ -8,6 +8,7 @@ import type { Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
 import { systemClock } from '../../base/clock.ts';
 import { noteProgress } from '../../base/stall-watch.ts';
+import { flat } from '../../base/write-text.ts';
 import { awaitOutcome } from '../command/awaited-outcomes.ts';
 import { usageError } from '../command/usage.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
@@ -180,7 +181,7 @@ export class Client {
     request.once('timeout', () => {
       request.destroy(Object.assign(new Error(`no answer for ${timeout / 1_000} s`), { code: 'ETIMEDOUT' }));
     });
-    return request.end(areBytes ? body : body && JSON.stringify(body));
+    return request.end(flat(areBytes ? body : body && JSON.stringify(body)));
   }
 
   /** A connection is free for the next request only after the end of the answer, whose body does not matter here. */

@@ -1,4 +1,5 @@
 /** Records as the body of an append. */
+import { flat } from '../../base/write-text.ts';
 import type { AppendOptions, RecordInput, RecordValue } from '../../index.ts';
 import { isBareValue, type PackedValues, type StagedRecords } from '../../internal.ts';
 import { linesOf } from '../../text/kernel-writer.ts';
@@ -58,19 +59,19 @@ export function encodeRecords(records: readonly RecordInput[]): Encoded {
     const time = timestamp === undefined ? '' : `,"timestamp":${timestamp}`;
     text += `{"value":${jsonOf(value)},"key":${jsonOf(key)}${time}${headersField(headers)}}\n`;
     starts[index + 1] = text.length;
-    valueBytes[index] = Buffer.byteLength(value ?? '');
+    valueBytes[index] = Buffer.byteLength(flat(value ?? ''));
   });
-  return { query: RECORDS, text: Buffer.from(text, 'latin1'), starts, valueBytes };
+  return { query: RECORDS, text: Buffer.from(flat(text), 'latin1'), starts, valueBytes };
 }
 
 /** The text is written as Latin-1, so names are encoded here. */
 function headersField(headers: AppendOptions['headers']): string {
   if (headers === undefined || headers === null || headers.length === 0) return '';
   const pairs = headers.map(([name, value]) => `[${JSON.stringify(name)},${jsonOf(value)}]`);
-  return Buffer.from(`,"headers":[${pairs.join(',')}]`).toString('latin1');
+  return Buffer.from(flat(`,"headers":[${pairs.join(',')}]`)).toString('latin1');
 }
 
 /** Always base64: escapes could make the line of a large record six times as long. */
 function jsonOf(content: RecordValue): string {
-  return content === null ? 'null' : `{"base64":"${Buffer.from(content).toString('base64')}"}`;
+  return content === null ? 'null' : `{"base64":"${Buffer.from(flat(content)).toString('base64')}"}`;
 }

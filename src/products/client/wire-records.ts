@@ -1,4 +1,5 @@
 /** Records as the server sends them, and what commands make of them. */
+import { flat } from '../../base/write-text.ts';
 import type { RecordBatch, StreamRecord } from '../../index.ts';
 import { StagedRecords } from '../../internal.ts';
 
@@ -51,5 +52,5 @@ function bytesOrNull(content: Content): Buffer<ArrayBuffer> | null {
 }
 
 function bytesOf(content: NonNullable<Content>): Buffer<ArrayBuffer> {
-  return typeof content === 'string' ? Buffer.from(content) : Buffer.from(content.base64, 'base64');
+  return typeof content === 'string' ? Buffer.from(flat(content)) : Buffer.from(flat(content.base64), 'base64');
 }

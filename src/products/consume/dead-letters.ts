@@ -1,6 +1,7 @@
 /** What becomes of a record that could not be handled. */
 import { inspect } from 'node:util';
 import { isError } from '../../base/any-error.ts';
+import { flat } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordHeader, Stream } from '../../index.ts';
@@ -60,8 +61,8 @@ export function deadLettersOf(
   const reason = reasonOf(consumer, error);
   const trail = trailOf(consumer, record);
   const added = (fields: object): RecordHeader[] => [
-    [ORIGIN, Buffer.from(JSON.stringify(trail.length === 0 ? fields : { ...fields, trail }))],
-    [ERROR, Buffer.from(reason)],
+    [ORIGIN, Buffer.from(flat(JSON.stringify(trail.length === 0 ? fields : { ...fields, trail })))],
+    [ERROR, Buffer.from(flat(reason))],
   ];
   const letter = { key, value, headers: [...headers, ...added(origin)] };
   const headerBytes = bytesOf({ key: null, value: null, headers: letter.headers });

@@ -1,5 +1,6 @@
 /** The places beyond the stored offset that need no further attempt. */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { flat } from '../../base/write-text.ts';
 
 /** `to` is exclusive. A list of them ascends, and no two touch. */
 export type Span = readonly [from: number, to: number];
@@ -13,7 +14,7 @@ export function encodeSpans(spans: readonly Span[]): string {
 
 export function decodeSpans(text: string): Span[] {
   if (text === '') return [];
-  const distances = String(inflateRawSync(Buffer.from(text, 'base64'))).split(',');
+  const distances = String(inflateRawSync(Buffer.from(flat(text), 'base64'))).split(',');
   let at = 0;
   const bound = (index: number): number => (at += Number(distances[index]));
   return Array.from({ length: distances.length / 2 }, (_, index) => [bound(2 * index), bound(2 * index + 1)]);

@@ -1,6 +1,7 @@
 /** What a consumer stores (docs/internals/formats/consumers.md). */
 import { createHash } from 'node:crypto';
 import { markAsUntransferable } from 'node:worker_threads';
+import { flat, textBytes } from '../../base/write-text.ts';
 import type { FeedRecord, RecordHeader, StreamRecord } from '../../index.ts';
 import { type ConsumerSummary, NO_HEADERS } from '../../internal.ts';
 
@@ -71,7 +72,7 @@ export function queueIdOf(record: SourceRecord): string {
 /** As `maxRecordBytes` counts them. */
 export function bytesOf({ key, value, headers }: Pick<SourceRecord, 'key' | 'value' | 'headers'>): number {
   let bytes = (key?.length ?? 0) + (value?.length ?? 0);
-  for (const [name, content] of headers) bytes += Buffer.byteLength(name) + (content?.length ?? 0);
+  for (const [name, content] of headers) bytes += textBytes(name) + (content?.length ?? 0);
   return bytes;
 }
 
@@ -82,8 +83,8 @@ export function encodeCopy({ streamId, record }: Copy): Buffer<ArrayBuffer> {
   const parts = [key, value, ...headers.map(([, content]) => content)];
   const lengths = parts.map((part) => part?.length ?? -1);
   const head = `${JSON.stringify({ offset, timestamp, epoch, stream, position, streamId, names, lengths })}\n`;
-  const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + (part?.length ?? 0), Buffer.byteLength(head)));
-  let at = bytes.write(head);
+  const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + (part?.length ?? 0), textBytes(head)));
+  let at = bytes.write(flat(head));
   for (const part of parts) at += part?.copy(bytes, at) ?? 0;
   return bytes;
 }

@@ -3,6 +3,7 @@
  * crash keeps, the state is consistent. Each expects the end of the state stream, which fences out other instances.
  */
 import { assert } from '../../base/assert.ts';
+import { flat, textBytes } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { RecordInput, Stream } from '../../index.ts';
 import { committedEndOf, ORIGIN_HEADER } from '../../internal.ts';
@@ -101,7 +102,7 @@ export class Journal {
   /** What the summary has left with it, once its other fields have grown by `growth` bytes. */
   spareBytes(finished: Summary['finished'], growth: number = RECORD_BYTES): number {
     const most = Math.min(this.stepBytes / 4, this.#consumer.source.maxRecordBytes) - growth;
-    return finished === undefined ? Infinity : most - Buffer.byteLength(JSON.stringify({ ...this.summary, finished }));
+    return finished === undefined ? Infinity : most - textBytes(JSON.stringify({ ...this.summary, finished }));
   }
 
   /** What a copy and its entry add to a batch. `isKnown`: the batch has their queue already. */
@@ -157,7 +158,7 @@ export class Journal {
 
   /** An error may quote its record, so its text is kept and erased as a copy is. Returns its offset. */
   addErrorText(text: string, streamId: number): number {
-    return this.#addPiece(Buffer.from(text), streamId, ERROR_KEY);
+    return this.#addPiece(Buffer.from(flat(text)), streamId, ERROR_KEY);
   }
 
   #addPiece(value: Buffer, streamId: number, key?: string): number {

@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
 import { required } from '../../base/assert.ts';
+import { flat } from '../../base/write-text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Batch, Feed, Stream } from '../../index.ts';
@@ -150,7 +151,7 @@ class Fields {
     this.#where = where;
     try {
       const isObject = scanJson(json, (nameStart, nameEnd, valueStart, valueEnd) => {
-        const name = names.find((known) => isString(json, nameStart, nameEnd, Buffer.from(known)));
+        const name = names.find((known) => isString(json, nameStart, nameEnd, Buffer.from(flat(known))));
         if (name === undefined)
           throw refuse(where, `${unknownField(json, nameStart, nameEnd)}: use ${names.join(', ')}`);
         if (this.has(name)) throw refuse(where, `${name} must not be repeated`);

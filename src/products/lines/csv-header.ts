@@ -1,6 +1,7 @@
 /** Finds the separator and the header of CSV text. Where the first rows leave a doubt, the user has to say. */
 import { isUtf8 } from 'node:buffer';
 import { required } from '../../base/assert.ts';
+import { flat, textBytes } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
@@ -68,7 +69,7 @@ export function findHeader(text: Buffer, canWait: boolean, options: HeaderOption
 /** Where the first row or the header's line begins, and the separator if it is known. */
 function startOf(text: Buffer, options: HeaderOptions): { start: number; line: number; given: string | undefined } {
   const [declaration = '', declared] = DECLARATION.exec(text.toString('utf8', 0, text.indexOf(NEWLINE) + 1)) ?? [];
-  const skipped = Buffer.byteLength(declaration) || (LEADING_EMPTY_ROWS.exec(text.toString('latin1'))?.[0].length ?? 0);
+  const skipped = textBytes(declaration) || (LEADING_EMPTY_ROWS.exec(text.toString('latin1'))?.[0].length ?? 0);
   let [start, line] = [0, 1];
   for (; start < text.length && (start < skipped || line < (options.headerLine ?? 1)); line += 1) {
     start = text.indexOf(NEWLINE, start) + 1;
@@ -207,7 +208,7 @@ function checkText({ line, text }: CsvRow, names: OptionNames): void {
   const [first = ''] = text.toString('latin1').split('\n', 1);
   const form = /^\s*\{\s*"/.test(first)
     ? 'the input looks like JSON lines, which need no --csv'
-    : jsonFormOf(Buffer.from(first, 'latin1'), names)?.advice;
+    : jsonFormOf(Buffer.from(flat(first), 'latin1'), names)?.advice;
   if (form !== undefined) throw refuse(line, `expected a CSV header; ${form}`);
   if (!isUtf8(text)) throw refuse(line, NOT_UTF8);
 }

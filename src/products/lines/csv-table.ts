@@ -1,5 +1,6 @@
 /** Lines of CSV become JSON objects. Every cell stays a string, so no id loses a leading zero or a last digit. */
 import { isUtf8 } from 'node:buffer';
+import { flat } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { quote } from '../../errors/quote.ts';
 import { PackedValues } from '../../internal.ts';
@@ -182,7 +183,7 @@ export class CsvTable implements Table {
         throw refuse(line, `column ${index + 1} holds the key, and must not be empty`);
       } else members.push(member + JSON.stringify(cell));
     });
-    return Buffer.from(`{${members.join(',')}}`);
+    return Buffer.from(flat(`{${members.join(',')}}`));
   }
 }
 

@@ -1,4 +1,5 @@
 /** Gives the text inside an input as UTF-8. The first bytes tell gzip, zstd, a byte order mark and binary files. */
+import { flat } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { KIB } from '../../limits/limits.ts';
 import type { OptionNames } from '../../text/input-forms.ts';
@@ -69,7 +70,7 @@ async function* fromUtf16(chunks: Chunks, encoding: string): AsyncGenerator<Buff
   for await (const chunk of chunks) {
     const text = last + decode(chunk);
     last = text.slice(-1);
-    yield Buffer.from(text.replace(LATER_MARK, '').slice(1));
+    yield Buffer.from(flat(text.replace(LATER_MARK, '').slice(1)));
   }
   decode();
 }

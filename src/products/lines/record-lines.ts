@@ -1,5 +1,6 @@
 /** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
 import { isUtf8 } from 'node:buffer';
+import { flat } from '../../base/write-text.ts';
 import type { FeedRecord, RecordBatch } from '../../index.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { linesOf, writeLines } from '../../text/kernel-writer.ts';
@@ -29,7 +30,7 @@ export function valueLinesOf(batch: RecordBatch): Buffer {
 
 /** Every record as a JSON object on a line. With `memory`, they are valid until that is used again. */
 export function jsonLinesOf(batch: RecordBatch, memory?: ByteCollector): Buffer {
-  const lineOf = (index: number): Buffer => Buffer.from(`${jsonRecordOf(batch, index)}\n`);
+  const lineOf = (index: number): Buffer => Buffer.from(flat(`${jsonRecordOf(batch, index)}\n`));
   if (memory === undefined) return linesOf(batch, 'read', lineOf);
   writeLines(batch, 'read', lineOf, (part) => memory.push(part));
   return memory.lend();

@@ -1,4 +1,5 @@
 /** Records that look like an application's: JSON of an exact size, more of it than a codec's window holds. */
+import { flat } from '../../base/write-text.ts';
 
 /** Of every pool, a power of two, so that picking the next one is cheap. */
 const POOL_BYTES = 4 * 1024 * 1024;
@@ -47,7 +48,7 @@ function record(sequence: Sequence, index: number, bytes: number): Buffer {
   // Whole items as far as they go; the rest of the exact size is a note.
   const end = items.lastIndexOf('},', room - 1);
   const whole = end < 0 ? '' : items.slice(0, end + 1);
-  return Buffer.from(head + whole + NOTE + items.slice(0, room - whole.length).replaceAll('"', ' ') + tail);
+  return Buffer.from(flat(head + whole + NOTE + items.slice(0, room - whole.length).replaceAll('"', ' ') + tail));
 }
 
 /** An order's line: names repeat from record to record and values do not, as in most JSON. */

@@ -2,6 +2,7 @@
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { clearInterval, setInterval } from '../../base/event-loop.ts';
 import { systemTimers } from '../../base/timers.ts';
+import { flat } from '../../base/write-text.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Exchange } from './exchange.ts';
 import { HttpError, problemOf } from './problem.ts';
@@ -84,7 +85,7 @@ export async function sendEvents<Batch>(
     return;
   }
   const heartbeat = setInterval(() => {
-    if (!response.writableNeedDrain) response.write(HEARTBEAT);
+    if (!response.writableNeedDrain) response.write(flat(HEARTBEAT));
   }, context.settings.heartbeatInterval);
   const send = async (batch: Batch): Promise<void> => {
     for (const events of eventsOf(batch)) await exchange.write(events);

@@ -3,6 +3,7 @@
  * they never contradict it, while the records that are appended after a rollback do.
  */
 import { systemClock } from '../../base/clock.ts';
+import { flat } from '../../base/write-text.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import type { ReadFrom, RecordBatch, Stream } from '../../index.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
@@ -19,7 +20,9 @@ export interface Evidence {
 
 /** `line` is the record as JSON, which a client has too. Needs `loadChecksum`. */
 export function fingerprintOf(timestamp: number, line: string): string {
-  return `${timestamp}.${xxh64(Buffer.from(line)).toString(16).padStart(16, '0')}`;
+  return `${timestamp}.${xxh64(Buffer.from(flat(line)))
+    .toString(16)
+    .padStart(16, '0')}`;
 }
 
 /** The end of a token. */

@@ -1,6 +1,6 @@
 /** One request and its answer, as handlers see them. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { textBytes } from '../../base/write-text.ts';
+import { flat, textBytes } from '../../base/write-text.ts';
 import { isWorthReleasing, releaseMemory } from '../../base/release-memory.ts';
 import { ClientGone } from './connections.ts';
 import type { ServerContext } from './context.ts';
@@ -95,7 +95,7 @@ export class Exchange {
       'content-length': typeof body === 'string' ? textBytes(body) : body.length,
       ...headers,
     });
-    this.response.end(body);
+    this.response.end(flat(body));
   }
 
   noContent(status = 204, headers: Readonly<Record<string, string>> = {}): void {
@@ -119,7 +119,7 @@ export class Exchange {
     const { response } = this;
     if (text.length === 0) return;
     if (response.destroyed) throw new ClientGone();
-    if (response.write(text, releasing(text))) return;
+    if (response.write(flat(text), releasing(text))) return;
     await new Promise<void>((resolve, reject) => {
       const drained = (): void => {
         response.off('close', closed);

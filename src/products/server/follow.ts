@@ -1,4 +1,5 @@
 /** `GET /v1/streams/{stream}/follow`: records as server-sent events, whose ids are `<offset>:<history token>`. */
+import { flat } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
@@ -93,7 +94,7 @@ async function send(
   const { response } = exchange;
   const preview = previewOf(exchange);
   const tell = (): void => {
-    if (response.headersSent && !response.writableEnded) response.write(position.tell());
+    if (response.headersSent && !response.writableEnded) response.write(flat(position.tell()));
   };
   const skipped = (from: number, to: number): void => {
     position.skipped(from, event('skipped', { from, to }));

@@ -1,5 +1,6 @@
 /** Records as lines that hold the beginnings of keys and values, for people who look at a page and not at megabytes. */
 import { isUtf8 } from 'node:buffer';
+import { textBytes } from '../../base/write-text.ts';
 import type { RecordBatch } from '../../index.ts';
 import { KIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
@@ -30,7 +31,7 @@ function headersOf(all: LineHeaders, bytes: number): object {
   let headerBytes = 0;
   for (const [name, value] of all) {
     const isShown = headerBytes < bytes;
-    headerBytes += Buffer.byteLength(name);
+    headerBytes += textBytes(name);
     if (isShown) headers.push([name, contentOf(value, Math.max(0, bytes - headerBytes))]);
     headerBytes += value?.length ?? 0;
   }

@@ -6,6 +6,7 @@ import { systemClock } from '../../base/clock.ts';
 import { clearTimeout, setTimeout } from '../../base/event-loop.ts';
 import { Semaphore } from '../../base/semaphore.ts';
 import { systemTimers } from '../../base/timers.ts';
+import { flat } from '../../base/write-text.ts';
 import { lineMemory } from '../../codec/line-memory.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -199,7 +200,7 @@ function answerFailure(request: IncomingMessage, response: ServerResponse, error
   }
   const { problem, headers } = problemOf(error);
   response.writeHead(problem.status, { ...SAFE_HEADERS, ...headers, 'content-type': PROBLEM_MEDIA_TYPE });
-  response.end(`${JSON.stringify(problem)}\n`);
+  response.end(flat(`${JSON.stringify(problem)}\n`));
 }
 
 /** Notes the appends of a connection, for the trims that follow them. */

@@ -20,6 +20,7 @@ import { removeTreeSync } from '../../base/remove.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { systemRandom } from '../../base/random.ts';
+import { textBytes } from '../../base/write-text.ts';
 import { createFile } from './lock-succession.ts';
 
 /** Milliseconds between attempts at the guard of a socket, and how many: it is held for a few milliseconds. */
@@ -161,7 +162,7 @@ export async function withAddress<Result>(
   platform: Platform,
   use: (address: string) => Promise<Result>,
 ): Promise<Result> {
-  if (Buffer.byteLength(path) <= platform.socketAddressBytesMax) return use(path);
+  if (textBytes(path) <= platform.socketAddressBytesMax) return use(path);
   const link = join(SHARED_TEMPORARY, `millrace-${Buffer.from(systemRandom.bytes(8)).toString('hex')}`);
   symlinkSync(dirname(path), link);
   try {

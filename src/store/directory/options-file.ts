@@ -4,6 +4,7 @@ import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { readFileAtSync, TEMPORARY_SUFFIX, writeWhole } from '../../base/whole-file.ts';
+import { flat } from '../../base/write-text.ts';
 import type { SharedCoordinator } from '../../coordinator/coordinator.ts';
 import { OPTIONS_FILE, type StorePaths } from './paths.ts';
 
@@ -18,7 +19,7 @@ export function optionsFile(fileSystem: FileSystem, { manifest: directory }: Sto
     },
     async storeOptions(text) {
       if (text === '') await changeFile(fileSystem, { type: 'remove', path });
-      else await replaceFile(fileSystem, path, (handle) => writeWhole(handle, Buffer.from(text), 0));
+      else await replaceFile(fileSystem, path, (handle) => writeWhole(handle, Buffer.from(flat(text)), 0));
       await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
     },
   };

@@ -9,6 +9,7 @@ import { attempt } from '../../base/any-error.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import type { Random } from '../../base/random.ts';
 import { readSmallFileSync, writeWholeSync } from '../../base/whole-file.ts';
+import { flat } from '../../base/write-text.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import { SESSION_TOKEN, SESSIONS_FILE, type StorePaths } from './paths.ts';
 
@@ -91,7 +92,11 @@ export function beginSession(
 }
 
 function withChecksum(json: string): string {
-  return xxh64(Buffer.from(json)).toString(16).padStart(CHECKSUM_DIGITS, '0') + json;
+  return (
+    xxh64(Buffer.from(flat(json)))
+      .toString(16)
+      .padStart(CHECKSUM_DIGITS, '0') + json
+  );
 }
 
 function readText(fileSystem: FileSystem, path: string): string {
@@ -104,7 +109,7 @@ function writeText(fileSystem: FileSystem, path: string, text: string, kind: 'ne
     if (!isInPlace) fileSystem.removeSync(path);
     const file = fileSystem.openSync(path, { access: isInPlace ? 'write' : 'create' });
     try {
-      writeWholeSync(file, Buffer.from(text), 0);
+      writeWholeSync(file, Buffer.from(flat(text)), 0);
       file.syncSync();
     } finally {
       file.closeSync();

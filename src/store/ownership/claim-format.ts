@@ -10,6 +10,7 @@ import type { FileSystem } from '../../base/file-system.ts';
 import { SINGLE_VERSIONS } from '../../base/format-versions.ts';
 import type { Random } from '../../base/random.ts';
 import { readSmallFileSync } from '../../base/whole-file.ts';
+import { flat } from '../../base/write-text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { OWNER_FILE } from '../directory/paths.ts';
 
@@ -62,7 +63,7 @@ export function isOwnershipKey(key: string): boolean {
 }
 
 export function encodeClaim(claim: Claim): Uint8Array {
-  return Buffer.from(`${JSON.stringify({ version: VERSION, ...claim })}\n`);
+  return Buffer.from(flat(`${JSON.stringify({ version: VERSION, ...claim })}\n`));
 }
 
 /** `undefined` for a corrupt one. Throws `ERR_MILLRACE_FORMAT_TOO_NEW`. */

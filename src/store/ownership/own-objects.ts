@@ -7,6 +7,7 @@ import { attempt } from '../../base/any-error.ts';
 import { changeFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readSmallFileSync } from '../../base/whole-file.ts';
+import { flat } from '../../base/write-text.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
@@ -93,7 +94,7 @@ export class OwnObjects {
         await changeFile(fileSystem, {
           type: 'replace',
           path: join(directory, WRITTEN_FILE),
-          bytes: Buffer.from(note),
+          bytes: Buffer.from(flat(note)),
         });
         // So that a trial which only compacts as it closes leaves no note there.
         if (replaced.length === 0) return;

@@ -1,4 +1,5 @@
 /** Rows as JSON lines. Every line has every member, because readers take the columns from the first lines. */
+import { flat } from '../../../base/write-text.ts';
 import type { RecordBatch } from '../../../index.ts';
 import { MIB } from '../../../limits/limits.ts';
 import { ByteCollector } from '../../lines/byte-collector.ts';
@@ -14,7 +15,7 @@ export class NdjsonEncoder implements Encoder {
   add(stream: string, batch: RecordBatch): Uint8Array[] {
     const prefix = `{"stream":${JSON.stringify(stream)},"offset":`;
     const lineOf = (index: number): Buffer =>
-      withRow(stream, batch.record(index), (row) => Buffer.from(prefix + restOf(row)));
+      withRow(stream, batch.record(index), (row) => Buffer.from(flat(prefix + restOf(row))));
     writeLines(batch, 'exported', lineOf, (part) => this.#lines.push(part), prefix);
     return this.#lines.length < PART_BYTES ? [] : [this.end()];
   }

@@ -1,6 +1,7 @@
 /** The columns of one row group, filled from the bytes of batches without an object for each record. */
 import { isUtf8 } from 'node:buffer';
 import { viewOf } from '../../../base/bytes.ts';
+import { flat } from '../../../base/write-text.ts';
 import type { RecordBatch } from '../../../index.ts';
 import type { RecordCursor } from '../../../internal.ts';
 import { HEADERS_MAX, MIB } from '../../../limits/limits.ts';
@@ -53,7 +54,7 @@ export class RowGroup {
 
   /** The group must not be full, and the batch not empty. */
   add(stream: string, batch: RecordBatch): void {
-    const name = Buffer.from(stream);
+    const name = Buffer.from(flat(stream));
     const [least, most] = this.bounds ?? [name, name];
     this.bounds = [name.compare(least) < 0 ? name : least, name.compare(most) > 0 ? name : most];
     const { columns } = this;
@@ -118,6 +119,6 @@ function addTextOrBytes(entry: number, view: DataView, at: number, bytes: number
 
 function addContent(row: number, content: Content, target: Column): void {
   if (content === null) return;
-  const bytes = typeof content === 'string' ? Buffer.from(content) : content;
+  const bytes = typeof content === 'string' ? Buffer.from(flat(content)) : content;
   target.addBytes(row, viewOf(bytes), 0, bytes.length);
 }

@@ -3,6 +3,7 @@
  * by snapshots, because key compaction may be late, paused or switched off.
  */
 import { required } from '../../../base/assert.ts';
+import { textBytes } from '../../../base/write-text.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
 import type { Stream } from '../../../index.ts';
 import { ownedOffset, rangeOf } from '../../../internal.ts';
@@ -39,7 +40,7 @@ export class CommitLog {
 
   /** Whether the store takes a record of that size. Only after `prepare`. */
   fits(entry: Entry): boolean {
-    return Buffer.byteLength(encode(entry)) + MIRROR_BYTES <= this.#prepared.maxRecordBytes;
+    return textBytes(encode(entry)) + MIRROR_BYTES <= this.#prepared.maxRecordBytes;
   }
 
   /** Creates the log, or writes it anew if it has grown long or somebody has removed records from it. */

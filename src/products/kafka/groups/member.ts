@@ -1,5 +1,6 @@
 /** What is kept of a member's latest join. */
 import type { Random } from '../../../base/random.ts';
+import { flat } from '../../../base/write-text.ts';
 import { ELEMENTS_MAX, ProtocolViolation, WireReader } from '../wire/reader.ts';
 import { array, int16, string, struct } from '../wire/schema.ts';
 import type { Identity, Join } from './messages.ts';
@@ -44,7 +45,7 @@ export function memberOf(join: Join, { memberId, groupInstanceId }: Identity): M
 }
 
 export function textBytes(...texts: readonly string[]): number {
-  return texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0);
+  return texts.reduce((sum, text) => sum + Buffer.byteLength(flat(text)), 0);
 }
 
 export function haveSameProtocols(one: Member, other: Member): boolean {
@@ -60,7 +61,7 @@ export function haveSameProtocols(one: Member, other: Member): boolean {
 
 /** Begins with the instance id or the client id, because assignors sort the members by their ids. */
 export function newMemberId(join: Join, random: Random): string {
-  const prefix = Buffer.from(join.groupInstanceId ?? join.clientId).toString('utf8', 0, ID_PREFIX_BYTES_MAX);
+  const prefix = Buffer.from(flat(join.groupInstanceId ?? join.clientId)).toString('utf8', 0, ID_PREFIX_BYTES_MAX);
   const digits = Buffer.from(random.bytes(16)).toString('hex');
   return `${prefix}-${digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')}`;
 }

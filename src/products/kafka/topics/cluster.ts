@@ -2,6 +2,7 @@
  * DescribeCluster and ListPartitionReassignments, for a cluster of one broker. DescribeAcls and DescribeClientQuotas,
  * answered as by a Kafka broker that has no authorizer and no quotas.
  */
+import { flat } from '../../../base/write-text.ts';
 import { type Api, type BrokerContext, defineApi, NODE_ID } from '../api.ts';
 import { CODES } from '../errors.ts';
 import { array, bool, int16, int32, int8, since, string, struct } from '../wire/schema.ts';
@@ -33,7 +34,7 @@ export function authorizedOperations(resource: 'cluster' | 'topic', isAsked: boo
 }
 
 export function clusterIdOf({ store }: BrokerContext): string {
-  return Buffer.from(store.id, 'hex').toString('base64url');
+  return Buffer.from(flat(store.id), 'hex').toString('base64url');
 }
 
 export const DESCRIBE_CLUSTER: Api<TopicParts> = defineApi({

@@ -1,4 +1,5 @@
 /** Describes Kafka's messages. One description reads and writes every version, and gives the TypeScript type. */
+import { flat, textBytes } from '../../../base/write-text.ts';
 import { ProtocolViolation, type WireReader } from './reader.ts';
 import { totalBytes, type WireWriter } from './writer.ts';
 
@@ -62,7 +63,7 @@ export const bool: Type<boolean> = {
 /** As 32 hexadecimal digits. The fallback, all zeros, means none. */
 export const uuid: Type<string> = {
   read: (reader) => reader.view(16).toString('hex'),
-  write: (writer, value) => writer.raw(Buffer.from(value, 'hex')),
+  write: (writer, value) => writer.raw(Buffer.from(flat(value), 'hex')),
   fallback: '0'.repeat(32),
 };
 
@@ -94,13 +95,12 @@ export const string: Sized<string> = sized(
   (reader, length) => {
     const text = length > STRING_BYTES_MAX ? undefined : reader.text(length);
     // Bytes that are not UTF-8 grow when they are replaced, and many strings are sent back.
-    if (text !== undefined && (3 * length <= STRING_BYTES_MAX || Buffer.byteLength(text) <= STRING_BYTES_MAX))
-      return text;
+    if (text !== undefined && (3 * length <= STRING_BYTES_MAX || textBytes(text) <= STRING_BYTES_MAX)) return text;
     throw new ProtocolViolation(`a string is longer than ${STRING_BYTES_MAX} bytes`);
   },
   (writer, value) => {
     // Only an error message that quotes a request can be longer.
-    const length = Math.min(Buffer.byteLength(value), STRING_BYTES_MAX);
+    const length = Math.min(textBytes(value), STRING_BYTES_MAX);
     writer.length(length, 2);
     writer.text(value, length);
   },

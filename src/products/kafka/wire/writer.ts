@@ -1,5 +1,6 @@
 /** Writes the primitive types of the Kafka protocol into a list of chunks. Large byte fields are not copied. */
 import { viewOf } from '../../../base/bytes.ts';
+import { flat } from '../../../base/write-text.ts';
 
 const FIRST_PAGE_BYTES = 256;
 const PAGE_BYTES = 16_384;
@@ -31,11 +32,11 @@ export class WireWriter {
   /** A string of `bytes` bytes, or its start if it is very long. */
   text(value: string, bytes: number): void {
     if (bytes > PAGE_BYTES / 4) {
-      this.raw(Buffer.from(value).subarray(0, bytes));
+      this.raw(Buffer.from(flat(value)).subarray(0, bytes));
       return;
     }
     const at = this.reserve(bytes);
-    this.#page.write(value, at, bytes);
+    this.#page.write(flat(value), at, bytes);
   }
 
   integer(value: number, width: 1 | 2 | 4): void {
