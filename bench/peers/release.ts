@@ -4,8 +4,8 @@ import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { entryIn } from '../paths.ts';
 
-/** 0.8.0. */
-export const LAST_RELEASE = '23f5f040';
+/** 0.9.0. */
+export const LAST_RELEASE = '4725cdce';
 
 /** Returns a built checkout in `parent`, which later runs reuse, or says why there is none. */
 export function buildRelease(
