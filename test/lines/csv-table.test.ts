@@ -40,8 +40,8 @@ async function readChunks(
       onHeader: () => undefined,
       ...options,
     }),
-    ledger: new LineLedger(1, (text, { message }) => {
-      warn(message);
+    ledger: new LineLedger(1, (text, reason) => {
+      if (reason !== undefined) warn(reason.message);
       return result.rejects.push(text.toString('latin1'));
     }),
   });
@@ -159,10 +159,8 @@ test('rows are stored as they arrive, and an open quote does not swallow an endl
   await assert.rejects(readChunks(endless), { code: 'ERR_MILLRACE_RECORD_TOO_LARGE', message: /line 4: a quote/ });
 });
 
-test('a title that fills every column gets a warning that names the likely header', async () => {
-  assert.doesNotMatch((await read('a,b\n1,"x"y\n2,z\n')).notes.join(), /title/);
+test('a title that fills every column is skipped by the line of the header', async () => {
   const titled = `Weather,Seattle\n${CLEAN}`;
-  assert.match((await read(titled)).notes.join(), /title.*--header-line 2/);
   assert.deepEqual(await read(titled, { headerLine: 2 }), { values: VALUES, rejects: [], notes: [] });
 });
 
@@ -192,11 +190,10 @@ test('columns name the cells of a file without a header, or replace its header',
   await assert.rejects(read('1;2,5\n', { columns }), /set --separator/);
 });
 
-test('advice allows for names that are not separated, a title above the data, and rows that cannot be read', async () => {
+test('advice allows for names that are not separated, and a title above the data', async () => {
   await assert.rejects(read('a;b\n', { columns: ['x;y'] }), /separate names by commas/);
   await assert.rejects(read('Title\n1,1\n3,4\n'), /give --header-line the last line above the data/);
   assert.equal((await read('Title\n1,1\n3,4\n', { columns: ['a', 'b'], headerLine: 1 })).values.length, 2);
-  await assert.rejects(read('Title\na,b\n3,4\n,6\n7,8\n', { keyField: 'a' }), /--header-line 2 --rejects/);
 });
 
 test('what a file without a header causes names --columns', async () => {
@@ -204,24 +201,6 @@ test('what a file without a header causes names --columns', async () => {
   for (const input of ['1,1\n2,3\n', '1,,2\n3,4,5\n', 'Report\n1,1\n2,3\n'])
     await assert.rejects(read(input), /--columns/);
   await assert.rejects(read('1,2\n3,4\n', { timestampField: 'day' }), /--columns/);
-});
-
-test('a suggested header line does not fail again', async () => {
-  const row = fc.array(fc.constantFrom('', 'a', 'b', 'c', '1', 'x;y'), { minLength: 1, maxLength: 3 });
-  const files = fc
-    .array(row, { minLength: 2, maxLength: 6 })
-    .map((rows) => `${rows.map((cells) => cells.join()).join('\n')}\n`);
-  const check = async (input: string): Promise<void> => {
-    const said = await read(input).then(({ notes }) => notes.join(), String);
-    for (const [, line, withRejects] of said.matchAll(/--header-line (\d+)( --rejects)?/g)) {
-      const { rejects } = await read(input, { headerLine: Number(line) });
-      assert.equal(rejects.length > 0, withRejects !== undefined, said);
-    }
-  };
-  await fc.assert(fc.property(files, check), {
-    numRuns: shortOrLong(200, 500),
-    examples: [['c\nc,\n,,c\n1,\n'], ['Report\na,a\n1,2\n'], ['a,,b\n1,2,2\n']],
-  });
 });
 
 test('stray quotes that join rows with tabs end the input, and mean nothing without quoting', async () => {

@@ -3,9 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { required } from '../../base/assert.ts';
 import { flat, textBytes } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
-import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
-import { reorderedTest } from './csv-reordered.ts';
 import { type CsvRow, csvRows, isEmptyRow, joinedRowsProblem, QUOTE_FAULTS } from './csv-rows.ts';
 import { neededColumns } from '../../text/field-record.ts';
 import { jsonFormOf, type OptionNames, type Warn } from '../../text/input-forms.ts';
@@ -45,9 +43,6 @@ interface Sample {
   readonly table: readonly CsvRow[];
 }
 
-/** The options that read the input with its header on this line, if there are any. */
-type Suggest = (line: number) => string | undefined;
-
 export const NOT_UTF8 = 'invalid UTF-8: if the input is Windows-1252, convert it with iconv -f WINDOWS-1252 -t UTF-8';
 
 const SEPARATORS: readonly string[] = [',', ';', '\t', '|'];
@@ -63,7 +58,7 @@ const NUMBER_OR_DATE = /^-?\d[\d.,:/ TZ+-]*$/;
 /** `text` ends with LF. `undefined` if it has no row, or if more text has to decide and `canWait` is set. */
 export function findHeader(text: Buffer, canWait: boolean, options: HeaderOptions): CsvHeader | undefined {
   if (options.columns !== undefined) return givenHeader(text, canWait, options.columns, options);
-  return writtenHeader(text, canWait, options, (line) => suggestion(text, { ...options, headerLine: line }));
+  return writtenHeader(text, canWait, options);
 }
 
 /** Where the first row or the header's line begins, and the separator if it is known. */
@@ -122,12 +117,7 @@ function givenHeader(
   return { separator, names, replaced: written, end: start + first.text.length + 1, nextLine: first.nextLine };
 }
 
-function writtenHeader(
-  text: Buffer,
-  canWait: boolean,
-  options: HeaderOptions,
-  suggest: Suggest,
-): CsvHeader | undefined {
+function writtenHeader(text: Buffer, canWait: boolean, options: HeaderOptions): CsvHeader | undefined {
   const { headerLine } = options;
   const { start, line, given } = startOf(text, options);
   // One that does not occur cuts no table. The first counts if none does.
@@ -143,48 +133,23 @@ function writtenHeader(
   const isAgreed = headerLine === undefined ? table.length > 1 && table[0] === header : header.fault === undefined;
   if (canWait && rows.length < SAMPLE_ROWS && (isTied || !isAgreed)) return undefined;
   checkText(header, options.optionNames);
-  if (headerLine === undefined) refuseTitle(header, sample, suggest);
+  if (headerLine === undefined) refuseTitle(header, sample);
   if (header.fault !== undefined) throw refuse(header.line, QUOTE_FAULTS[header.fault]);
   if (isTied && header.cells.length > 1) {
     const both = `${quote(separator)} or ${quote(second.separator)}`;
-    throw refuse(header.line, `the separator could be ${both}: set --separator${ifTitle(rows[1], suggest)}`);
+    throw refuse(header.line, `the separator could be ${both}: set --separator${ifTitle(rows[1])}`);
   }
-  const names = namesOf(header, rows, suggest);
-  checkFields(header, names, rows, options, suggest);
-  warnOfDoubts(header, rows, options, suggest);
+  const names = namesOf(header, rows);
+  checkFields(header, names, rows, options);
+  warnOfDoubts(header, options);
   refuseJoinedRows(header, { ...options, separator }, names.length);
   const end = start + header.start + header.text.length + 1;
   return { separator: names.length > 1 ? separator : (given ?? ','), names, end, nextLine: header.nextLine };
 }
 
-/** Tries the header's line on the first rows, so that no message suggests one that fails again. */
-function suggestion(text: Buffer, options: HeaderOptions & { readonly headerLine: number }): string | undefined {
-  try {
-    const header = writtenHeader(text, false, { ...options, warn: () => undefined }, () => undefined);
-    if (header === undefined) return undefined;
-    const { rows } = sampleOf(text.subarray(header.end), { ...options, ...header }, header.nextLine, true);
-    const isReordered = reorderedTest(header.names.map((name) => name ?? ''));
-    if (options.singleHeader !== true && rows.some(({ cells }) => isReordered(cells))) return undefined;
-    // More text may close a quote.
-    const needed = neededColumns(options, header.names).map((field) => header.names.indexOf(field));
-    const fits = ({ cells, text: row }: CsvRow): boolean =>
-      cells.length === header.names.length && isUtf8(row) && needed.every((index) => cells[index] !== '');
-    const misfits = rows.filter((row) => row.fault !== 'open' && !fits(row));
-    const [misfit] = misfits;
-    const option = `--header-line ${options.headerLine}`;
-    if (misfit === undefined) return option;
-    const isTable = 2 * misfits.length <= rows.length && misfits.every(({ fault }) => fault !== 'unpaired');
-    return isTable ? `${option} --rejects FILE (line ${misfit.line} does not fit that header)` : undefined;
-  } catch (error) {
-    if (isMillraceError(error)) return undefined;
-    throw error;
-  }
-}
-
 /** A clause that offers `row` as the header, or nothing. */
-function ifTitle(row: CsvRow | undefined, suggest: Suggest): string {
-  const options = row && suggest(row.line);
-  return options === undefined ? '' : `; if this is a title above the header, add ${options}`;
+function ifTitle(row: CsvRow | undefined): string {
+  return row === undefined ? '' : `; if this is a title above the header, add --header-line ${row.line}`;
 }
 
 function sampleOf(text: Buffer, dialect: Dialect, line: number, beginsWithHeader: boolean): Sample {
@@ -213,18 +178,17 @@ function checkText({ line, text }: CsvRow, names: OptionNames): void {
   if (!isUtf8(text)) throw refuse(line, NOT_UTF8);
 }
 
-function refuseTitle(header: CsvRow, { separator, table }: Sample, suggest: Suggest): void {
+function refuseTitle(header: CsvRow, { separator, table }: Sample): void {
   const [first] = table;
   if (first === undefined || first === header || header.fault !== undefined) return;
   const { length } = header.cells;
   if (length > 1 && table.every(({ cells }) => cells.length === length + 1 && cells[length] === '')) {
-    const remedy = `add one to the header${ifTitle(first, suggest)}; ${OTHER_NAMES}`;
+    const remedy = `add one to the header${ifTitle(first)}; ${OTHER_NAMES}`;
     throw refuse(header.line, `later rows end with a ${quote(separator)} that this one lacks: ${remedy}`);
   }
-  const [below, here] = [suggest(first.line), suggest(header.line)];
   const remedies = [
-    ...(below === undefined ? [] : [`add ${below} if the header is there`]),
-    ...(here === undefined ? [] : [`add ${here} if this is the header`]),
+    `add --header-line ${first.line} if the header is there`,
+    `add --header-line ${header.line} if this is the header`,
     `name the ${first.cells.length} columns with --columns a,b,c, and give --header-line the last line above the data`,
   ];
   throw refuse(
@@ -235,7 +199,7 @@ function refuseTitle(header: CsvRow, { separator, table }: Sample, suggest: Sugg
 }
 
 /** pandas and R leave the first name empty. Other unnamed columns are padding: values there suggest a title. */
-function namesOf(header: CsvRow, rows: readonly CsvRow[], suggest: Suggest): (string | undefined)[] {
+function namesOf(header: CsvRow, rows: readonly CsvRow[]): (string | undefined)[] {
   const alike = rows.filter(({ cells }) => cells.length === header.cells.length);
   const seen = new Set<string>();
   return header.cells.map((cell, index) => {
@@ -243,11 +207,10 @@ function namesOf(header: CsvRow, rows: readonly CsvRow[], suggest: Suggest): (st
     const filled = alike.find(({ cells }) => cells[index]?.trim() !== '');
     if (filled === undefined || (name === '' && index === 0)) return undefined;
     if (name === '') {
-      const [fullest = filled] = alike.toSorted((a, b) => filledCells(b) - filledCells(a));
       throw refuse(
         header.line,
         `column ${index + 1} has no name, but line ${filled.line} has a value in it: name the column` +
-          `${ifTitle(fullest, suggest)}; ${OTHER_NAMES}`,
+          `${ifTitle(filled)}; ${OTHER_NAMES}`,
       );
     }
     if (seen.has(name)) {
@@ -258,31 +221,21 @@ function namesOf(header: CsvRow, rows: readonly CsvRow[], suggest: Suggest): (st
   });
 }
 
-function filledCells({ cells }: CsvRow): number {
-  return cells.filter((cell) => cell.trim() !== '').length;
-}
-
 function checkFields(
   { line }: CsvRow,
   names: CsvHeader['names'],
   rows: readonly CsvRow[],
   options: HeaderOptions,
-  suggest: Suggest,
 ): void {
   const missing = neededColumns(options, names).find((field) => !names.includes(field));
   if (missing === undefined) return;
   const naming = rows.find((row) => row.line > line && row.text.includes(missing));
   const remedy = names.length === 1 ? 'set --separator if these are several' : 'match its spelling and case';
-  const advice = `${remedy}${ifTitle(naming, suggest)}; ${NO_HEADER}`;
+  const advice = `${remedy}${ifTitle(naming)}; ${NO_HEADER}`;
   throw refuse(line, `the header has no column ${quote(missing)}, only ${quote(names.join(', '))}: ${advice}`);
 }
 
-function warnOfDoubts(
-  header: CsvRow,
-  [, next, third]: readonly CsvRow[],
-  { separator, headerLine, warn }: HeaderOptions,
-  suggest: Suggest,
-): void {
+function warnOfDoubts(header: CsvRow, { separator, headerLine, warn }: HeaderOptions): void {
   const { line, cells } = header;
   if (cells.length === 1 && separator === undefined) {
     warn(`line ${line}: the header has one column, ${quote(cells.join())}: set --separator if these are several`);
@@ -294,14 +247,6 @@ function warnOfDoubts(
   const value = cells.find(isValue);
   if (value !== undefined) {
     warn(`line ${line} is taken as the header, although ${quote(value)} looks like a value: ${NO_HEADER}`);
-  } else if (next !== undefined && next.line > header.nextLine) {
-    warn(`line ${line} is taken as the header, although an empty row follows${ifTitle(next, suggest)}`);
-  } else if (
-    next?.cells.length === cells.length &&
-    next.cells.every((cell) => cell !== '' && !isValue(cell)) &&
-    third?.cells.some(isValue) === true
-  ) {
-    warn(`line ${line} is taken as the header, but may be a title${ifTitle(next, suggest)}`);
   }
 }
 
