@@ -1,5 +1,6 @@
 /** `millrace serve`: the store over HTTP, with a dashboard. */
 import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { type Command, Option } from 'commander';
 import { parseDirectory } from '../command/addresses.ts';
 import { open } from '../command/engine.ts';
@@ -8,8 +9,9 @@ import { objectsGiven } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Store } from '../../index.ts';
+import { holdsStore } from '../../internal.ts';
 import type { KafkaBroker } from '../kafka/index.ts';
-import { listeningAddress } from '../server/listen.ts';
+import { listen, listeningAddress } from '../server/listen.ts';
 import { PORT_DEFAULT, type ServeOptions, serverSettings } from '../server/options.ts';
 import { serve } from '../server/server.ts';
 import { parseBytes, parseLimit, parsePort } from './arguments.ts';
@@ -92,7 +94,14 @@ async function serveStore(
   const kafka = await kafkaOptionsOf(options, serveOptions);
   const http = httpOptionsOf(options, serveOptions);
   // Before a store is created.
-  await asUsage(() => listeningAddress(serverSettings(http)));
+  const { address } = await asUsage(() => listeningAddress(serverSettings(http)));
+  // The writer of a store or a replica that exists may hold the ports until it hands over.
+  if (dir !== undefined && options.replica === undefined && !(await holdsStore(dir))) {
+    for (const port of [options.port, options.kafka ?? 0]) {
+      await using probe = createServer((socket) => socket.destroy());
+      await listen(probe, port, address);
+    }
+  }
   const store = await openFor(dir, options, signal);
   if (store === undefined) return undefined;
   const outdated = new AbortController();
