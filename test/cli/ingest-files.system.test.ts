@@ -100,18 +100,18 @@ test('a forgotten stream name is noticed, as in ingest ./data *.txt', async (t) 
   assert.match(stderr, /0\.txt is taken as the name of the stream/);
 });
 
-test('an empty input makes no stream with the name of a file, unless standard input is named', async (t) => {
-  const { dir, parent } = withFiles(t, 'a\n');
-  const run = (...args: string[]) => {
-    const child = spawn(process.execPath, [MAIN, 'ingest', dir, '0.txt', ...args], { cwd: parent });
+test('an empty input makes its stream, whatever files the working directory holds', async (t) => {
+  const { dir, parent } = withFiles(t, 'a\n', 'b\n');
+  for (const args of [['0.txt'], ['1.txt', '--expected-offset', '0']] as const) {
+    const child = spawn(process.execPath, [MAIN, 'ingest', dir, ...args], { cwd: parent });
     child.stdin.end();
-    return finished(child);
-  };
-  for (const { code, stderr } of [await run(), await run('--expected-offset', '0')]) {
-    assert.match(`${code} ${stderr}`, /^2 .*the file 0\.txt is taken as the name of the stream/);
+    assert.deepEqual([(await finished(child)).code, (await host.run(['info', dir, args[0]])).code], [0, 0]);
   }
-  assert.equal((await host.run(['info', dir, '0.txt'])).code, 1);
-  assert.deepEqual([(await run('-')).code, (await run()).code], [0, 0]);
+});
+
+test('--yes is refused as an option that ingest does not take', async (t) => {
+  const { code, stderr } = await host.run(['ingest', new StoreFolder(t).dir, 's', '--yes'], 'a\n');
+  assert.match(`${code} ${stderr}`, /^2 .*unknown option '--yes': ingest does not take it/);
 });
 
 test('a compressed file that is cut off is to be resumed from an intact copy', async (t) => {

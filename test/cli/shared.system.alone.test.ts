@@ -56,7 +56,7 @@ test('wrong uses of --coordinator are explained, without its password', async (t
     assert.doesNotMatch(stderr, /hunter2/);
   };
   for (const name of ['recover', 'backup', 'backups', 'dump', 'completion']) {
-    await refused(new RegExp(`${name} does not take --coordinator: \\w`), name, ...place);
+    await refused(new RegExp(`unknown option '--coordinator': ${name} does not take it`), name, ...place);
   }
   await refused(/either a directory/, 'serve', 'data', ...place);
   await refused(/either a directory/, 'read', 'data', 's', ...place);

@@ -1,6 +1,6 @@
 /** What the program adds to each command: `--lock-timeout`, and the checks that all options pass. */
 import { isDeepStrictEqual } from 'node:util';
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { SERVER_URL } from '../command/addresses.ts';
 import { waitForLocks } from '../command/engine.ts';
 import { usageError } from '../command/usage.ts';
@@ -10,7 +10,7 @@ import { interrupted } from './interruption.ts';
 
 /** Call it once the command has its own options and the settings of the program. */
 export function withCommonOptions(command: Command): Command {
-  return withStrictOptions(refuseUnshared(withLockTimeout(command)));
+  return withStrictOptions(withLockTimeout(command));
 }
 
 const WRITERS: ReadonlySet<string> = new Set(
@@ -27,25 +27,6 @@ function withLockTimeout(command: Command): Command {
       throw usageError('--lock-timeout must not be used with a URL or --coordinator: only a directory has a lock');
     }
     waitForLocks(lockTimeout, interrupted);
-  });
-}
-
-const BACKUP = "back up and restore a shared store with PostgreSQL's own tools and a copy of its objects";
-
-const UNSHARED_REASONS: Readonly<Record<string, string>> = {
-  recover: 'a shared store has no write-ahead log, and needs no recovery',
-  backup: BACKUP,
-  backups: BACKUP,
-  dump: 'it reads files; "millrace objects" describes the objects of a shared store',
-  completion: 'it opens no store',
-};
-
-/** Commands that cannot work on a shared store say why, instead of calling `--coordinator` unknown. */
-function refuseUnshared(command: Command): Command {
-  const reason = UNSHARED_REASONS[command.name()];
-  if (reason === undefined) return command;
-  return command.addOption(new Option('--coordinator [url]').hideHelp()).on('option:coordinator', () => {
-    throw usageError(`${command.name()} does not take --coordinator: ${reason}`);
   });
 }
 
@@ -68,7 +49,12 @@ function withStrictOptions(command: Command): Command {
     const flag = /'(-[^'=]*)/.exec(error.message)?.[1] ?? '';
     const flags = ['--help', ...command.options.flatMap(({ long }) => long ?? [])];
     const nearest = nearestName(flag, flags);
-    const fix = nearest === flag ? ': it takes no value' : nearest === undefined ? '' : `: write ${nearest}`;
+    const fix =
+      nearest === flag
+        ? ': it takes no value'
+        : nearest === undefined
+          ? `: ${command.name()} does not take it`
+          : `: write ${nearest}`;
     throw usageError(`unknown option '${flag}'${fix}`);
   });
 }

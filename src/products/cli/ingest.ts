@@ -1,5 +1,5 @@
 /** `millrace ingest`: lines of standard input or of files become records. */
-import { existsSync, statSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { required } from '../../base/assert.ts';
 import { bytes, counted, pairs } from '../command/text.ts';
@@ -33,10 +33,7 @@ import {
   withStreamSettings,
 } from './stream-settings.ts';
 
-interface IngestOptions extends StreamSettings, InputOptions, StoreOptions {
-  /** No flag: no input is named, and the stream has the name of a file. */
-  readonly isNamedAsFile?: boolean;
-}
+type IngestOptions = StreamSettings & InputOptions & StoreOptions;
 
 /** The stream of the command. */
 interface Destination {
@@ -91,8 +88,7 @@ export function ingestCommand(): Command {
     .action((store: StoreLocation, stream: string, given: readonly string[], options: IngestOptions) => {
       if (given.indexOf('-') < given.lastIndexOf('-')) throw usageError('standard input must be named only once');
       const files = (given.length === 0 ? ['-'] : given).map((file) => (file === '-' ? undefined : file));
-      const isNamedAsFile = given.length === 0 && existsSync(stream) && statSync(stream).isFile();
-      return interruptible((signal) => ingest(store, stream, files, { ...options, isNamedAsFile }, signal));
+      return interruptible((signal) => ingest(store, stream, files, options, signal));
     });
 }
 
@@ -215,10 +211,7 @@ async function appendTo(
     appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAge, account),
   );
   // Of an input without a line as well, unless it was refused or cut short.
-  if (failure === undefined && !signal.aborted && stream === undefined) {
-    if (known === undefined) refuseNameOfFile(name, options);
-    stream = await configured(destination, options);
-  }
+  if (failure === undefined && !signal.aborted && stream === undefined) stream = await configured(destination, options);
   // Also after a failure: what is still on the way may become durable, and is counted then.
   await appender.settled();
   // That of an append is about earlier lines than one of the input, and may leave their outcome unknown.
@@ -243,15 +236,6 @@ function hasSettings(settings: StreamSettings): boolean {
   return Object.keys(streamOptionsOf(settings)).length > 0;
 }
 
-/** For a new stream that would get no records. */
-function refuseNameOfFile(name: string, { isNamedAsFile }: IngestOptions): void {
-  if (isNamedAsFile !== true) return;
-  throw usageError(
-    `standard input has no records, and the file ${name} is taken as the name of the stream: ` +
-      'name a stream before the file, or add - to create an empty stream of that name',
-  );
-}
-
 /** A server also counts parts of batches, but not what went to the `expired` predecessors of its stream. */
 function keptOf(batches: Kept, served: Kept | undefined, expired: Kept | undefined): Kept {
   if (expired === undefined) return served ?? batches;
@@ -267,7 +251,7 @@ async function appendAt(
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { expectedOffset } = options;
-  const { name, known } = destination;
+  const { known } = destination;
   const before = await known?.info();
   const collector = new RecordCollector();
   const input = new BoundedAppender(collector);
@@ -279,7 +263,6 @@ async function appendAt(
     await appendInput(input, options, signal, maxAgeOf(options, known), account);
     const interrupted = interruption(signal);
     if (interrupted !== undefined) throw interrupted;
-    if (known === undefined && input.kept.records === 0) refuseNameOfFile(name, options);
     stream = await configured(destination, limitsOf(options));
     rest = 'unknown';
     await stream.appendAt(collector.records, expectedOffset);
